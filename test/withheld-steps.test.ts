@@ -91,28 +91,6 @@ class Payout extends StepCluster {
   }
 }
 
-test("stopping a withdrawn step waits for the acknowledgement, and begins no further try", async () => {
-  const cluster = new Payout();
-  const flow: Flow = (run) => cluster.race(run).then(() => run.stopWaiting("wire"));
-  expect(await cluster.attempt(flow)).toBe("failed");
-  cluster.lose();
-  expect(await cluster.attempt(flow)).toBe("suspended");
-  cluster.suspend(cluster.payout);
-  expect(isSuspended(cluster.payout, 0)).toBe(true);
-  cluster.acknowledge();
-  expect(await cluster.attempt(flow)).toBeNull();
-  expect([cluster.tries, cluster.problems]).toEqual([1, []]);
-});
-
-test("a task that ends without stopping a withdrawn step reports a problem", async () => {
-  const cluster = new Payout();
-  const flow: Flow = (run) => cluster.race(run).then(() => "expired");
-  await cluster.attempt(flow);
-  cluster.lose();
-  expect(await cluster.attempt(flow)).toBe("expired");
-  expect(cluster.problems).toEqual([expect.stringContaining("may have run in the lost batches")]);
-});
-
 test("the step around a withheld one does not time out while a sibling keeps the attempt running", async () => {
   const cluster = new Payout();
   cluster.lose();

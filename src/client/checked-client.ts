@@ -55,7 +55,7 @@ const submitted = (submit: object) => ("head" in submit ? linesSubmit : "json");
 
 const signatures: AnySignatures = {
   abandonTask: ["scalar", "scalar", call],
-  acknowledgeLoss: ["scalar", call],
+  acknowledgeLoss: ["scalar", { ...call, ...names("queue", "retries") }],
   appActivity: [query("app", "span", "limit"), call],
   apps: [call],
   attemptSteps: ["json", call],
@@ -111,7 +111,7 @@ const signatures: AnySignatures = {
       ...names("attempt", "stream", "from", "follow", "grep", "tail", "unmasked", "since", "step"),
     },
   ],
-  loss: ["scalar", query("after"), call],
+  loss: ["scalar", query("after", "queue"), call],
   makeToken: ["json", call],
   markTask: ["scalar", "scalar", "json", call],
   masters: [call],

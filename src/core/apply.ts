@@ -54,6 +54,7 @@ import { applyPlaceLent } from "./flows/loans.ts";
 import { applyAttemptOverdue } from "./hosted/overdue.ts";
 import { applyWorkerProbed } from "./retries/streaks.ts";
 import { applyParking } from "./parking/apply.ts";
+import { applyLossNarrowed } from "./losses/apply.ts";
 
 // oxlint-disable-next-line max-lines-per-function -- It only dispatches, with one case per kind of entry.
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
@@ -205,6 +206,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyParking(state, entry);
     case "undosWaived":
       return applyUndosWaived(state, entry);
+    case "lossNarrowed":
+      return applyLossNarrowed(state, entry, effects);
     case "troubleSet":
       return applyTroubleSet(state, entry, effects);
     case "elected":

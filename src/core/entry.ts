@@ -28,6 +28,7 @@ import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
 import type { WorkerProbed } from "./retries/records.ts";
+import type { LossNarrowed } from "./losses/loss.ts";
 import type { ParkingEntry } from "./parking/parking.ts";
 
 export type { RequestKey };
@@ -617,6 +618,7 @@ export type Entry =
   | SuspensionsSet
   | UndosWaived
   | ParkingEntry
+  | LossNarrowed
   | JobBlocked
   | ServiceSet
   | ReplicaChanged

@@ -74,7 +74,7 @@ import type { SetServiceRequest } from "./services/change.ts";
 import { replicasIdle, serving } from "./services/serving.ts";
 import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts";
 import type { State } from "./state.ts";
-import { acknowledgeLoss, type AcknowledgeLossRequest } from "./troubles/losses.ts";
+import { acknowledgeLoss, type AcknowledgeLossRequest } from "./losses/acknowledge.ts";
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
@@ -238,7 +238,7 @@ export interface Answers {
   readonly beginDrill: ReturnType<typeof beginDrill>;
   readonly endDrill: ReturnType<typeof endDrill>;
   readonly setTrouble: Answer;
-  readonly acknowledgeLoss: Answer;
+  readonly acknowledgeLoss: ReturnType<typeof acknowledgeLoss>;
   readonly setService: ReturnType<typeof setService>;
   readonly removeService: Answer;
   readonly scaleService: Answer;

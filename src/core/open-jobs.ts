@@ -1,17 +1,19 @@
 // Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the first
 // job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
-// A job that halts until it gets more memory is left out too.
+// A job that halts until it gets more memory is left out too, and so is one that a loss holds back (X31).
 
 import { byTicket, frontOf, insertJob, removeJob } from "./job-line.ts";
+import { blockingLoss } from "./losses/exposure.ts";
 import { roomUnderKey } from "./settling/key-sharing.ts";
 import type { Job, KeyLine, State, TaskClass } from "./state.ts";
 
 /** Called when the job gets its first ready task. */
 export function openJob(state: State, own: TaskClass, job: Job): void {
   if (job.outgrown?.halts) return;
-  if (job.spec.concurrency === null) return insertJob(own.open, job, byTicket);
+  if (job.spec.concurrency === null)
+    return blockingLoss(state, job) ? undefined : insertJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
-  const line = lineOf(state, own, key, lineName(own, job));
+  const line = lineOf(state, own, key, lineName(state, own, job));
   insertJob(line, job, byTicket);
   show(state, key, line);
 }
@@ -19,14 +21,15 @@ export function openJob(state: State, own: TaskClass, job: Job): void {
 /** Called when the job has no ready tasks left. */
 export function closeJob(state: State, own: TaskClass, job: Job): void {
   if (job.outgrown?.halts) return;
-  if (job.spec.concurrency === null) return removeJob(own.open, job, byTicket);
+  if (job.spec.concurrency === null)
+    return blockingLoss(state, job) ? undefined : removeJob(own.open, job, byTicket);
   const { key } = job.spec.concurrency;
-  const line = lineOf(state, own, key, lineName(own, job));
+  const line = lineOf(state, own, key, lineName(state, own, job));
   removeJob(line, job, byTicket);
   show(state, key, line);
   if (line.size > 0) return;
   const lines = state.keyLines.get(key);
-  lines?.delete(lineName(own, job));
+  lines?.delete(lineName(state, own, job));
   if (lines?.size === 0) state.keyLines.delete(key);
 }
 
@@ -36,9 +39,13 @@ export function keyChanged(state: State, key: string): void {
   if (lines) for (const line of lines.values()) show(state, key, line);
 }
 
-/** The holder of a key must not queue behind the plain jobs that wait for it (F14). */
-function lineName(own: TaskClass, { spec }: Job): string {
-  return spec.concurrency?.hold ? `held ${own.key}` : own.key;
+/**
+ * The holder of a key must not queue behind the plain jobs that wait for it (F14), and no job behind one that a loss holds
+ * back. The latter still needs a line, because the tickets of tenants depend on the lines, and must not depend on a loss.
+ */
+function lineName(state: State, own: TaskClass, job: Job): string {
+  if (blockingLoss(state, job)) return `lost ${own.key}`;
+  return job.spec.concurrency?.hold ? `held ${own.key}` : own.key;
 }
 
 function lineOf(state: State, own: TaskClass, key: string, name: string): KeyLine {
@@ -51,7 +58,8 @@ function lineOf(state: State, own: TaskClass, key: string, name: string): KeyLin
 
 function show(state: State, key: string, line: KeyLine): void {
   const use = state.concurrency.get(key);
-  const front = frontOf(line);
+  const first = frontOf(line);
+  const front = first && !blockingLoss(state, first) ? first : undefined;
   const hasRoom =
     front && (!use || roomUnderKey(state, front, use) > 0) && !state.keyPauses.has(key);
   const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? front : undefined;

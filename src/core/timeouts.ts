@@ -25,7 +25,7 @@ import { isPacked, isStopping } from "./packing/scanned.ts";
 import { endDelayAt, endOverdueDelays, mustStayDelayed } from "./packing/wake.ts";
 import type { Job, Part, ScannedJob } from "./state.ts";
 import { addTimer, nextTimerAt, takeTimer, timerIn } from "./timers.ts";
-import type { QueuedTimer, Timer } from "./timers.ts";
+import type { HeldTimer, QueuedTimer, Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
 import { delayEndWall } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
@@ -37,6 +37,7 @@ import { hasOutgrown } from "./memory/outgrown.ts";
 import { raiseMemory } from "./memory/raise.ts";
 import { startUndos } from "./undos/start.ts";
 import { hasTooManyFinished } from "./memory-limits.ts";
+import { releasedWallOf } from "./losses/exposure.ts";
 import { reviewLosses } from "./losses/withhold.ts";
 import { reviewTrials } from "./parking/trials.ts";
 import { isParked } from "./parking/parking.ts";
@@ -93,6 +94,7 @@ interface Slice {
 
 function fire(turn: Turn, timer: Timer, slice: Slice): void {
   const { state } = turn;
+  if ((timer.kind === "queued" || timer.kind === "held") && restartsAfterLoss(turn, timer)) return;
   if (timer.kind === "backoff") {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
@@ -116,6 +118,16 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "trial") state.parking.areAllDue = true;
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
   // A "hook" or "probation" timer only brings about a turn.
+}
+
+/** The timeouts of a job that a loss has held back count from the acknowledgement, which arms their timers again (X31). */
+function restartsAfterLoss({ state, time, wall }: Turn, timer: QueuedTimer | HeldTimer): boolean {
+  const job = state.losses.known.length > 0 && state.jobs.peek(timer.job);
+  if (!job) return false;
+  const ms = timer.kind === "held" ? limits.heldTaskMs : job.kind.spec.timeouts.queuedMs;
+  const left = releasedWallOf(state, job) + ms - wall;
+  if (left > 0 && left < Infinity) addTimer(state.timers, { ...timer, at: time + left });
+  return left > 0;
 }
 
 /** Ends the waits that are over by the wall clock but not by cluster time. Returns true if more are left. */

@@ -29,6 +29,7 @@ export function inputOf(job: JobView): string | undefined {
 }
 
 const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = {
+  loss: "for the acknowledgement of a loss",
   queuePause: "for its paused queue",
   queueLimit: "for its queue's limit",
   keyPause: "for its paused key",

@@ -129,6 +129,7 @@ function tellOfLoss(cluster: GangCluster): void {
   const asks = [{ type: "started", name: "wire", value: "", mayWait: true }] as const;
   const from = { job: job.number, task: 0, attempt: 1, request: 1 };
   cluster.ask({ kind: "recordSteps", ...from, asks, payloads: [] });
+  cluster.ask({ kind: "acknowledgeLoss", batch: 7, queue: job.spec.queue });
   cluster.ask({ kind: "acknowledgeLoss", batch: 7 });
   cluster.end(job);
 }

@@ -134,23 +134,10 @@ export function defineRestore(restore: Command, cli: Cli): void {
     if (ended > 0) cli.say(`  The backup is missing ${plural(ended, "blob")} of finished jobs.`);
     for (const line of tokenAdvice(made, url !== undefined)) cli.say(`  ${line}`);
     const flag = url ? " --database" : "";
-    if (made.pausedSchedules) {
-      const schedules = plural(made.pausedSchedules, "schedule");
-      cli.say(`  The restore paused ${schedules}, which the old cluster may still be running.`);
-      cli.say(
-        `  Once it is permanently shut down, run \`skein schedule resume --restored${flag}\`.`,
-      );
-    }
-    if (made.pausedHooks) {
-      cli.say(`  The restore paused ${plural(made.pausedHooks, "hook")}.`);
-      cli.say(`  Set each webhook again, and run \`skein hook resume --restored${flag}\`.`);
-    }
-    if (made.loss) {
-      cli.say("  Steps with `once` may have run since the backup, so they and their undos wait.");
-      cli.say(
-        `  To list their jobs, run \`skein journal acknowledge ${made.loss} --dry-run${flag}\`.`,
-      );
-    }
+    cli.say("  Earlier jobs, schedules and hooks are held back, because they may have run since.");
+    cli.say(
+      `  Once the old cluster is shut down, run \`skein journal acknowledge --dry-run${flag}\`.`,
+    );
     if (url) cli.say(`  The journal is in ${shownUrl(url)}. ${keepFolder}`);
     const start = id === "m1" ? "" : ` --id ${id}`;
     if (url) cli.say("  Set DATABASE_URL to that database's URL, or pass the URL to --database.");

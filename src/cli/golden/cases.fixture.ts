@@ -366,7 +366,12 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     }),
   ],
   journal: [line("journal")],
-  "journal acknowledge": [line("journal acknowledge 4711"), line("journal acknowledge all")],
+  "journal acknowledge": [
+    line("journal acknowledge"),
+    line("journal acknowledge --queue pay --dry-run"),
+    line("journal acknowledge --retries"),
+    line("journal acknowledge pay"),
+  ],
   "journal move": [
     line(`journal move ${movedUrl} --data moved`, { prepare: makeMovedDir }),
     line("journal move sqlite:other.db"),

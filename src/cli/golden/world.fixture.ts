@@ -471,8 +471,8 @@ export function worldRoutes(url: () => string): FakeRoutes {
     "PATCH /v1/queues/film": () => film,
     "GET /v1/masters": () => ({ items: masters(url()), term: 3, survives }),
     "POST /v1/masters/step-down": () => ({ id: "m1", to: "m2", term: 3, done: true }),
-    "GET /v1/losses/4711": () => ({ batch: 4711, items: [heldBack], next: null }),
-    "POST /v1/losses/4711/acknowledge": () => ({ batch: 4711, done: true }),
+    "GET /v1/losses/all": () => ({ batch: 4711, items: [heldBack], next: null }),
+    "POST /v1/losses/all/acknowledge": () => ({ batch: 4711, done: true }),
     "GET /v1/events": ({ query }) => {
       const fits = events.filter(({ worker }) => !query.get("filter") || worker === "w3");
       return page(fits, 120);
@@ -491,7 +491,9 @@ export const machine: MachineProbe = { ...healthyMachine, openFilesLimit: () => 
 const heldBack = {
   id: "4f2a91c07be3d816",
   task: "payout",
+  queue: "pay",
   callerId: "order-7",
+  isEarlier: false,
   steps: ["wire"],
   undo: false,
   otherLosses: [],

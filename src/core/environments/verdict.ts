@@ -14,6 +14,7 @@ import type { Job, State, Worker } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { failedBuildOf, isPausedFor } from "./failed-builds.ts";
+import { blockingLoss } from "../losses/exposure.ts";
 
 /** The hashes of the layers that each worker says it is building. The journal does not record this. */
 export type Building = ReadonlyMap<number, readonly string[]>;
@@ -80,7 +81,7 @@ export function failJobsAlike(
 /** Gangs, services and jobs that hold their failed tasks have their own rules for a failure. */
 function awaitsFirstRun(state: State, job: Job): boolean {
   if (job.ended !== "" || job.stopping || hasRun(job) || job.tasks.count === 0) return false;
-  if (job.gang || job.spec.serves || mayHold(job)) return false;
+  if (job.gang || job.spec.serves || mayHold(job) || blockingLoss(state, job)) return false;
   return stateOf(job.tasks, 0) === taskState.ready && !state.queues.get(job.spec.queue)?.paused;
 }
 

@@ -40,7 +40,7 @@ import { orderedKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
 import { retryOf } from "../retries/groups.ts";
 import { isParked } from "../parking/parking.ts";
 import { parkedBelowText, parkedText } from "./parking.ts";
-import { withheldText } from "./losses.ts";
+import { exposedText, withheldText } from "./losses.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -117,6 +117,8 @@ function reasonsFor(
   }
   if (isHeld(job, task)) return [reason("asks", heldText(job, task, time))];
   if (isParked(job, task)) return [reason("parked", parkedText)];
+  const exposed = exposedText(state, job);
+  if (exposed !== undefined) return [reason("loss", exposed)];
   const withheld = withheldText(state, job, task);
   if (isSuspended(job, task) || (withheld && byte === taskState.backoff)) {
     const texts = [...(withheld ? [withheld] : []), ...waitTexts(state, job, task, said)];

@@ -4,8 +4,6 @@ import { isTerminating, workerOf } from "../columns.ts";
 import { jobNumbered } from "../invariants.ts";
 import type { Job, State } from "../state.ts";
 import { allSteps } from "../steps/steps.ts";
-import { lossBlockingUndo } from "../losses/exposure.ts";
-import { lossWaitText } from "./losses.ts";
 
 /** Completes "The undo waits for …". It names one obstacle, and follows a child down to what holds that up. */
 export function undoWaitText(state: State, job: Job, task: number): string {
@@ -13,8 +11,6 @@ export function undoWaitText(state: State, job: Job, task: number): string {
     const worker = state.workers.get(workerOf(job.tasks, task))?.info.id;
     return `the task's last attempt to stop on worker ${worker}`;
   }
-  const loss = lossBlockingUndo(state, job);
-  if (loss) return lossWaitText(loss);
   const [child] = job.flow?.families.get(task)?.children.keys() ?? [];
   if (child === undefined) return "the undos that are ahead of it";
   return childText(state, jobNumbered(state, child));

@@ -73,7 +73,7 @@ const entryWeight = 10;
 export function expireHeld(turn: Turn, timer: HeldTimer): number {
   const job = turn.state.jobs.get(timer.job);
   const flow = job?.flow;
-  if (!job || !flow || flow.held === 0 || flow.heldUntil !== timer.at || !mayHold(job)) return 0;
+  if (!job || !flow || flow.held === 0 || flow.heldUntil > timer.at || !mayHold(job)) return 0;
   const reasonOf = (task: number) => (isHeld(job, task) ? (job.tasks.run?.reason[task] ?? 0) : 0);
   let task = timer.first;
   let work = 0;

@@ -21,6 +21,7 @@ import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Hook, HookFired, HookInput, HookSettings } from "./hook.ts";
 import { bytesPerOccurrence } from "./occurrences.ts";
+import { lossAfter } from "../losses/exposure.ts";
 
 /** Returns true if more are due than this turn may make. */
 export function fireHooks(turn: Turn): boolean {
@@ -46,7 +47,7 @@ function fireHook(turn: Turn, hook: Hook, most: number): void {
       "job" in occurrence
         ? causeOfHookJob(ofEnded ?? occurrence.job, occurrence.type, made.spec)
         : undefined;
-    refusal = submitOne(turn, id, withCause(made.spec, cause), input);
+    refusal = submitOne(turn, { id, spec: withCause(made.spec, cause) }, hook, input);
     if (!refusal) jobs.push(id);
   }
   const pauseMs = refusal ? limits.hookRetryMs : isWebhook ? limits.webhookQuietMs : 0;
@@ -126,13 +127,28 @@ function callOf({ name, waiting, more }: Hook, id: JobId): HookInput {
   return { skeinHook: name, occurrences, id, counts };
 }
 
-function submitOne(turn: Turn, id: JobId, spec: JobSpec, input: HookInput): Refusal | undefined {
+function submitOne(
+  turn: Turn,
+  job: Pick<SubmitRequest, "id" | "spec">,
+  hook: Hook,
+  input: HookInput,
+): Refusal | undefined {
   const bytes = asciiJson(input, "\n");
   const parts = [{ bytes, count: 1, sum: bytes.length, payloads: [] }];
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false, due: true };
-  const [trigger] = input.occurrences;
-  const answer = submit(turn, { kind: "submit", id, spec, key: null, parts, trigger, ...rest });
+  const trigger = triggerOf(turn.state, hook, input);
+  const answer = submit(turn, { kind: "submit", ...job, key: null, parts, trigger, ...rest });
   return answer.ok ? undefined : answer;
+}
+
+/**
+ * A hook from before a loss still creates its jobs, but as earlier ones, so that the acknowledgement lists them (X31).
+ * A job about a trouble is never held back, or nobody would hear of the loss itself.
+ */
+function triggerOf(state: State, { setWall }: Hook, { occurrences }: HookInput) {
+  const [first] = occurrences;
+  if (!first || occurrences.some((one) => "trouble" in one)) return undefined;
+  return lossAfter(state, setWall, hooksQueue) ? { ...first, wall: setWall } : first;
 }
 
 export function applyHookFired(state: State, entry: HookFired, effects: Effect[]): void {

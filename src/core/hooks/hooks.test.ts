@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, sharingLabel } from "../../protocol/model.ts";
-import { webhookTask } from "../../protocol/model/hooks.ts";
+import { hooksQueue, webhookTask } from "../../protocol/model/hooks.ts";
 import { apply } from "../apply.ts";
 import { appWorker, manifestOf } from "../apps/apps.fixture.ts";
 import { lines, plainSpec, masterWithRoom } from "../cluster.fixture.ts";
@@ -10,6 +10,7 @@ import { explain } from "../explain/explain.ts";
 import { FlowCluster } from "../flows/flows.fixture.ts";
 import { present } from "../invariants.ts";
 import { blockingLoss } from "../losses/exposure.ts";
+import { lossAt } from "../losses/losses.fixture.ts";
 import { decide, openTurn } from "../machine.ts";
 import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
@@ -427,4 +428,21 @@ test("a loss holds back the job of a hook only if it holds back the job that has
   cluster.fail();
   const fired = [...cluster.state.jobs.unpacked()].filter(({ spec }) => spec.task === "refund");
   expect(fired.map((job) => blockingLoss(cluster.state, job)?.batch)).toEqual([7, undefined]);
+});
+
+test("the jobs of a hook from before a loss are held back, unless they report a trouble", () => {
+  const cluster = new HookCluster();
+  cluster.set("earlier");
+  cluster.set("alarm", { on: ["trouble.began"], ...webhook });
+  cluster.ask(lossAt(7, cluster.state.wall));
+  cluster.wait(10);
+  cluster.set("later");
+  cluster.fail();
+  const states = () =>
+    ["earlier", "alarm", "later"].flatMap((name) =>
+      cluster.jobsOf(name).map((job) => cluster.letters(job)),
+    );
+  expect(states()).toEqual(["r", "a", "a"]);
+  cluster.ask({ kind: "acknowledgeLoss", batch: "all", queue: hooksQueue });
+  expect(states()).toEqual(["a", "a", "a"]);
 });

@@ -1,23 +1,25 @@
-// Keeps `state.losses` up to date while entries are applied.
+// Keeps `state.losses` up to date while entries are applied, along with the derived state that depends on it.
 
-import { undoneName } from "../../protocol/apps/undos.ts";
 import { limits } from "../../protocol/limits.ts";
-import { isRelease } from "../../protocol/model/steps.ts";
+import { armTimers } from "../arm-timers.ts";
+import { classFor } from "../classes.ts";
+import type { Effect } from "../effect.ts";
+import { jobsIn } from "../job-line.ts";
+import { closeJob, openJob } from "../open-jobs.ts";
 import type { Job, State } from "../state.ts";
-import { noteStart, noteUse } from "../steps/once.ts";
-import { allSteps, type StepsAdded } from "../steps/steps.ts";
 import type { Trouble } from "../troubles/trouble.ts";
-import { noteUndoReady } from "../undos/due.ts";
-import { withheldKey, type Loss } from "./loss.ts";
+import { holdsBack } from "./exposure.ts";
+import type { Loss, LossNarrowed } from "./loss.ts";
 
 /** Exposes all jobs so far to the loss that this trouble describes. */
 export function addLoss(
-  { losses, nextJob, onceTasks }: State,
+  state: State,
   { about, facts, since }: Trouble,
   more?: Pick<Loss, "unreported">,
 ): void {
+  const { losses, nextJob } = state;
   const fromWall = Number(facts?.["fromWall"] ?? 0);
-  const untilWall = Number(facts?.["untilWall"] ?? since);
+  const untilWall = Math.max(fromWall, Number(facts?.["untilWall"] ?? since));
   const loss = { batch: Number(about), nextJob, fromWall, untilWall, isAcknowledged: false };
   // The new loss covers the jobs of an earlier restore that nobody was told about.
   const kept = losses.known.filter(
@@ -26,34 +28,50 @@ export function addLoss(
   );
   for (const other of losses.known)
     if (!kept.includes(other)) loss.fromWall = Math.min(loss.fromWall, other.fromWall);
-  losses.known = [...kept, { ...loss, hadOnceTasks: onceTasks.size > 0, ...more }];
-  losses.needsReview = true;
+  setLosses(state, [...kept, { ...loss, ...more }]);
 }
 
-/** Called when the trouble of a loss begins or ends. */
-export function updateLoss(state: State, batch: number, isAcknowledged: boolean): void {
-  const { losses } = state;
+/** Called when the trouble of a known loss begins or ends. */
+export function updateLoss(
+  state: State,
+  { batch, isAcknowledged }: Pick<Loss, "batch" | "isAcknowledged">,
+  effects: Effect[],
+): void {
   const when = isAcknowledged && { acknowledgedWall: state.wall };
-  losses.known = losses.known.map((loss) => {
-    const { unreported: _, ...reported } = loss;
-    return loss.batch === batch ? { ...reported, isAcknowledged, ...when } : loss;
-  });
-  if (!isAcknowledged) return;
-  losses.needsReview = true;
-  for (const job of state.jobs.unpacked())
-    for (const { task } of allSteps(job)) noteUndoReady(state, job, task);
+  replace(state, batch, ({ unreported: _, ...loss }) => ({ ...loss, isAcknowledged, ...when }));
+  if (isAcknowledged) resume(state, effects);
 }
 
-export function foldWithheld(state: State, job: Job, { task, records }: StepsAdded): void {
-  const { withheld } = state.losses;
-  for (const record of records) {
-    if (isRelease(record)) withheld.delete(withheldKey(job.number, task));
-    if (record.type !== "withheld") continue;
-    const key = withheldKey(job.number, task);
-    const steps = [...(withheld.get(key)?.steps ?? []), record.name];
-    withheld.set(key, { job: job.number, task, steps });
-    // The backup may be older than the task's first start, and its undos must wait too.
-    if (record.name !== "") noteStart(state, job);
-    else noteUse(state, undoneName(job.spec.task) ?? job.spec.task, "own");
-  }
+export function applyLossNarrowed(state: State, entry: LossNarrowed, effects: Effect[]): void {
+  const { batch, queue: name } = entry;
+  if (name === null) return replace(state, batch, (loss) => ({ ...loss, hasNoRetries: true }));
+  const own = { name, wall: state.wall };
+  replace(state, batch, (loss) => ({ ...loss, queues: [...(loss.queues ?? []), own] }));
+  resume(state, effects);
+}
+
+function replace(state: State, batch: number, changed: (loss: Loss) => Loss): void {
+  setLosses(
+    state,
+    state.losses.known.map((loss) => (loss.batch === batch ? changed(loss) : loss)),
+  );
+}
+
+/** Visits all ready jobs once, so that placement never sees one that is held back. */
+function setLosses(state: State, known: readonly Loss[]): void {
+  const { losses } = state;
+  const isChanged = (job: Job) =>
+    known.some((loss) => holdsBack(loss, job)) !==
+    losses.known.some((loss) => holdsBack(loss, job));
+  const jobs = [...state.classes.values()].flatMap((own) => [...jobsIn(own)].filter(isChanged));
+  for (const job of jobs) closeJob(state, classFor(state, job), job);
+  losses.known = known;
+  for (const job of jobs) openJob(state, classFor(state, job), job);
+  losses.needsReview = true;
+}
+
+/** The leader has dropped the timers of the jobs that were held back, and has stopped planning their schedules. */
+function resume(state: State, effects: Effect[]): void {
+  armTimers(state);
+  for (const name of state.schedules.keys()) effects.push({ kind: "schedule", name });
 }

@@ -1,7 +1,7 @@
-// What the state knows about the losses that hold back steps with `once` (X31).
+// What the state knows about losses of batches (X31).
 //
-// Like the elections, this is not part of the digest, and no other part of `apply` depends on it. So `skein restore` can
-// add a loss to a state of any level.
+// Like the elections, this is not part of the digest, and only decisions depend on it. So `skein restore` can add a loss
+// to a state of any level, and a leader holds jobs back at any level.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import type { Trouble } from "../troubles/trouble.ts";
@@ -23,19 +23,41 @@ export interface Loss {
   /** The lost span, in wall-clock time. */
   readonly fromWall: number;
   readonly untilWall: number;
+  /** For all queues. */
   readonly isAcknowledged: boolean;
   readonly acknowledgedWall?: number;
-  /** Whether any task was known to use `once` when it was recorded. */
-  readonly hadOnceTasks: boolean;
-  /** The trouble of a restore, until it begins. Without `hadOnceTasks`, that is when the loss first holds something back. */
+  /** The queues for which it was acknowledged before that. */
+  readonly queues?: readonly { readonly name: string; readonly wall: number }[];
+  /** An operator has stated that no job was retried in the lost span. */
+  readonly hasNoRetries?: true;
+  /** The trouble of `skein restore`, until the first leader has begun it. */
   readonly unreported?: Trouble;
+}
+
+/** Acknowledges a part of a loss. The end of its trouble acknowledges it for all queues. */
+export interface LossNarrowed {
+  readonly kind: "lossNarrowed";
+  readonly v: 1;
+  readonly batch: number;
+  /** Null sets `hasNoRetries` instead. */
+  readonly queue: string | null;
 }
 
 export interface WithheldTask {
   readonly job: JobNumber;
   readonly task: number;
-  /** The steps that it may not begin. The empty name stands for the entire function of an undo. */
+  /** The steps that it may not begin. With the empty name, 0.11.0 withheld the entire function of an undo. */
   readonly steps: readonly string[];
+}
+
+/** When the loss was acknowledged for the queue, or Infinity if it has not been. */
+export function acknowledgedWallOf(loss: Loss, queue: string): number {
+  const own = loss.queues?.find(({ name }) => name === queue);
+  return own?.wall ?? loss.acknowledgedWall ?? Infinity;
+}
+
+export function isOpenFor(loss: Loss, queue: string): boolean {
+  return !loss.isAcknowledged && acknowledgedWallOf(loss, queue) === Infinity;
 }
 
 export function withheldKey(job: JobNumber, task: number): string {

@@ -22,6 +22,8 @@ import { latestTime, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { checkOwnTask } from "../apps/scope.ts";
+import { lossAfter } from "../losses/exposure.ts";
+import type { Loss } from "../losses/loss.ts";
 
 interface NewRun {
   /** A fresh id for the job. */
@@ -42,7 +44,8 @@ export type Fired = Answer<{ outcome: "started" | Skip["kind"] | "nothing" }>;
 export function fire(turn: Turn, request: FireRequest): Fired {
   const { name, calendar } = request;
   const schedule = turn.state.schedules.get(name);
-  if (!schedule || !needsFiring(schedule, turn.wall)) return { ok: true, outcome: "nothing" };
+  if (!schedule || !needsFiring(turn.state, schedule, turn.wall))
+    return { ok: true, outcome: "nothing" };
   const plan = { timing: schedule.settings.timing, fromWall: schedule.nextWall };
   const nextWall = plannedAfter(calendar, schedule.settings, plan.fromWall, turn.wall);
   const byLeader = { name, by: "", key: null };
@@ -62,8 +65,16 @@ export function fire(turn: Turn, request: FireRequest): Fired {
   return { ok: true, outcome: typeof run === "string" ? "started" : run.kind };
 }
 
-export function needsFiring(schedule: Schedule, wall: number): boolean {
-  if (schedule.paused !== null || hasEnded(schedule)) return false;
+export function isActive(state: State, schedule: Schedule): boolean {
+  return schedule.paused === null && !hasEnded(schedule) && !lossPausing(state, schedule);
+}
+
+export function lossPausing(state: State, { setWall, settings }: Schedule): Loss | undefined {
+  return lossAfter(state, setWall, settings.spec.queue);
+}
+
+export function needsFiring(state: State, schedule: Schedule, wall: number): boolean {
+  if (!isActive(state, schedule)) return false;
   return schedule.nextWall <= wall || hasSteppedBack(schedule.plannedWall, wall);
 }
 
@@ -74,6 +85,11 @@ function runOrSkip(
   wall: number,
   run: NewRun,
 ): ScheduleFired["run"] {
+  // The second test keeps a clock that was far ahead during the loss from stopping the schedule for that long.
+  const isLost = ({ untilWall }: Loss) =>
+    wall <= untilWall && !hasSteppedBack(untilWall, turn.wall);
+  if (turn.state.losses.known.some(isLost))
+    return { kind: "late", why: "It may have run in batches that were lost." };
   if (schedule.settings.missed === "none" && turn.wall - wall > limits.scheduleLateMs) {
     return { kind: "late", why: "It was more than a minute late." };
   }

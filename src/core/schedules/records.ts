@@ -119,10 +119,3 @@ export function restoreSchedules(state: State, stored: readonly [string, Schedul
     state.schedules.set(name, { ...schedule, settings: withOwnBytes(schedule.settings) });
   }
 }
-
-/** For a state that is restored from a backup, before it has a journal. Returns how many were not paused yet. */
-export function pauseAll(state: State, reason: string): number {
-  const active = [...state.schedules.values()].filter(({ paused }) => paused === null);
-  for (const schedule of active) putSchedule(state, { ...schedule, paused: reason }, []);
-  return active.length;
-}

@@ -38,7 +38,7 @@ import {
 import { resetsFailuresAfterWait } from "../masters/old-rules.ts";
 import { pinByRecords } from "../apps/pins.ts";
 import { noteUndoProgress } from "../undos/failing.ts";
-import { foldWithheld } from "../losses/apply.ts";
+import { foldWithheld } from "../losses/withhold.ts";
 
 export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect[]): void {
   const { task, attempt, request, records, blobs } = entry;

@@ -11,6 +11,7 @@ import { endOf } from "./append.ts";
 import { addRecords } from "./record.ts";
 import { stepsOf, type OpenWait } from "./steps.ts";
 import { wakeIfUnconfirmed } from "./suspensions.ts";
+import { blockingLoss } from "../losses/exposure.ts";
 
 /** Few enough that the tasks which they wake cannot use up the memory before the next check. */
 const overduePerTurn = 500;
@@ -53,10 +54,11 @@ export function endWaitsAtWall(turn: Turn, timer: StepTimer): boolean {
   return true;
 }
 
+/** A wait does not end while a loss holds its job back, so that an event of the lost span can be sent again (X31). */
 function waitsOf({ state }: Turn, { job: number, task }: StepTimer): readonly OpenWait[] {
   const job = state.jobs.peek(number);
-  const waits = job && !isStopping(job) ? stepsOf(job, task)?.waits : undefined;
-  return waits?.filter(({ type }) => type !== "child") ?? [];
+  if (!job || isStopping(job) || blockingLoss(state, job)) return [];
+  return stepsOf(job, task)?.waits.filter(({ type }) => type !== "child") ?? [];
 }
 
 function end(turn: Turn, { job, task }: StepTimer, waits: readonly OpenWait[]): void {

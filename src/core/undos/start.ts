@@ -14,23 +14,13 @@ import type { Job } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { originOfUndo } from "../steps/origin.ts";
 import { retryOfUndo } from "../apps/policy.ts";
-import { lossBlockingUndo } from "../losses/exposure.ts";
-import { reportLoss } from "../losses/withhold.ts";
 
 /** An input has up to 16 KiB, and they all go into one batch. */
 const undosPerTurn = 200;
 
 export function startUndos(turn: Turn): void {
   let left = undosPerTurn;
-  for (const [steps, job] of turn.state.undosReady) {
-    const { task } = steps;
-    const loss = lossBlockingUndo(turn.state, job);
-    if (loss) {
-      reportLoss(turn, loss);
-      // The acknowledgement adds it again.
-      turn.state.undosReady.delete(steps);
-      continue;
-    }
+  for (const [{ task }, job] of turn.state.undosReady) {
     if (left-- === 0) return;
     const bytes = present(inputsOf(job, task), "the input of a task whose undo is due");
     // The original keeps the stored payloads that the input names.

@@ -17,6 +17,7 @@ import { runningRecord, serviceOf } from "../services/service-record.ts";
 import { giveBack } from "../jobs/give-back.ts";
 import { isNewEnough } from "../placement/filters.ts";
 import { isOnTrialElsewhere } from "../parking/parking.ts";
+import { blockingLoss } from "../losses/exposure.ts";
 
 export interface HeldRange {
   readonly job: number;
@@ -125,17 +126,20 @@ export function releaseForgotten(turn: Turn, request: ReleaseForgottenRequest): 
   for (const [job, tasks] of over) {
     emit(turn, { kind: "released", v: 1, job, worker: worker.number, tasks });
   }
-  if (worker.info.app) withdrawFromOlder(turn, worker, request.held);
+  const hasOpenLoss = state.losses.known.some(({ isAcknowledged }) => !isAcknowledged);
+  if (worker.info.app || hasOpenLoss) withdrawMissing(turn, worker, request.held);
   return { ok: true };
 }
 
-/** A lost order must not be sent again if the worker has loaded an older version meanwhile (U11). */
-function withdrawFromOlder(turn: Turn, worker: Worker, held: readonly HeldRange[]): void {
+/** A missing order must not be sent again if the worker has loaded an older version (U11), or a loss holds its job back (X31). */
+function withdrawMissing(turn: Turn, worker: Worker, held: readonly HeldRange[]): void {
   const { state, time } = turn;
   for (const range of reconcile(state, worker, held).resend) {
     const job = jobNumbered(state, range.job);
-    if (!isNewEnough(state, job, worker, time) || isOnTrialElsewhere(job, worker))
-      giveBack(turn, worker, range);
+    const isWrongCode =
+      worker.info.app &&
+      (!isNewEnough(state, job, worker, time) || isOnTrialElsewhere(job, worker));
+    if (isWrongCode || blockingLoss(state, job)) giveBack(turn, worker, range);
   }
 }
 

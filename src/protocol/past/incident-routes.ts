@@ -58,15 +58,21 @@ export type ReportView = z.infer<typeof reportSchema>;
 
 const span = { since: when.optional(), until: when.optional() };
 
-const lossParams = z.object({ batch: z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER) });
+const lossParams = z.object({
+  batch: z.union([z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER), z.literal("all")]),
+});
 
 const lossSchema = lazyObject(() => ({
+  /** For `all`, the batch of the oldest open loss, or 0 if there is none. */
   batch: z.int(),
   items: z.array(
     z.object({
       id: z.string(),
       task: z.string(),
+      queue: z.string(),
       callerId: z.string().optional(),
+      /** It may have run in the lost span, so it does not start. Otherwise only its `steps` wait. */
+      isEarlier: z.boolean(),
       /** For a child or an undo: its nearest ancestor with a caller's id, or else its root. `step` has invoked the child. */
       partOf: z
         .object({
@@ -76,9 +82,9 @@ const lossSchema = lazyObject(() => ({
           step: z.string().optional(),
         })
         .optional(),
-      /** The `once` steps at which it waits. It may not have reached any yet. */
+      /** The `once` steps at which it waits. */
       steps: z.array(z.string()),
-      /** Whether an undo waits. */
+      /** Whether it is an undo. */
       undo: z.boolean(),
       /** The batches of the other losses that must be acknowledged before it continues. */
       otherLosses: z.array(z.int()),
@@ -110,18 +116,28 @@ export const incidentRoutes = {
     method: "GET",
     path: "/v1/losses/:batch",
     may: may.view,
-    summary: "The jobs that a loss of batches holds back, oldest first",
+    summary: "The jobs that a loss of batches holds back, oldest first; the batch may be `all`",
     params: lossParams,
-    query: z.strictObject({ after: z.coerce.number().int().min(0).optional() }),
+    query: z.strictObject({
+      after: z.coerce.number().int().min(0).optional(),
+      queue: z.string().max(256).optional(),
+    }),
     answer: lossSchema,
   },
   acknowledgeLoss: {
     method: "POST",
     path: "/v1/losses/:batch/acknowledge",
     may: may.operate,
-    summary: "Acknowledge a loss of batches, which ends its trouble and releases its jobs",
+    summary: "Acknowledge a loss of batches, which releases its jobs; the batch may be `all`",
     params: lossParams,
-    body: z.strictObject({}).default({}),
+    body: z
+      .strictObject({
+        /** Releases only this queue, and leaves the trouble open. */
+        queue: z.string().max(256).optional(),
+        /** Releases nothing, but states that no job was retried in the lost span, so that ended jobs can be retried. */
+        retries: z.boolean().optional(),
+      })
+      .default({}),
     answer: z.object({ batch: z.int(), done: z.literal(true) }),
   },
 } as const satisfies Record<string, Route>;

@@ -5,9 +5,10 @@ import type { LossView } from "./incident-routes.ts";
 /** What a suspended task waits for if it has no open waits. */
 export const lossWait = "the acknowledgement of a loss";
 
-export function heldBackText({ steps, undo, otherLosses }: LossView["items"][number]): string {
-  const parts = [...steps.map((name) => `step ${JSON.stringify(name)}`), ...(undo ? ["undo"] : [])];
-  const what = parts.join(", ") || "later once steps";
+export function heldBackText(item: LossView["items"][number]): string {
+  const { isEarlier, steps, undo, otherLosses } = item;
+  const names = steps.map((name) => `step ${JSON.stringify(name)}`);
+  const what = isEarlier || names.length === 0 ? (undo ? "undo" : "job") : names.join(", ");
   if (otherLosses.length === 0) return what;
   return `${what} (also waits for the loss at batch ${otherLosses.join(", ")})`;
 }
@@ -19,4 +20,4 @@ export function partOfText({ partOf }: LossView["items"][number]): string {
 }
 
 export const endedJobsNote =
-  "Failed and cancelled jobs are not listed, but may have been retried in the lost span. Retry them before the acknowledgement to have them listed. Afterward, a recovery skips only those whose task has already reached a `once` step in this cluster.";
+  "Failed and cancelled jobs are not listed, but may have been retried in the lost span. After the acknowledgement, their retries are refused until you have ruled that out.";

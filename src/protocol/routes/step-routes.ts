@@ -165,8 +165,6 @@ export const stepRoutes = {
       state: z.enum(["failed", "cancelled"]),
       error: z.looseObject({ name: z.string(), message: z.string() }),
       records: z.array(recordSchema),
-      /** The job is exposed to an unacknowledged loss, so the undo must not run if its task uses `once`. */
-      isExposed: z.boolean().optional(),
       /** Which steps may have run. */
       evidence: z.object({
         steps: z.array(z.string()).readonly(),

@@ -1,4 +1,4 @@
-// skein journal acknowledge BATCH: lists the jobs that a loss of batches holds back, and releases them.
+// skein journal acknowledge: lists the jobs that a loss of batches holds back, and releases them.
 
 import type { Command } from "commander";
 import type { ClusterOptions } from "../../connection/connection.ts";
@@ -6,70 +6,86 @@ import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { usageError } from "../../text/errors.ts";
 import { table, type Column } from "../../text/render.ts";
-import type { Client } from "../../../client/index.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { endedJobsNote, heldBackText, partOfText } from "../../../protocol/past/loss-words.ts";
 import { plural } from "../../../protocol/text.ts";
 
-const description = `Acknowledge that batches were lost, which ends that trouble.
+const description = `Release the jobs that a restore or a loss of batches holds back.
 
-It lists the jobs whose once steps and undos the loss holds back, and releases
-them. First reconcile those jobs, and the time span that \`skein status\` shows.
-This command recovers nothing. See BatchesLost in docs/runbooks.md.`;
+Until then, earlier jobs, schedules and hooks do not start, and no once step
+begins. First list the jobs with --dry-run, and mark those that ran in the time
+span that \`skein status\` shows. See BatchesLost in docs/runbooks.md.`;
 
 interface Options extends ClusterOptions {
+  readonly queue?: string;
+  readonly retries?: boolean;
   readonly dryRun?: boolean;
 }
 
 type Jobs = LossView["items"];
 
 export function defineAcknowledge(acknowledge: Command, cli: Cli): void {
-  acknowledge.summary("acknowledge a loss of batches");
+  acknowledge.summary("acknowledge a restore or a loss of batches");
   described(acknowledge, description, [
-    "skein journal acknowledge 4711 --dry-run",
-    "skein journal acknowledge 4711",
+    "skein journal acknowledge --dry-run",
+    "skein journal acknowledge --queue mail",
+    "skein journal acknowledge",
   ]);
-  acknowledge.argument("<batch>", "the first lost batch, as shown by `skein status`");
+  acknowledge.argument("[batch]", "only the loss that begins at this batch");
+  acknowledge.option("--queue <name>", "release only this queue");
+  acknowledge.option("--retries", "only state that no job was retried in the lost span");
   acknowledge.option("-n, --dry-run", "only list the jobs that it would release");
-  clusterOptions(jsonOption(acknowledge)).action(async (text: string, options: Options) => {
-    if (!/^[1-9]\d{0,14}$/.test(text)) {
-      throw usageError(
-        `${JSON.stringify(text)} is not a valid batch number.`,
-        "`skein status` shows the command for each loss.",
-      );
-    }
-    const batch = Number(text);
-    const { dryRun, json } = options;
-    const client = await cli.client(options);
-    const jobs = await jobsOf(client, batch, cli).catch((error: unknown) => {
-      // Only the acknowledgement decides whether an unknown batch is an error.
-      if (!dryRun && error instanceof SkeinError && error.code === "not_found") return [];
-      throw error;
-    });
-    if (!json && jobs.length > 0) list(jobs, cli);
-    if (!json && dryRun) cli.say(endedJobsNote);
-    if (!dryRun) await client.acknowledgeLoss(batch, { signal: cli.io.signal });
-    if (json) cli.json({ batch, done: !dryRun, jobs });
-    else if (dryRun)
-      cli.say(`The loss holds back ${plural(jobs.length, "job")}. Nothing was changed.`);
-    else cli.say(`${cli.err.symbols.ok} The loss at batch ${batch} is acknowledged.`);
-  });
+  clusterOptions(jsonOption(acknowledge)).action((text: string | undefined, options: Options) =>
+    run(text === undefined ? "all" : batchOf(text), options, cli),
+  );
 }
 
-async function jobsOf(client: Client, batch: number, { io: { signal } }: Cli): Promise<Jobs> {
-  const jobs: Jobs = [];
-  for (let after: number | null = 0; after !== null;) {
-    const page: LossView = await client.loss(batch, { after }, { signal, strong: true });
-    jobs.push(...page.items);
-    after = page.next;
+function batchOf(text: string): number {
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
+  throw usageError(
+    `${JSON.stringify(text)} is not a valid batch number.`,
+    "Omit it to acknowledge every loss.",
+  );
+}
+
+async function run(asked: number | "all", options: Options, cli: Cli): Promise<void> {
+  const { queue, retries, dryRun, json } = options;
+  if (retries && (dryRun || queue !== undefined))
+    throw usageError(
+      "--retries cannot be combined with --queue or --dry-run.",
+      "skein journal acknowledge --retries",
+    );
+  const { signal } = cli.io;
+  const client = await cli.client(options);
+  const page = (after: number) => client.loss(asked, { after, queue }, { signal, strong: true });
+  const first = await page(0);
+  const { batch } = first;
+  const jobs = retries ? [] : first.items;
+  for (let next = retries ? null : first.next; next !== null;) {
+    const more = await page(next);
+    jobs.push(...more.items);
+    next = more.next;
   }
-  return jobs;
+  if (!json && jobs.length > 0) list(jobs, cli);
+  const done = !dryRun && (retries === true || batch > 0);
+  if (done) await client.acknowledgeLoss(asked, { queue, retries, signal });
+  const { ok } = cli.err.symbols;
+  const where = queue === undefined ? "" : ` in queue ${queue}`;
+  if (json) cli.json({ batch, done: !dryRun, jobs });
+  else if (retries) cli.say(`${ok} Jobs that had failed before the loss can be retried.`);
+  else if (batch === 0) cli.say("No loss is waiting for an acknowledgement.");
+  else if (done)
+    cli.say(`${ok} The loss is acknowledged for ${plural(jobs.length, "job")}${where}.`);
+  else {
+    cli.say(endedJobsNote);
+    cli.say(`The loss holds back ${plural(jobs.length, "job")}${where}. Nothing was changed.`);
+  }
 }
 
 function list(jobs: Jobs, cli: Cli): void {
   const columns: Column<Jobs[number]>[] = [
     { title: "JOB", cell: ({ id }) => id },
+    { title: "QUEUE", cell: ({ queue = "" }) => queue },
     { title: "TASK", cell: ({ task }) => task },
     { title: "ID", cell: ({ callerId = "" }) => callerId },
     ...(jobs.some(({ partOf }) => partOf) ? [{ title: "PART OF", cell: partOfText }] : []),

@@ -22,7 +22,7 @@ export function addScheduleMetrics(
         const stopOf = stopFinder(state, clock.wall(), master.troubles.progress);
         for (const schedule of state.schedules.values()) {
           const stop = stopOf(schedule);
-          if (stop) counts[stop.kind]++;
+          if (stop) counts[stop.kind === "loss" ? "restored" : stop.kind]++;
           else if (schedule.paused !== null) counts.paused++;
           else counts[schedule.failures > 0 ? "failing" : "ok"]++;
         }

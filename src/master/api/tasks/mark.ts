@@ -46,11 +46,10 @@ function warningsOf(state: State, number: number, task: number): string[] {
     children.length === 1
       ? `Its child ${ids} has not finished, and continues.`
       : `Its children ${ids} have not finished, and continue.`;
-  const loss = blockingLoss(state, job);
-  if (!loss) return [continuing];
+  if (!children.some((child) => blockingLoss(state, child))) return [continuing];
   return [
     continuing,
-    `Acknowledging the loss lets children run their \`once\` steps, even if those ran in the lost span. First list them with \`skein journal acknowledge ${loss.batch} --dry-run\`, and mark each one that has had its effect.`,
+    "Acknowledging the loss starts the children, even if they ran in the lost span. First mark each one that has had its effect.",
   ];
 }
 

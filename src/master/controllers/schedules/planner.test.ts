@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { digest, renewDigestMemory } from "../../../core/digest.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
-import { pauseAll } from "../../../core/schedules/records.ts";
+import { lossAt } from "../../../core/losses/losses.fixture.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
@@ -233,15 +233,30 @@ describe("changes", () => {
     expect(leader.jobs()[0]?.spec.task).toBe("new");
   });
 
-  test("a restored copy runs nothing, also when it is set again, and makes up for nothing once resumed", () => {
+  test("a schedule from before a loss waits for the acknowledgement, unlike a new one", () => {
     const leader = new Leader(noon);
     leader.set({ timing: every(10 * minute) });
-    const copy = decodeWhole(encodeSnapshot(leader.state));
-    expect(pauseAll(copy, "restored")).toBe(1);
-    leader.elect(copy);
-    leader.set({ timing: every(10 * minute), missed: "none" });
+    leader.ask(lossAt(7, leader.wall));
+    leader.clock.pass(minute);
+    leader.set({ timing: every(10 * minute) });
+    leader.set({ timing: every(30 * minute) }, "new");
+    leader.clock.pass(34 * minute);
+    expect(leader.runs()).toEqual(["06-01T12:31"]);
+    leader.ask({ kind: "acknowledgeLoss", batch: "all" });
+    leader.clock.pass(1);
+    expect(leader.runs()).toEqual(["06-01T12:31", "06-01T12:30"]);
+  });
+
+  test("a time in a lost span gets no run", () => {
+    const leader = new Leader(noon);
+    leader.set({ timing: every(10 * minute) });
+    leader.kill();
     leader.clock.pass(35 * minute);
-    leader.pause(null);
+    leader.ask(lossAt(7, leader.wall));
+    leader.elect();
+    leader.ask({ kind: "acknowledgeLoss", batch: "all" });
+    leader.clock.pass(1);
+    expect(leader.schedule().skipped?.why).toContain("lost");
     leader.clock.pass(5 * minute);
     expect(leader.runs()).toEqual(["06-01T12:40"]);
   });
@@ -285,7 +300,7 @@ describe("changes", () => {
     const copy = decodeWhole(encodeSnapshot(leader.state));
     expect(digest(leader.state, memory)).toBe(digestOf(copy));
     expect(copy.schedules).toEqual(leader.state.schedules);
-    pauseAll(copy, "");
+    copy.schedules.set("s", { ...leader.schedule(), paused: "" });
     expect(digest(leader.state, memory)).not.toBe(digestOf(copy));
   });
 

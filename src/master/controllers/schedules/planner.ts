@@ -6,9 +6,8 @@
 // - It reads all schedules only when one of them may be due. Any other look compares two numbers.
 // - It asks for a few runs at a time, so that other requests get their turns when thousands are due at midnight.
 
-import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { hasSteppedBack } from "../../../core/schedules/change.ts";
-import { needsFiring, type Fired } from "../../../core/schedules/fire.ts";
+import { isActive, needsFiring, type Fired } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
@@ -46,9 +45,8 @@ export class Planner {
   }
 
   changed(name: string): void {
-    const schedule = this.#ports.loop.peek(({ schedules }) => schedules.get(name));
     const { nextWall } = this.#bounds;
-    if (schedule) this.#include(schedule);
+    this.#ports.loop.peek((state) => this.#include(state, state.schedules.get(name)));
     if (this.#bounds.nextWall < nextWall) this.#lookIn(0);
   }
 
@@ -80,17 +78,17 @@ export class Planner {
     return nextWall <= wall || hasSteppedBack(plannedWall, wall);
   }
 
-  #read({ schedules }: State, wall: number): void {
+  #read(state: State, wall: number): void {
     this.#bounds = { nextWall: Infinity, plannedWall: 0 };
-    for (const schedule of schedules.values()) {
-      if (needsFiring(schedule, wall)) this.#due.push(schedule.name);
-      this.#include(schedule);
+    for (const schedule of state.schedules.values()) {
+      if (needsFiring(state, schedule, wall)) this.#due.push(schedule.name);
+      this.#include(state, schedule);
     }
   }
 
-  #include(schedule: Schedule): void {
-    const { paused, nextWall, plannedWall } = schedule;
-    if (paused !== null || hasEnded(schedule)) return;
+  #include(state: State, schedule: Schedule | undefined): void {
+    if (!schedule || !isActive(state, schedule)) return;
+    const { nextWall, plannedWall } = schedule;
     const bounds = this.#bounds;
     bounds.nextWall = Math.min(bounds.nextWall, nextWall);
     bounds.plannedWall = Math.max(bounds.plannedWall, plannedWall);

@@ -21,12 +21,12 @@ import { holderAheadOf } from "../../../core/settling/key-sharing.ts";
 import { isSettled, outstandingBelow } from "../../../core/settling/settled.ts";
 import { awaitedUndoIn } from "../../../core/settling/successors.ts";
 import type { Amount, Job, State, Worker } from "../../../core/state.ts";
-import { allSteps, suspendedIn, undosIn } from "../../../core/steps/steps.ts";
+import { allSteps, suspendedIn } from "../../../core/steps/steps.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { groupsOf, placesKey, type Advanced } from "./advances.ts";
 import { firstFew, type Attempt } from "./silences.ts";
 import type { Graph, NodeStatus } from "./wait-graph.ts";
-import { lossBlockingUndo } from "../../../core/losses/exposure.ts";
+import { blockingLoss } from "../../../core/losses/exposure.ts";
 
 export type WorkNode =
   | { readonly kind: "attempt"; readonly job: Job; readonly attempt: Attempt }
@@ -129,11 +129,10 @@ export class WaitsFor implements Graph<Node> {
     const attempts = this.#groups(`job ${job.number}`);
     if (job.ended !== "") {
       if (isSettled(state, job)) return moving;
-      if (undosIn(job, "due") > 0 && lossBlockingUndo(state, job)) return notDue;
       const below = firstFew(outstandingBelow(state, job), (one) => !isSettled(state, one));
       return waitingFor([...attempts, ...below.map((one) => this.job(one))]);
     }
-    if (job.spec.serves) return notDue;
+    if (job.spec.serves || blockingLoss(state, job)) return notDue;
     const has = (byte: number) => (job.tasks.counts[byte] ?? 0) > 0;
     const parts: NodeStatus<Node>[] = [{ waitsFor: attempts }];
     if (has(taskState.ready)) parts.push({ waitsFor: [this.ready(job)] });
@@ -179,6 +178,7 @@ export class WaitsFor implements Graph<Node> {
     const { queue: name, concurrency } = job.spec;
     const queue = state.queues.get(name);
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
+    if (blockingLoss(state, job)) return notDue;
     const key = concurrency ? [`key ${concurrency.key}`] : [];
     if (concurrency) {
       if (state.keyPauses.has(concurrency.key))

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { appWorker, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { FlowCluster } from "../../../core/flows/flows.fixture.ts";
-import { pauseHooks } from "../../../core/hooks/change.ts";
 import type { HookChange } from "../../../core/hooks/hook.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { ofHooks } from "./of-hooks.ts";
@@ -15,7 +14,7 @@ test("a hook that a restore has paused is a warning until somebody pauses it by 
   const problems = () => ofHooks(cluster.state, "secret", cluster.state.wall);
   const target = { kind: "task", task: "page" } as const;
   alter({ kind: "set", settings: { on: ["job.failed"], tasks: [], target, by } });
-  pauseHooks(cluster.state, restoredReason);
+  alter({ kind: "paused", reason: restoredReason });
   expect(problems()).toMatchObject([{ level: "warn", hint: "skein hook resume --restored" }]);
   alter({ kind: "paused", reason: "" });
   expect(problems()).toEqual([]);

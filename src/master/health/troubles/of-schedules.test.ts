@@ -3,7 +3,6 @@
 
 import { beforeEach, expect, test } from "vitest";
 import { lines, plainSpec } from "../../../core/cluster.fixture.ts";
-import { pauseAll } from "../../../core/schedules/records.ts";
 import type { ScheduleSettings } from "../../../core/schedules/schedule.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -273,7 +272,7 @@ test.for([null, "a test copy"])(
   "the pause of a restore is a warning until somebody changes it to %s",
   (paused) => {
     set();
-    pauseAll(cluster.state, restoredReason);
+    cluster.ask({ kind: "pauseSchedule", ...sync, paused: restoredReason });
     expect(problems()).toMatchObject([{ level: "warn", hint: "skein schedule resume --restored" }]);
     cluster.ask({ kind: "pauseSchedule", ...sync, paused });
     expect(texts()).toEqual([]);

@@ -7,7 +7,7 @@ import { phaseOf } from "../../../core/jobs/phases.ts";
 import { stallAfterMs } from "../../../core/jobs/queue.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
-import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
+import { lossPausing, noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import { oldestUnfinishedRun, runAllowanceMs, stallOf } from "../../../core/schedules/progress.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
 import { keyBlockerOf } from "../../../core/settling/ordered-keys.ts";
@@ -26,7 +26,7 @@ import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 import { restoredText } from "./sentences.ts";
 
 export interface Stop {
-  readonly kind: "refused" | "stalled" | "restored";
+  readonly kind: "refused" | "stalled" | "restored" | "loss";
   /** Continues a sentence whose subject is the schedule. */
   readonly what: string;
   readonly hint: string;
@@ -47,6 +47,8 @@ export function ofSchedules(state: State, wall: number, clocks?: RunClocks): Pro
   for (const [about, schedule] of state.schedules) {
     if (problems.length === pastLimits.troublesEachMax) break;
     const stop = stopOf(schedule);
+    // The loss has its own trouble.
+    if (stop?.kind === "loss") continue;
     if (stop?.kind === "restored") restored.push(about);
     else if (stop)
       problems.push(asTrouble(problemOf(about, stop), { name: "ScheduleStopped", about }));
@@ -72,6 +74,12 @@ const byRestore: Stop = {
   hint: "skein schedule resume --restored",
 };
 
+const byLoss: Stop = {
+  kind: "loss",
+  what: "does not run until a loss of batches is acknowledged.",
+  hint: "skein journal acknowledge",
+};
+
 /** Returns a function that says why a schedule has stopped, if it has. */
 export function stopFinder(
   state: State,
@@ -85,6 +93,7 @@ export function stopFinder(
       return refused(`is paused: ${paused}.`, `skein schedule get ${shellOperand(name)}`);
     if (hasEnded(schedule)) return undefined;
     if (paused !== null) return paused === restoredReason ? byRestore : undefined;
+    if (lossPausing(state, schedule)) return byLoss;
     return (
       whyRefused(schedule, covers.get(settings.spec.by)) ??
       whyStalled(state, schedule, clocks, "bad")

@@ -11,7 +11,6 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { tokenStatus } from "../../../core/tokens/token-table.ts";
 import { createDigestMemory, digest } from "../../../core/digest.ts";
-import { pauseAll } from "../../../core/schedules/records.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { encodeBatch, newBatchId, newJournalId } from "../../../journal/batch.ts";
@@ -27,7 +26,6 @@ import { mastersDir } from "../../../lib/master-addresses.ts";
 import { openPayloadStore, type PayloadStore } from "../../../payloads/payload-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName, ownTokenName } from "../../../protocol/model/cluster.ts";
-import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { restoreFolder } from "../disk/data-dir.ts";
@@ -39,7 +37,6 @@ import type { BackupEnd } from "./backup.ts";
 import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
-import { pauseHooks } from "../../../core/hooks/change.ts";
 import { forgetStore } from "../../../core/store/change.ts";
 import { addLoss } from "../../../core/losses/apply.ts";
 import { lossTrouble, type Trouble } from "../../../core/troubles/trouble.ts";
@@ -60,15 +57,12 @@ export interface Restored {
   readonly jobs: number;
   /** The number of valid tokens and invitations that the restore has dropped. Absent if there were none. */
   readonly droppedTokens?: number;
-  /** The numbers of schedules and hooks that the restore has paused. Each is absent if there were none. */
-  readonly pausedSchedules?: number;
-  readonly pausedHooks?: number;
   /** What the cluster needs and the backup lacks. Absent if the backup is complete. */
   readonly gaps?: readonly Gap[];
   /** The names without a token in which unfinished jobs, schedules or services act. Absent if there are none. */
   readonly owners?: readonly string[];
-  /** The batch of the loss that must be acknowledged. Absent if no task is known to use `once`. */
-  readonly loss?: number;
+  /** The batch of the loss that must be acknowledged. */
+  readonly loss: number;
 }
 
 export async function restore(options: RestoreOptions): Promise<Restored> {
@@ -117,11 +111,8 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   const snapshot = join(parts, "snapshot.skein");
   const archive = await openArchive({ path, journalId });
   let droppedTokens: number;
-  let pausedSchedules: number;
-  let pausedHooks: number;
   let gaps: Gap[];
   let owners: string[];
-  let usesOnce: boolean;
   try {
     const { state, last } = await foldAll({
       snapshot: existsSync(snapshot) ? snapshot : undefined,
@@ -141,12 +132,8 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     droppedTokens = [...state.tokens.values()].filter(
       (token) => tokenStatus(token, state.wall) === "valid",
     ).length;
-    // The old cluster may still run them.
-    pausedSchedules = pauseAll(state, restoredReason);
-    pausedHooks = pauseHooks(state, restoredReason);
     const unreported = troubleOfRestore(state, Math.floor(systemClock.wall()));
     addLoss(state, unreported, { unreported });
-    usesOnce = state.onceTasks.size > 0;
     await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
     await beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
   } finally {
@@ -158,11 +145,9 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     journalId,
     jobs: await verified(dataDir, own),
     ...(droppedTokens > 0 && { droppedTokens }),
-    ...(pausedSchedules > 0 && { pausedSchedules }),
-    ...(pausedHooks > 0 && { pausedHooks }),
     ...(gaps.length > 0 && { gaps }),
     ...(owners.length > 0 && { owners }),
-    ...(usesOnce && { loss: from.index + 1 }),
+    loss: from.index + 1,
   };
 }
 
@@ -170,7 +155,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
 function troubleOfRestore({ index, wall: fromWall }: State, untilWall: number): Trouble {
   const about = String(index + 1);
   const text = `Changes made after ${sentenceTime(fromWall)} were lost: the cluster was restored from a backup.`;
-  const hint = `skein journal acknowledge ${about}`;
+  const hint = "skein journal acknowledge";
   const facts = { witness: "skein restore", leader: "", fromWall, untilWall };
   return { name: lossTrouble, about, level: "bad", text, hint, facts, since: untilWall };
 }

@@ -57,9 +57,7 @@ export interface TaskDefinition {
   readonly changes?: TaskChanges | undefined;
   setup?(ctx: unknown): unknown;
   run?(input: unknown, ctx: unknown): unknown;
-  readonly undo?: ((input: unknown, ctx: unknown, undone: unknown) => unknown) & {
-    readonly asksAboutOnce?: true;
-  };
+  readonly undo?: (input: unknown, ctx: unknown, undone: unknown) => unknown;
 }
 
 /** A failure to load a task from its module: `load_error` or `inside_task`. */

@@ -195,7 +195,8 @@ describe("a job's own step", () => {
     world.clock.pass(10);
     const later = [listed, next.id, await submit("post")];
     for (const id of later) await failed(id);
-    for (const id of [plain, ...later]) expect((await retry(id)).warnings).toBeUndefined();
+    for (const id of later) expect((await retry(id)).warnings).toBeUndefined();
+    expect(await retryInBulk(plain)).toMatchObject(refusalOf("loss at batch 7"));
   });
 
   test("the status does not advise retrying an undo that may have succeeded in a lost span", async () => {
@@ -280,7 +281,7 @@ describe("a job's own step", () => {
     await lose();
     expect(await mark(parent)).toEqual([
       continues,
-      expect.stringContaining("acknowledge 7 --dry-run"),
+      expect.stringContaining("Acknowledging the loss starts the children"),
     ]);
     expect(await mark(child)).toBeUndefined();
   });
