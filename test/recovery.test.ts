@@ -1,7 +1,7 @@
 // Recoveries, cancels of failed jobs, and the counts of failures, through the API. The tests play the attempts of w1.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { withoutDescendants } from "../src/cli/invocation/descendants.ts";
+import { inRetryOrder } from "../src/cli/invocation/retry-order.ts";
 import { inParts, jobsAtOnce } from "../src/client/bulk-parts.ts";
 import { planRecovery, runRecovery } from "../src/client/recovery.ts";
 import type { RecoveryChoices, RecoveryWait, Selection } from "../src/client/recovery.ts";
@@ -22,10 +22,13 @@ import {
 } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { specOfRow } from "../src/master/api/jobs/view.ts";
 
+const slowly = { attempts: 5, backoffMs: 3_600_000, backoffMaxMs: 3_600_000 };
+
 let world: ApiWorld;
 beforeEach(async () => {
   world = await ApiWorld.open();
-  const manifest = manifestOf(["mail", { name: "order", undo: true }]);
+  const patient = { name: "patient", undo: true, undoRetry: slowly } as const;
+  const manifest = manifestOf(["mail", { name: "order", undo: true }, patient]);
   const labels = { [stepsLabel.name]: stepsLabel.value };
   await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifest, labels);
 });
@@ -218,19 +221,14 @@ describe("a recovery", () => {
     expect((await recovery).jobs).toMatchObject([{ id: order, ok: true }]);
   });
 
-  test("retries an undo whose ordered key has passed on only if that was chosen", async () => {
+  test("leaves an undo whose ordered key has passed on, and names its command", async () => {
     const concurrency = { key: "account", hold: true };
     const order = await owing({ concurrency });
     await succeed(world, await enqueue("order", { concurrency }));
-    const refused = { undos: [{ outcome: "refused", overtaken: true }], jobs: [{ ok: false }] };
+    const message = expect.stringContaining(`skein job retry ${(await undoOf(order)).slice(0, 8)}`);
+    const refused = { undos: [{ outcome: "refused", message }], jobs: [{ ok: false }] };
     expect(await planRecovery(ask, all, restart)).toMatchObject(refused);
     expect(await recover(all, restart)).toMatchObject(refused);
-    const recovery = recover(all, { ...restart, overtakenUndos: true });
-    await endUndo(succeed);
-    expect(await recovery).toMatchObject({
-      undos: [{ outcome: "succeeded", warnings: [expect.stringContaining("could now reverse")] }],
-      jobs: [{ id: order, ok: true }],
-    });
   });
 
   test("is not the only way to retry such an undo, because `why` gives the command", async () => {
@@ -279,8 +277,6 @@ describe("a recovery", () => {
     await succeed(world, job);
     await world.call("DELETE", `/v1/jobs/${job}`);
     expect((await recover(all, {})).jobs).toEqual([]);
-    const message = expect.stringContaining("no longer retained");
-    expect((await ask(all)).items).toMatchObject([{ id, ok: false, message }]);
   });
 
   test("warns that a parent runs its cancelled child again, also in the preview", async () => {
@@ -296,14 +292,15 @@ describe("a recovery", () => {
     expect(await preview()).toEqual([expect.stringMatching(`cancelled.*${child.slice(0, 8)}`)]);
   });
 
-  test("revives a cancelled job with a failed task only if it is asked for", async () => {
+  test("does not revive a cancelled job, even if the selection asks for it", async () => {
     const id = await submitted("mail", [1, 2]);
     await fail(world, id, 0);
     await world.post(`/v1/jobs/${id}/cancel`, {});
     expect(await viewOf(world, id)).toMatchObject({ state: "failed" });
     expect((await recover(all, {})).jobs).toMatchObject([{ id, ok: false, cancelled: true }]);
-    const asked = await planRecovery(ask, { filter: "state:failed,cancelled" }, {});
-    expect(asked.jobs).toMatchObject([{ id, ok: true }]);
+    const hint = expect.stringContaining(`skein job retry ${id.slice(0, 8)} --force`);
+    for (const selection of [{ filter: "state:failed,cancelled" }, { ids: [id] }])
+      expect((await ask(selection)).items).toMatchObject([{ id, ok: false, hint }]);
   });
 
   test("does not revive a held job that is cancelled after the preview", async () => {
@@ -320,11 +317,11 @@ describe("a recovery", () => {
     const body = JSON.stringify({ queuedMax: 1, paused: true });
     await world.call("PATCH", "/v1/queues/small", { body });
     const waiting = await enqueue("mail", { queue: "small" });
-    const { json } = await world.post("/v1/jobs:retry", { ids, recover: true });
+    const { json } = await world.post("/v1/jobs:retry", { ids });
     expect(json).toMatchObject({ code: "queue_full" });
     expect(await unfinished()).toEqual([waiting]);
     await world.post(`/v1/jobs/${waiting}/cancel`, {});
-    const { items } = await ask({ ids, recover: true });
+    const { items } = await ask({ ids });
     expect(items.map(({ job }) => job)).toEqual(await unfinished());
     expect(items).toMatchObject(ids.map((id) => ({ id, ok: true })));
   });
@@ -334,7 +331,7 @@ describe("a recovery", () => {
     const body = JSON.stringify({ queuedMax: 1, paused: true });
     await world.call("PATCH", "/v1/queues/small", { body });
     await enqueue("mail", { queue: "small" });
-    await world.post("/v1/jobs:retry", { ids, recover: true });
+    await world.post("/v1/jobs:retry", { ids });
     expect(await jobsThat(world, "replaced:true")).toEqual(ids.slice(0, 1));
   });
 
@@ -371,16 +368,17 @@ describe("a recovery of jobs with an ordered key", () => {
     expect(await planRecovery(ask, all, restart)).toMatchObject({ jobs });
     expect(await recover(all, restart)).toMatchObject({ jobs });
     await succeed(world, (await unfinished())[0] ?? "");
-    const recovery = recover(all, { ...restart, overtakenUndos: true });
+    await world.post(`/v1/jobs/${await undoOf(older)}/retry`, {});
     await endUndo(succeed);
-    expect((await recovery).note).toContain("at the end of its key's line");
+    expect((await recover(all, restart)).note).toContain("at the end of its key's line");
     expect(await retried()).toEqual([older, newer]);
   });
 
   test("retries none of them ahead of one whose undo fails again", async () => {
     const older = await owing(ordered);
     await failed("mail", ordered);
-    const recovery = recover(all, { ...restart, overtakenUndos: true });
+    await world.post(`/v1/jobs/${await undoOf(older)}/retry`, {});
+    const recovery = runRecovery(ask, await planRecovery(ask, all, restart), {});
     await endUndo(fail);
     expect((await recovery).jobs).toMatchObject([{ id: older, ok: false }, behind(older)]);
     expect(await unfinished()).toEqual([]);
@@ -395,6 +393,18 @@ describe("a recovery of jobs with an ordered key", () => {
     await recover(all, {});
     expect(await retried()).toEqual([newer]);
   });
+
+  test.each([undefined, 1])(
+    "keeps their order without a client's help, in pages of %s",
+    async (limit) => {
+      const older = await failed("order", ordered);
+      await endUndo(succeed);
+      await failed("mail", ordered);
+      const { items } = await inParts((part) => ask({ ...all, ...part, ...(limit && { limit }) }));
+      expect(items).toMatchObject([{ id: older, ok: false }, behind(older)]);
+      expect(await unfinished()).toEqual([]);
+    },
+  );
 
   test("does not wait for one that was superseded", async () => {
     await failed("mail", { ...ordered, id: "7" });
@@ -449,20 +459,6 @@ describe("the cancel of a failed job", () => {
     expect((await ask({ filter: "child:true" })).items).toMatchObject([{ id: child, ok: false }]);
   });
 
-  test.each([
-    ["cancelled", () => world.post("/v1/tasks/mail/jobs/7/cancel", {})],
-    ["superseded", () => enqueue("mail", { id: "7", reuseId: true })],
-  ])("a retry that was %s keeps bulk retries from its original's children", async (text, end) => {
-    const id = await enqueue("mail", { id: "7" });
-    const child = await invoked(id, "mail");
-    for (const one of [child, id]) await fail(world, one);
-    const { json } = await world.post(`/v1/jobs/${id}/retry`, { fromStart: true });
-    await fail(world, String(json["id"]));
-    await end();
-    const message = expect.stringContaining(`which was ${text}`);
-    expect((await ask({ ids: [child] })).items).toMatchObject([{ ok: false, message }]);
-  });
-
   test("by a filter needs state:failed, and another filter says so", async () => {
     const id = await failed("mail");
     const cancel = async (filter: string) => (await world.post("/v1/jobs:cancel", { filter })).json;
@@ -475,16 +471,10 @@ describe("the cancel of a failed job", () => {
   test("by a filter spares its failed undo, which a recovery then retries", async () => {
     const order = await owing({ tenant: "acme" });
     const { json } = await world.post("/v1/jobs:cancel", { filter: "tenant:acme state:failed" });
-    const note = expect.stringContaining("Skipped 1 failed undo");
+    const note = expect.stringContaining("Skipped 1 undo");
     expect(json).toMatchObject({ items: [{ id: order }], note });
     const { undos } = await planRecovery(ask, all, restart);
     expect(undos).toMatchObject([{ undoOf: order, outcome: "planned" }]);
-  });
-
-  test("by a filter that also matches an unfinished undo says so", async () => {
-    await failed("order", { tenant: "acme" });
-    const { json } = await world.post("/v1/jobs:cancel", { filter: "tenant:acme", dryRun: true });
-    expect(json).toMatchObject({ matched: 1, note: expect.stringContaining("1 unfinished undo") });
   });
 
   test("is the reason that a recovery gives for an undo that is also overtaken", async () => {
@@ -492,7 +482,7 @@ describe("the cancel of a failed job", () => {
     const order = await owing({ concurrency });
     await succeed(world, await enqueue("order", { concurrency }));
     await world.post(`/v1/jobs/${await undoOf(order)}/cancel`, {});
-    const { undos } = await planRecovery(ask, all, { overtakenUndos: true });
+    const { undos } = await planRecovery(ask, all, {});
     expect(undos).toMatchObject([{ message: expect.stringContaining("was cancelled") }]);
   });
 
@@ -534,49 +524,138 @@ describe("a bulk retry", () => {
     const child = await childOf(root);
     const leaf = await childOf(child);
     for (const id of [leaf, child, root]) await fail(world, id);
-    return { root, leaf };
+    return { root, child, leaf };
   }
 
-  test.each(["state:failed", "state:failed replaced:false"])(
-    "of %s takes no descendant of a job on an earlier page",
-    async (filter) => {
-      const { root } = await family();
-      const { items } = await inParts((part) =>
-        ask({ filter, fromStart: true, ...part, limit: 1 }),
-      );
-      expect(items).toMatchObject([{ id: root, ok: true }]);
-    },
-  );
+  test("takes only the root of a flow, and counts the children", async () => {
+    const { root } = await family();
+    const note = expect.stringContaining("Skipped 2 children");
+    expect(await ask(all)).toMatchObject({ items: [{ id: root, ok: true }], note });
+  });
 
-  test.each([0, jobsAtOnce])(
-    "takes no grandchild with its grandparent, %i ids apart",
-    async (length) => {
-      const { root, leaf } = await family();
-      const others = Array.from({ length }, () => root);
-      const plan = await planRecovery(ask, { ids: [root, ...others.slice(1), leaf] }, {});
-      expect(plan).toMatchObject({
-        jobs: [{ id: root }],
-        note: expect.stringContaining("1 child"),
-      });
-    },
-  );
+  test("does not report the children that are named with their parents", async () => {
+    const { root, child, leaf } = await family();
+    const ids = [root, ...Array<string>(jobsAtOnce).fill(child), leaf];
+    expect((await recover({ ids }, {})).jobs).toMatchObject([{ id: root, ok: true }]);
+  });
 
-  test("of ids that the CLI starts over takes no run of a descendant", async () => {
+  test("never runs a child whose failure was handled, however it is selected", async () => {
+    const parent = await enqueue("mail");
+    const child = await invoked(parent, "mail");
+    await fail(world, child);
+    await succeed(world, parent);
+    const hint = expect.stringContaining(`skein job retry ${child.slice(0, 8)} --force`);
+    for (const body of [{ filter: "child:true" }, { filter: `parent:${parent}` }, { ids: [child] }])
+      expect((await ask(body)).items).toMatchObject([{ id: child, ok: false, parent, hint }]);
+    expect((await ask({ filter: "state:failed" })).items).toEqual([]);
+  });
+
+  test("of ids that the CLI retries one by one goes oldest first, and takes no run of a descendant", async () => {
     const { root, leaf } = await family();
-    const next = (await ask({ ids: [leaf] })).items[0]?.job ?? "";
+    const next = String((await world.post(`/v1/jobs/${leaf}/retry`, {})).json["id"]);
     const other = (await family()).leaf;
     const client = { job: (id: string) => viewOf(world, id) };
-    const kept = [other, root.slice(0, 8)];
-    expect(await withoutDescendants(client, [next, leaf, ...kept])).toEqual(kept);
+    const kept = [root.slice(0, 8), other];
+    expect(await inRetryOrder(client, [next, leaf, ...kept.toReversed()])).toEqual(kept);
   });
 
-  test("warns in its dry run about a failure that a parent has handled, even if that has failed since", async () => {
-    const parent = await enqueue("mail");
-    await fail(world, await invoked(parent, "mail"));
-    await failAfter(parent, "error ship, value refund", "other");
-    const { items } = await ask({ filter: "child:true", dryRun: true });
-    expect(items[0]?.warnings).toEqual([expect.stringMatching(/has handled.*skein job recover/)]);
+  test("from the start refuses a job whose steps no undo has reversed", async () => {
+    const [stepped, plain] = [await enqueue("mail"), await failed("mail")];
+    await failAfter(stepped, "value charge", "503");
+    expect((await ask({ ...all, fromStart: true })).items).toMatchObject([
+      { id: stepped, ok: false, hint: expect.stringContaining("--from-start") },
+      { id: plain, ok: true },
+    ]);
   });
+
+  test("creates no retry that its dependency would cancel", async () => {
+    const upstream = await enqueue("mail");
+    const spec = { task: "mail", code: { kind: "app" }, after: [{ job: upstream, mode: "all" }] };
+    const id = (await world.post("/v1/jobs", { spec, inputs: [1] })).json["id"];
+    await fail(world, upstream);
+    await expect.poll(unfinished).toEqual([]);
+    const message = expect.stringContaining(`depends on job ${upstream}`);
+    expect((await ask({ filter: "state:cancelled" })).items).toMatchObject([{ id, message }]);
+  });
+});
+
+describe("an undo in a backoff", () => {
+  async function backingOff() {
+    const order = await failed("patient");
+    const undo = await undoOf(order);
+    await fail(world, undo);
+    return { order, undo };
+  }
+
+  test("is woken by a recovery, which then retries its job", async () => {
+    const { order, undo } = await backingOff();
+    const plan = await planRecovery(ask, { ids: [order] }, restart);
+    expect(plan.undos).toMatchObject([{ jobId: undo, outcome: "planned" }]);
+    expect((await viewOf(world, undo)).phase).toBe("retrying");
+    const recovery = runRecovery(ask, plan, {});
+    await succeed(world, undo, 0, 2);
+    expect(await recovery).toMatchObject({
+      undos: [{ jobId: undo, outcome: "succeeded" }],
+      jobs: [{ id: order, ok: true }],
+    });
+  });
+
+  test("gets one try, and its next backoff is not awaited", async () => {
+    const { order, undo } = await backingOff();
+    const recovery = recover(all, restart);
+    await fail(world, undo, 0, 2);
+    expect(await recovery).toMatchObject({
+      undos: [{ outcome: "unfinished", message: expect.stringContaining("failed again") }],
+      jobs: [{ id: order, ok: false }],
+    });
+    expect(await viewOf(world, undo)).toMatchObject({ phase: "retrying", attempts: 2 });
+  });
+
+  test("is found by a filter that does not take its job", async () => {
+    const { undo } = await backingOff();
+    const recovery = recover({ filter: "task:patient/undo" }, {});
+    await succeed(world, undo, 0, 2);
+    expect((await recovery).undos).toMatchObject([{ jobId: undo, outcome: "succeeded" }]);
+  });
+
+  test("is woken together with its children", async () => {
+    const undo = await undoOf(await failed("patient"));
+    const spec = { task: "mail", code: { kind: "app" }, retry: slowly };
+    const { json } = await world.post(
+      "/v1/jobs",
+      { spec, inputs: [1] },
+      await running(world, undo),
+    );
+    const child = String(json["id"]);
+    await fail(world, child);
+    await recover(all, restart, { timeoutMs: 0 });
+    await running(world, child, 0, 2);
+  });
+});
+
+describe("a bulk cancel", () => {
+  const cancel = async (filter: string) => (await world.post("/v1/jobs:cancel", { filter })).json;
+
+  test("stops neither an undo nor its child, and says so", async () => {
+    const undo = await undoOf(await failed("order", { tenant: "acme" }));
+    const child = await invoked(undo, "mail");
+    const other = await enqueue("mail", { tenant: "acme" });
+    const note = expect.stringContaining("Skipped 2 undos");
+    expect(await cancel("tenant:acme")).toMatchObject({ items: [{ id: other }], note });
+    expect(await unfinished()).toEqual([undo, child]);
+  });
+
+  test.each([false, true])(
+    "does not mark an undo's failed child (retired: %s)",
+    async (retired) => {
+      const order = await failed("order");
+      const undo = await undoOf(order);
+      const child = await invoked(undo, "mail");
+      for (const one of [child, undo]) await fail(world, one);
+      if (retired) world.retire(child);
+      expect(await cancel("state:failed")).toMatchObject({ items: [{ id: order }] });
+    },
+  );
 });
 
 /** Records "TYPE NAME" items whose errors all say "503", and fails the job. */
@@ -608,7 +687,7 @@ describe("a replayed error", () => {
     const refused = { jobs: [{ ok: false, message: text }] };
     expect(await planRecovery(ask, all, {})).toMatchObject(refused);
     expect(await recover(all, {})).toMatchObject(refused);
-    expect((await ask(all)).items).toMatchObject([{ ok: true, warnings: [text] }]);
+    expect((await ask(all)).items).toMatchObject(refused.jobs);
   });
 
   test.each([

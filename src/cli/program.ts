@@ -415,6 +415,7 @@ const suggestions: Readonly<Record<string, string>> = {
   exec: "run",
   get: "job get",
   jobs: "job list",
+  "job recover --overtaken-undos": "skein job retry UNDO --force",
   kill: "job cancel",
   list: "job list",
   ls: "job list",

@@ -36,3 +36,8 @@ export async function byIds(
   const items = parts.flatMap((part) => part.items);
   return { matched: sum("matched"), done: sum("done"), dryRun, ...(note && { note }), items };
 }
+
+/** Why a job was refused, and what to do about it. */
+export function refusalText({ code, message = code, hint }: BulkItem): string {
+  return [message, hint].filter(Boolean).join(" ");
+}

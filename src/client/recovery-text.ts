@@ -1,6 +1,6 @@
 // How the command line and the dashboard sum up a recovery.
 
-import type { JobNames } from "../protocol/routes/bulk-view.ts";
+import type { BulkItem, JobNames } from "../protocol/routes/bulk-view.ts";
 import { plural } from "../protocol/text.ts";
 import { isOwed, type RecoveredUndo, type Recovery } from "./recovery.ts";
 
@@ -10,7 +10,8 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
     undos.filter(({ outcome }) => outcome === wanted).length;
   const retried = jobs.filter(({ ok }) => ok);
   const restarted = retried.filter(({ undone }) => undone).length;
-  const resumed = retried.length - restarted;
+  const doubted = retried.filter(isInDoubt).length;
+  const resumed = retried.length - restarted - doubted;
   const skipped = jobs.length - retried.length;
   const parts: readonly (readonly [number, (n: number) => string])[] = dryRun
     ? [
@@ -18,6 +19,7 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
         [undosThat("unfinished"), (n) => `wait for ${plural(n, "unfinished undo")}`],
         [restarted, (n) => `start ${plural(n, "undone job")} over`],
         [resumed, (n) => `resume ${plural(n, "job")}`],
+        [doubted, (n) => `retry ${plural(n, "job")} that may fail again`],
         [undosThat("refused"), (n) => `skip ${plural(n, "undo")}`],
         [skipped, (n) => `skip ${plural(n, "job")}`],
       ]
@@ -25,6 +27,7 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
         [undosThat("succeeded"), (n) => `${plural(n, "undo")} succeeded`],
         [restarted, (n) => `${plural(n, "undone job")} started over`],
         [resumed, (n) => `${plural(n, "job")} resumed`],
+        [doubted, (n) => `${plural(n, "job")} retried that may fail again`],
         [
           undos.filter(({ dismissed }) => dismissed).length,
           (n) => `${plural(n, "undo")} dismissed`,
@@ -34,6 +37,11 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
       ];
   const text = parts.flatMap(([n, say]) => (n > 0 ? say(n) : [])).join(", ");
   return `${dryRun ? "Would " : ""}${text}.`;
+}
+
+/** A warning never concerns a repeated effect, which is refused. It names an error or a missing result that the retry inherits. */
+export function isInDoubt({ ok, undone, warnings = [] }: BulkItem): boolean {
+  return ok && !undone && warnings.length > 0;
 }
 
 /** The text that follows a job's id, such as " (id 7, tenant acme)". It is empty if the job has neither. */

@@ -88,6 +88,7 @@ import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
 import { declareTasks, type DeclareTasksRequest } from "./apps/declare.ts";
 import { removeApp, type RemoveAppRequest } from "./apps/remove.ts";
+import { wakeUndo, type WakeUndoRequest } from "./undos/wake.ts";
 import { releaseParked, type ReleaseParkedRequest } from "./parking/park.ts";
 
 /** `actor` identifies the sender of a request that came through the API. */
@@ -113,6 +114,7 @@ type Command =
   | NoteAbandonRequest
   | RetryHeldRequest
   | ReleaseParkedRequest
+  | WakeUndoRequest
   | CancelJobRequest
   | CancelTaskRequest
   | MarkTaskRequest
@@ -192,6 +194,7 @@ export interface Answers {
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
   readonly retryHeld: ReturnType<typeof retryHeld>;
+  readonly wakeUndo: ReturnType<typeof wakeUndo>;
   readonly releaseParked: ReturnType<typeof releaseParked>;
   readonly save: Answer;
   readonly recordSteps: ReturnType<typeof recordSteps>;
@@ -283,6 +286,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return addProgress(turn, request);
     case "retryHeld":
       return audited(turn, request, retryHeld);
+    case "wakeUndo":
+      return wakeUndo(turn, request);
     case "releaseParked":
       return audited(turn, request, releaseParked);
     case "cancelJob":

@@ -78,23 +78,20 @@ const unlessSuperseded = z.boolean().optional().meta({
 const dryRunOfRetry = z.boolean().optional().meta({
   description: "Creates no job, and returns this one with the warnings that its retry would have.",
 });
+const onlyForPreviousRelease = z.boolean().optional().meta({
+  description: "Has no effect. A master of 0.11.0 needs it to make the same checks.",
+});
 const recoveryFields = {
   ids: z.array(jobRef).min(1).max(1_000).optional().meta({
     description: "Selects these jobs, instead of a filter.",
   }),
-  recover: z.boolean().optional().meta({
-    description:
-      "Makes one round of a recovery. It skips jobs that have a retry, and reports the undos that a job still needs instead of waiting for them. Unless the filter asks for them, it skips children.",
-  }),
-  skipCancelled: z.boolean().optional().meta({
-    description: "With `recover`: skips cancelled jobs, even if some of their tasks have failed.",
-  }),
+  recover: onlyForPreviousRelease,
+  skipCancelled: onlyForPreviousRelease,
   restartUndone: z.boolean().optional().meta({
     description: "Starts the tasks that were undone over, with new keys. The others resume.",
   }),
-  overtakenUndos: z.boolean().optional().meta({
-    description:
-      "Also retries an undo after a later job with the same id, unique name or ordered key has started.",
+  fromStart: z.boolean().optional().meta({
+    description: "Like `restartUndone`, but refuses any other job that has recorded steps.",
   }),
 };
 const ownJobs = "A submitter may change only its own jobs.";
@@ -238,14 +235,14 @@ export const routes = {
     path: "/v1/jobs:cancel",
     may: may.changeOwn,
     only: ownJobs,
-    summary: "Cancel all unfinished jobs that match a filter",
+    summary: "Cancel all unfinished jobs that match a filter, except undos and their descendants",
     body: z.strictObject({
       ...bulkBody,
       ...bulkRange,
       reason,
       skipCleanup: z.boolean().optional().meta({
         description:
-          "Skips undos and their descendants, jobs that are already being stopped, and the calling task's job and its ancestors.",
+          "Skips the jobs that are already being stopped, and the calling task's job and its ancestors.",
       }),
     }),
     answer: bulkSchema,
@@ -256,11 +253,10 @@ export const routes = {
     may: may.changeOwn,
     only: ownJobs,
     summary:
-      "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
+      "Retry the failed or held jobs that match a filter, and report the undos that must succeed first",
     body: z.strictObject({
       ...bulkBody,
       filter: bulkBody.filter.optional(),
-      fromStart: namedRetryFields.fromStart,
       ...recoveryFields,
       ...bulkRange,
       after,

@@ -88,7 +88,7 @@ test("a queue that has had no job is empty, for every kind of caller", async () 
     expect(await queue.counts()).toEqual(zeros);
     expect(await queue.list()).toEqual({ jobs: [], total: 0, next: undefined });
     expect(await queue.settings()).toMatchObject({ paused: false });
-    expect(await queue.retry()).toEqual({ done: 0, refused: [] });
+    expect(await queue.retry()).toEqual({ done: 0, refused: [], restarted: [], undos: [] });
   }
   const { id } = await jobs.enqueue("count", "new");
   expect(await jobs.job("count", id).result()).toEqual([zeros, zeros]);
@@ -320,7 +320,7 @@ test("a tenant's jobs are listed, counted, retried and cancelled in all queues",
   expect(await jobs.where({ labels: { plan: "gold", seat: 7 } }).list()).toMatchObject({
     jobs: [{ id: "vip", tenant, state: "delayed", due: expect.any(String) }],
   });
-  expect(await acme.retry()).toEqual({ done: 1, refused: [] });
+  expect(await acme.retry()).toEqual({ done: 1, refused: [], restarted: [], undos: [] });
   await reaches(jobs.queue("b"), { delayed: 2, failed: 2 });
   expect((await acme.cancel({ dryRun: true })).done).toBe(251);
   expect([(await acme.cancel()).done, (await acme.cancel()).done]).toEqual([251, 0]);
@@ -369,7 +369,7 @@ test("a retry and a recovery say that they skip a child whose parent does not ma
   await jobs.where({ tenant, task: "approve" }).cancel();
   await reaches(queue, { cancelled: 1, succeeded: 1 });
   const selected = jobs.where({ tenant, state: "cancelled" });
-  const skipped = { done: 0, note: expect.stringContaining("1 child also matched") };
+  const skipped = { done: 0, note: expect.stringContaining("Skipped 1 child") };
   expect([await selected.retry(), await selected.recover()]).toMatchObject([skipped, skipped]);
 }, 60_000);
 

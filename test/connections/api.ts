@@ -41,7 +41,7 @@ export function apiOf(jobs: Jobs, callTimeout?: number): Omit<Api, "steps"> {
     },
     send: (id) => jobs.job("idle", id).send("paid", true, limit),
     deleteAll: (queue) => jobs.queue(queue).delete({ state: "delayed" }, limit),
-    retryAll: (queue) => jobs.queue(queue).retry({ state: "cancelled" }, limit),
+    retryAll: (queue) => jobs.where({ tenant: queue }).retry(limit),
     result: (id) => jobs.job("gated", id).result(limit),
     stream: (id) => valuesOf(jobs.job("gated", id).stream()),
   };

@@ -79,7 +79,7 @@ function openClient({ url, token, callMs }: Place): Partial<Api> {
     enqueue: async (id) => (await client.enqueue({ jobs: [{ task: "idle", id }] })).items[0],
     send: async (id) => (await client.sendNamedEvent({ task: "idle", id }, "paid")).outcome,
     deleteAll: (queue) => client.deleteJobs({ filter: `queue:${queue}` }),
-    retryAll: (queue) => client.retryJobs({ filter: `queue:${queue} state:cancelled` }),
+    retryAll: (queue) => client.retryJobs({ filter: `tenant:${queue} state:failed` }),
     async result(id) {
       for (;;) {
         const { result } = await client.namedResult("gated", id, { waitMs: 10_000 });

@@ -70,18 +70,16 @@ export const calls: Partial<Record<keyof Api, Prepare>> = {
 
   async retryAll(site, queue) {
     const older = numbered(queue, bulkJobs);
+    await failAll(site, { queue, tenant: queue }, older);
     await site.jobs.queue(queue).set({ paused: true });
-    await park(site, queue, older);
-    await site.admin.cancelJobs({ filter: `queue:${queue}` });
+    const late = `${queue}-late`;
     return {
       request: bulkChange,
-      async meanwhile() {
-        await park(site, queue, [`${queue}-newer`]);
-        await site.jobs.job("idle", `${queue}-newer`).cancel();
-      },
+      meanwhile: () => failAll(site, { queue: late, tenant: queue }, [late]),
       async check(returned) {
         const retries = await idsOf(site, `queue:${queue} state:unfinished`);
         expect(retries.toSorted(), "the retries").toEqual(older.toSorted());
+        expect(await idsOf(site, `queue:${late} retried:true`), "newer jobs").toEqual([]);
         expect(returned).toHaveProperty("done", bulkJobs);
       },
     };
@@ -118,10 +116,16 @@ export const calls: Partial<Record<keyof Api, Prepare>> = {
   },
 };
 
-const bulkChange = /^(?!.*"dryRun":true).*"filter"/s;
+const bulkChange = /^(?!.*"dryRun":true).*"(filter|ids)"/s;
 
 function park({ jobs }: Site, queue: string, ids: readonly string[]): Promise<unknown> {
   return jobs.enqueueMany(ids.map((id) => ({ task: "idle", id, queue, ...parked })));
+}
+
+async function failAll(site: Site, where: object, ids: readonly string[]): Promise<void> {
+  const retry = { attempts: 1 };
+  await site.jobs.enqueueMany(ids.map((id) => ({ task: "broken", id, ...where, retry })));
+  await Promise.allSettled(ids.map((id) => site.jobs.job("broken", id).result()));
 }
 
 /** Returns the callers' ids, oldest first. */

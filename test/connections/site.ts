@@ -35,6 +35,7 @@ export async function openSite(masters: number, hasTls: boolean) {
   });
   const worker = createWorker({ app: "shop", url: urls.join(), token, callTimeout: "1m" });
   worker.handle(gated).handle(defineTask({ name: "idle", run: () => null }));
+  worker.handle(defineTask({ name: "broken", run: () => Promise.reject(new Error("down")) }));
   await worker.setConcurrency({ queue: "default" }, 200).start();
 
   return {

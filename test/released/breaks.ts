@@ -59,6 +59,10 @@ export const breaks: readonly Break[] = [
     declaration: ["worker/hosted/types.d.ts", /(?<=readonly kind: "warning")/, ' | "parked"'],
   },
 
+  { name: "--overtaken-undos", offers: / --overtaken-undos$/ },
+  { name: "overtakenUndos", offers: /^POST \/v1\/jobs:retry .*\.overtakenUndos / },
+  { name: "ancestors", offers: /^POST \/v1\/jobs:\w+ .*\.(overtaken|ancestors)\b/ },
+
   { name: "BufferJson", types: ["read BufferJson"] },
   { name: "EventName", types: ["read EventName"] },
   { name: "WholeClient", types: ["read WholeClient"] },

@@ -1,8 +1,10 @@
-// skein job recover
+// skein job recover, which is also what `skein job retry` does with a filter or several ids.
 
 import type { Command } from "commander";
 import type { RecoveredUndo, Recovery, RecoveryChoices } from "../../client/recovery.ts";
+import type { Client, JobView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { hasTerm } from "../../protocol/filter-fields.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
@@ -12,51 +14,76 @@ import { bulkOptions } from "../invocation/lists.ts";
 import { clusterOptions, described, dryRunOption, jsonOption } from "../invocation/options.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 
-interface RecoverOptions extends ClusterOptions, BulkOptions, RecoveryChoices {
+export interface RecoverOptions extends ClusterOptions, BulkOptions, RecoveryChoices {
   readonly timeout?: string;
 }
+
+const namesSpared = /^(state:.*\bcancelled\b|child:true|parent:)/;
+/** More cancelled jobs than this are only counted. */
+const cancelledShownMax = 10;
 
 export function defineRecover(recover: Command, cli: Cli): void {
   const about =
     "Retry failed jobs after an outage, their failed undos first.\n" +
-    "Each failed undo is retried once. When the undos have finished, the jobs resume with their completed steps and keys, oldest first.\n" +
+    "Each undo that has failed or is in a backoff is tried now. When the undos have finished, the jobs resume with their completed steps and keys, oldest first.\n" +
     "A job that was undone can only start over, which requires --restart-undone.\n" +
-    "A job that could only replay its error is skipped, with the command that runs the failed step again.\n" +
-    "Jobs that have a retry are skipped, so the command is safe to repeat. Cancelled jobs and children are skipped unless the filter names them.";
+    "It skips children, and any job that was cancelled or superseded or could only fail again, and names the command that runs it.\n" +
+    "Jobs that have a retry are skipped, so the command is safe to repeat.";
   described(recover, about, [
     "skein job recover --filter 'queue:orders ended>2h' --restart-undone --dry-run",
     "skein job recover --filter 'queue:orders ended>2h' --restart-undone",
     "skein job recover 4f2a",
   ]);
-  bulkOptions(recover.argument("[job...]", 'ids, or "-" for ids on stdin'))
-    .option("--restart-undone", "start the undone jobs over, with new keys")
-    .option(
-      "--overtaken-undos",
-      "also retry undos whose id, unique name or ordered key a later job has taken",
-    )
-    .option("--timeout <time>", "how long to wait for the undos (default: 5m)");
+  recoveryOptions(recover.argument("[job...]", 'ids, or "-" for ids on stdin'));
   clusterOptions(jsonOption(dryRunOption(recover))).action(
-    async (words: readonly string[], options: RecoverOptions) => {
-      const { dryRun, undos, jobs, note } = await run(words, options, cli);
-      const recovery = { dryRun, undos, jobs, note };
-      if (!dryRun) cli.exitCode = exitCodeOf(recovery);
-      if (options.json) cli.json(recovery);
-      else await show(recovery, options, cli);
-    },
+    (words: readonly string[], options: RecoverOptions) => retryInBulk(words, options, cli, "jobs"),
   );
 }
 
-async function run(words: readonly string[], options: RecoverOptions, cli: Cli): Promise<Recovery> {
+export function recoveryOptions(command: Command): Command {
+  return bulkOptions(command)
+    .option("--restart-undone", "start the undone jobs over, with new keys")
+    .option("--timeout <time>", "how long to wait for the undos (default: 5m)");
+}
+
+/** `list` is the field that has the jobs in the command's JSON. */
+export async function retryInBulk(
+  words: readonly string[],
+  options: RecoverOptions,
+  cli: Cli,
+  list: "jobs" | "items",
+): Promise<void> {
   const { checkSelection } = await import("../invocation/bulk-jobs.ts");
+  checkSelection(words, options);
+  const client = await cli.client(options);
+  const { dryRun, undos, jobs, note } = await run(words, options, client, cli);
+  const recovery = { dryRun, undos, jobs, note };
+  if (!dryRun) cli.exitCode = exitCodeOf(recovery, options);
+  if (!options.json) return show(recovery, options, cli);
+  if (list === "jobs") return cli.json(recovery);
+  const done = dryRun ? 0 : jobs.filter(({ ok }) => ok).length;
+  if (options.filter !== undefined)
+    return cli.json({ matched: jobs.length, done, dryRun, items: jobs, undos, note });
+  // As for a single id, the items are jobs.
+  const items: JobView[] = [];
+  for (const { id, ok, job = id } of jobs)
+    if (ok) items.push(await client.job(job, { signal: cli.io.signal }));
+  cli.json({ dryRun, items, refused: jobs.filter(({ ok }) => !ok), undos, note });
+}
+
+async function run(
+  words: readonly string[],
+  options: RecoverOptions,
+  client: Client,
+  cli: Cli,
+): Promise<Recovery> {
   const { idsFrom } = await import("../invocation/bulk.ts");
   const { parseDuration } = await import("../../protocol/data/duration.ts");
   const { planRecovery, runRecovery } = await import("../../client/recovery.ts");
-  checkSelection(words, options);
   const { filter, expect, timeout } = options;
   const timeoutMs = timeout === undefined ? undefined : parseDuration(timeout, "--timeout");
   const selection =
     filter === undefined ? { ids: (await idsFrom(words, cli)).map(jobArgument) } : { filter };
-  const client = await cli.client(options);
   const { signal } = cli.io;
   const ask = (body: object) => client.retryJobs(body, { signal });
   const plan = await planRecovery(ask, selection, options);
@@ -77,40 +104,50 @@ async function run(words: readonly string[], options: RecoverOptions, cli: Cli):
   return runRecovery(ask, plan, { timeoutMs, signal, onWait }).finally(() => cli.progress(""));
 }
 
-function exitCodeOf({ undos, jobs }: Recovery): number {
+/** Leaving a cancelled job or a child is a failure only if the user has asked for such jobs. */
+function exitCodeOf({ undos, jobs }: Recovery, { filter }: RecoverOptions): number {
+  const asksForAll = filter === undefined || hasTerm(filter, namesSpared);
   if (undos.some(({ outcome }) => outcome === "unfinished")) return exitCodes.timeout;
   const results = [
     ...undos.filter(({ dismissed }) => !dismissed).map(({ outcome }) => outcome === "succeeded"),
-    ...jobs.filter(({ cancelled }) => !cancelled).map(({ ok }) => ok),
+    ...jobs
+      .filter(({ cancelled, parent }) => asksForAll || !(cancelled ?? parent))
+      .map(({ ok }) => ok),
   ];
   if (!results.includes(false)) return exitCodes.ok;
   return results.includes(true) ? exitCodes.partly : exitCodes.failed;
 }
 
-/** As with `job retry`, stdout gets the ids of the new jobs. A dry run prints its plan there. */
-async function show(recovery: Recovery, choices: RecoveryChoices, cli: Cli): Promise<void> {
+/** Stdout gets the ids of the new jobs. A dry run prints its plan there. */
+async function show(recovery: Recovery, options: RecoverOptions, cli: Cli): Promise<void> {
   const { sayAbout } = await import("../invocation/bulk-jobs.ts");
-  const { namesText, recoverySummary } = await import("../../client/recovery-text.ts");
+  const { offersRestart } = await import("../../client/recovery.ts");
+  const { isInDoubt, namesText, recoverySummary } = await import("../../client/recovery-text.ts");
   const { dryRun, undos, jobs, note } = recovery;
   for (const undo of undos) showUndo(undo, namesText(undo), dryRun, cli);
+  const cancelled = jobs.filter((item) => item.cancelled).length;
+  const countsCancelled = cancelled > cancelledShownMax;
   for (const item of jobs) {
+    if (item.cancelled && countsCancelled) continue;
     if (item.job) cli.print(`${item.job}\n`);
-    const [action, names] = [item.undone ? "start over" : "resume", namesText(item)];
+    const action = item.undone ? "start over" : isInDoubt(item) ? "retry" : "resume";
+    const names = namesText(item);
     if (dryRun && item.ok) cli.print(`${item.id}  ${action}${names}\n`);
     sayAbout(item, cli, shortId(item.id) + names);
   }
+  if (countsCancelled)
+    cli.say(
+      `${cli.err.symbols.warn} ${count(cancelled)} jobs were cancelled. To run them anyway, pipe their ids into \`skein job retry - --force\`.`,
+    );
   if (note !== undefined) cli.say(note);
-  const isInDoubt = jobs.some(({ undone, warnings }) => !undone && warnings?.length);
   const isClean =
     !dryRun &&
-    !isInDoubt &&
-    exitCodeOf(recovery) === exitCodes.ok &&
-    jobs.length + undos.length > 0;
+    !jobs.some(isInDoubt) &&
+    exitCodeOf(recovery, options) === exitCodes.ok &&
+    (undos.length > 0 || jobs.some(({ ok }) => ok));
   cli.say(`${isClean ? `${cli.err.symbols.ok} ` : ""}${recoverySummary(recovery)}`);
-  if (!choices.restartUndone && jobs.some(({ undone, cancelled }) => undone && !cancelled))
+  if (offersRestart(recovery, options))
     cli.say("To start the undone jobs over with new keys, add --restart-undone.");
-  if (undos.some(({ overtaken }) => overtaken))
-    cli.say("If the refused undos cannot harm the later jobs, add --overtaken-undos.");
   const owed = undos.find(({ outcome }) => outcome === "failed" || outcome === "unfinished");
   if (!owed || dryRun) return;
   const why = `skein why ${shortId(owed.jobId ?? owed.undoOf)}`;

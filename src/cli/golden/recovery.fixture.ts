@@ -41,7 +41,7 @@ export function recoveryRound({ ids, dryRun = false, restartUndone }: RecoveryRe
     {
       id: overtaken,
       isUndo: true,
-      overtaken: true,
+      hint: "If that is safe, use `skein job retry b3000000 --force`.",
       ...refusal(`Job ${overtaken} could now reverse the work of job ${idOf("c1")}.`),
     },
   ];

@@ -1,8 +1,8 @@
 // Applies one change to all jobs that match a filter. Only --expect ties it to a count, because the count of a
 // flood is never the same twice.
 
+import { refusalText } from "../../client/bulk-parts.ts";
 import type { BulkView } from "../../client/index.ts";
-import { shellWord } from "../../protocol/command-line.ts";
 import type { BulkItem } from "../../protocol/routes/bulk-view.ts";
 import type { Cli } from "./cli.ts";
 import { usageError } from "../text/errors.ts";
@@ -63,7 +63,6 @@ export async function changeMatching(
   showChange(view, options, change, cli);
   if (json) return;
   if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
-  suggestRecovery(view, filter, cli);
 }
 
 /** Prints a response or its dry run, except for the note, and sets the exit code. */
@@ -73,9 +72,7 @@ export function showChange(
   { verb, done }: Change,
   cli: Cli,
 ): void {
-  // Skipping a job that was cancelled is what its owner has asked for.
-  const wanted = view.matched - view.items.filter(({ cancelled }) => cancelled).length;
-  if (!view.dryRun && view.done < wanted)
+  if (!view.dryRun && view.done < view.matched)
     cli.exitCode = view.done > 0 ? exitCodes.partly : exitCodes.failed;
   if (json) return cli.json(view);
   if (view.matched === 0) return cli.say(`No matching job can be ${done}.`);
@@ -86,27 +83,14 @@ export function showChange(
     const some = refused.length > 0 ? `${count(view.matched - refused.length)} of ` : "";
     return cli.say(`Would ${verb} ${some}${plural(view.matched, "job")}.`);
   }
-  for (const item of view.items) {
-    if (item.job !== undefined) cli.print(`${item.job}\n`);
-    sayAbout(item, cli);
-  }
-  const isInDoubt = view.items.some(({ job, warnings }) => job && warnings?.length);
-  const sign = isInDoubt ? "" : `${cli.err.symbols.ok} `;
-  if (view.done > 0) cli.say(`${sign}${plural(view.done, "job")} ${done}.`);
+  for (const item of view.items) sayAbout(item, cli);
+  if (view.done > 0) cli.say(`${cli.err.symbols.ok} ${plural(view.done, "job")} ${done}.`);
 }
 
 /** Says why a job is refused, or what it is warned of. */
 export function sayAbout(item: BulkItem, cli: Cli, name = shortId(item.id)): void {
-  const { ok, message, code, cancelled, warnings = [] } = item;
+  const { ok, cancelled, warnings = [] } = item;
   const { fail, warn } = cli.err.symbols;
-  if (!ok) cli.say(`${cancelled ? warn : fail} ${name}: ${message ?? code ?? ""}`);
+  if (!ok) cli.say(`${cancelled ? warn : fail} ${name}: ${refusalText(item)}`);
   for (const warning of warnings) cli.say(`${warn} ${name}: ${warning}`);
-}
-
-function suggestRecovery({ items }: BulkView, filter: string, cli: Cli): void {
-  if (!items.some(({ ok, undone, cancelled }) => undone && !ok && !cancelled)) return;
-  cli.sayNext("A job with an undo can only start over, once that undo has succeeded.", [
-    "preview",
-    `skein job recover --filter ${shellWord(filter)} --restart-undone --dry-run`,
-  ]);
 }

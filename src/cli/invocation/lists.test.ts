@@ -79,7 +79,7 @@ test("what the master says of a filter is told, with exit 2", async () => {
 
 const [a, b] = [fakeJob().id, "00000000000000bb"];
 const bulk = (body: string, more: object = {}) => {
-  const { dryRun } = JSON.parse(body) as { dryRun: boolean };
+  const { dryRun = false } = JSON.parse(body) as { dryRun?: boolean };
   const items = [a, b].map((id) => ({ id, ok: true }));
   return { matched: 2, done: dryRun ? 0 : 2, dryRun, items, ...(!dryRun && more) };
 };
@@ -104,17 +104,35 @@ test("a bulk cancel looks first, and then changes what it has counted", async ()
   ]);
 });
 
-test("a bulk retry names what it made, and what it could not do", async () => {
-  const items = [
-    { id: a, ok: true, job: "00000000000000cc" },
-    { id: b, ok: false, code: "archive_gone", message: "It is gone." },
-  ];
+test.each(["job retry --filter state:failed", `job retry ${a} ${b}`, `job recover ${a} ${b}`])(
+  "%s names what it made, and what it could not do",
+  async (command) => {
+    const items = [
+      { id: a, ok: true, job: "00000000000000cc" },
+      { id: b, ok: false, code: "archive_gone", message: "It is gone.", hint: "Submit it." },
+    ];
+    await using cluster = await fakeCluster({
+      "POST /v1/jobs:retry": ({ body }) => ({ ...bulk(body, { done: 1, items }), upTo: 2 }),
+    });
+    expect(await cluster.run(command)).toEqual({
+      code: 8,
+      stdout: "00000000000000cc\n",
+      stderr: "✖ 00000000: It is gone. Submit it.\n1 job resumed, 1 job skipped.\n",
+    });
+  },
+);
+
+test.each([
+  ["state:failed", 0],
+  ["state:cancelled", 1],
+])("a bulk retry of %s that finds only cancelled jobs exits with %i", async (filter, code) => {
+  const items = Array.from({ length: 11 }, (_, i) => ({ id: `${i}`, ok: false, cancelled: true }));
   await using cluster = await fakeCluster({
-    "POST /v1/jobs:retry": ({ body }) => bulk(body, { done: 1, items }),
+    "POST /v1/jobs:retry": () => ({ matched: 11, done: 0, dryRun: true, items, upTo: 11 }),
   });
-  expect(await cluster.run("job retry --filter state:failed")).toMatchObject({
-    stdout: "00000000000000cc\n",
-    stderr: "✖ 00000000: It is gone.\n✔ 1 job retried.\n",
+  expect(await cluster.run(`job retry --filter ${filter}`)).toMatchObject({
+    code,
+    stderr: expect.stringMatching(/^! 11 jobs were cancelled.*retry - --force`.\n11 jobs skipped/),
   });
 });
 

@@ -10,7 +10,7 @@ import { producerPaths } from "../paths.ts";
 import { unlessMissing } from "./named-job.ts";
 import type { NamedQueue } from "./queue-types.ts";
 import { callsOf } from "./requests.ts";
-import { deleteJobs, listJobs, recoverJobs, retryJobs } from "./selected-jobs.ts";
+import { deleteJobs, listJobs, retryJobs } from "./selected-jobs.ts";
 import { allStates, filterOf, nameHint, oneOf, type Selection } from "./selection-filter.ts";
 import { queueSignatures } from "./signatures.ts";
 import type { SendNamed } from "./tries.ts";
@@ -25,6 +25,11 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
   const within = (given: Selection): Selection => {
     if ("queue" in given) throw invalid("Unknown option queue.", "Use jobs.where({ queue }).");
     return { ...given, queue: name };
+  };
+  const retry: NamedQueue["retry"] = async (request = {}, options) => {
+    const { restartUndone, fromStart, dryRun, timeout, ...given } = request;
+    const how = { ...options, restartUndone, fromStart, dryRun, timeout };
+    return retryJobs(calls, within(given), how);
   };
   const queue: NamedQueue = {
     name,
@@ -54,12 +59,8 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
       const stallAfterMs = msOf(stallAfter, "stallAfter");
       await change("PATCH", path, { ...kept, stallAfterMs, ...rest }, options);
     },
-    retry: async ({ fromStart, dryRun, ...given } = {}, options) =>
-      retryJobs(calls, within(given), { ...options, fromStart, dryRun }),
-    async recover({ restartUndone, overtakenUndos, dryRun, timeout, ...given } = {}, options) {
-      const how = { ...options, restartUndone, overtakenUndos, dryRun, timeout };
-      return recoverJobs(calls, within(given), how);
-    },
+    retry,
+    recover: retry,
     async delete(given, options) {
       if (!given?.state) throw invalid("delete needs a state.", oneOf(allStates));
       return deleteJobs(calls, within(given), options);

@@ -67,8 +67,7 @@ export const namedJobSignatures = {
 
 const filter = ifUnknown("validate", without(selectionNames, "queue"));
 const page = names("after", "limit", "oldestFirst");
-const retry = names("fromStart", "dryRun");
-const recover = names("restartUndone", "overtakenUndos", "timeout", "dryRun");
+const retry = names("restartUndone", "fromStart", "timeout", "dryRun");
 const settings = names(
   "paused",
   "runningMax",
@@ -85,7 +84,7 @@ export const queueSignatures = {
   settings: [call],
   set: [ifUnknown("validate", settings), call],
   retry: [{ ...filter, ...retry }, call],
-  recover: [{ ...filter, ...recover }, call],
+  recover: [{ ...filter, ...retry }, call],
   delete: [filter, call],
 } as const satisfies Signatures<NamedQueue>;
 
@@ -97,5 +96,5 @@ export const selectionSignatures = {
   count: [strictCall],
   cancel: [{ reason: true, dryRun: true, ...strictCall }],
   retry: [{ ...retry, ...strictCall }],
-  recover: [{ ...recover, ...strictCall }],
+  recover: [{ ...retry, ...strictCall }],
 } as const satisfies Signatures<SelectedJobs>;

@@ -78,13 +78,13 @@ test("a bulk retry makes one job of each that did not succeed, once for one key"
   expect(items(first).map(({ id }) => id)).toEqual([a, b]);
   await world.restartApi();
   const again = await world.post("/v1/jobs:retry", body, { headers });
-  expect(items(again)).toEqual(items(first));
+  expect(items(again)).toEqual(items(first).map(({ id, ok, job }) => ({ id, ok, job })));
   const made = await world.get(`/v1/jobs/${String(items(first)[0]?.["job"])}`);
   expect(made.json).toMatchObject({ retryOf: a, tasks: 1 });
   expect((await list("/v1/jobs")).json["total"]).toBe(5);
 });
 
-test("a flood is listed to its end, cancelled while it goes on, and retried once", async () => {
+test("a flood is listed to its end, cancelled while it goes on, and not revived in bulk", async () => {
   const submit = () => world.submit([1], {}, gpu);
   for (let i = 0; i < 11; i++) await Promise.all(Array.from({ length: 100 }, submit));
   const first = await list("/v1/jobs", { limit: "1000" });
@@ -103,11 +103,8 @@ test("a flood is listed to its end, cancelled while it goes on, and retried once
   await flooding;
   expect(json["done"]).toBeGreaterThanOrEqual(1_100);
   expect(json["matched"]).toBe(json["done"]);
-  const { matched, upTo } = (await world.post("/v1/jobs:retry", { filter, dryRun: true })).json;
-  expect(matched).toBe(json["done"]);
-  // Jobs that fail after the dry run may be the retries of this very request.
-  await world.post(`/v1/jobs/${await submit()}/cancel`, {});
-  expect((await world.post("/v1/jobs:retry", { filter, upTo })).json["done"]).toBe(matched);
+  const revival = await world.post("/v1/jobs:retry", { filter: `${filter} state:cancelled` });
+  expect(revival.json).toMatchObject({ matched: json["done"], done: 0 });
 }, 120_000);
 
 test("what a dashboard or a scraper polls does not visit the jobs that only wait", async () => {

@@ -12,6 +12,8 @@ const owedUndoSchema = lazyObject(() => ({
   ...undoSchema.shape,
   of: z.string(),
   ...namesShape,
+  /** Set if it has failed and is waiting to be retried: the time until then. */
+  backoffMs: z.number().optional(),
 }));
 export type OwedUndoView = z.infer<typeof owedUndoSchema>;
 
@@ -32,7 +34,7 @@ export const bulkSchema = lazyObject(() => ({
     z.object({
       id: z.string(),
       ok: z.boolean(),
-      /** For a retry: the new job. */
+      /** For a retry: the new job, or the same one if it was held or in a backoff. */
       job: z.string().optional(),
       code: z.string().optional(),
       message: z.string().optional(),
@@ -42,21 +44,19 @@ export const bulkSchema = lazyObject(() => ({
       warnings: z.array(z.string()).optional(),
       /** For a retry: a task of the job has an undo, so that task can only start over. */
       undone: z.literal(true).optional(),
-      /** For a retry: it is skipped because the job was cancelled after it had failed, or for `skipCancelled`. */
+      /** For a retry: it is skipped because a person has cancelled the job. */
       cancelled: z.literal(true).optional(),
-      /** With `recover`: the undos that must succeed before the job is retried. For an undo, they include its own latest run. */
+      /** For a retry: the undos that must succeed before the job is retried. For an undo, they include its own latest run. */
       undos: z.array(owedUndoSchema).optional(),
-      /** With `recover`: the job is an undo. */
+      /** For a retry: the job is an undo. */
       isUndo: z.literal(true).optional(),
-      /** With `recover`: this undo is retried only with `overtakenUndos`. */
-      overtaken: z.literal(true).optional(),
-      /** With `recover`: the job's number, which is its place in the order of the retries. */
+      /** For a retry: the job's number, which is its place in the order of the retries. */
       number: z.int().optional(),
-      /** With `recover`: the ordered key in whose line the retry takes a place. Absent if the job was superseded. */
+      /** For a retry: the ordered key in whose line the retry takes a place. Absent if the job was superseded. */
       heldKey: z.string().optional(),
-      /** For a dry run with `recover` and `ids`: all runs of the job's ancestors, which another request may name. */
-      ancestors: z.array(z.string()).optional(),
-      /** With `recover`: the job's names. */
+      /** For a retry: it is skipped because it is a child of this job. */
+      parent: z.string().optional(),
+      /** For a retry: the job's names. */
       ...namesShape,
     }),
   ),

@@ -130,11 +130,6 @@ function Choices(props: {
       applies: plan.jobs.some(({ undone, cancelled }) => undone && !cancelled),
       text: "Start the undone jobs over. All their steps run again, with new keys.",
     },
-    {
-      name: "overtakenUndos",
-      applies: plan.undos.some(({ overtaken }) => overtaken),
-      text: "Retry undos that a later job has overtaken. They could reverse its work.",
-    },
   ] as const;
   return offers
     .filter(({ name, applies }) => applies || name in choices)

@@ -1,20 +1,23 @@
-// Decides how a bulk request retries one job, and reports what a recovery needs to know about it (I21).
+// Decides whether a bulk retry may take one job, and reports what the client of a recovery needs to know about it (I21).
+// A bulk retry never forces, so whatever the lineage's verdict refuses is left too.
 
 import { saysCancelled } from "../../../core/explain/stopped.ts";
 import { orderedKeyOf } from "../../../core/settling/ordered-keys.ts";
+import { undoBackoffMs } from "../../../core/undos/wake.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
-import type { BulkItem, JobNames, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
-import type { JobView } from "../../../protocol/views.ts";
+import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
+import type { UndoView } from "../../../protocol/apps/step-views.ts";
+import { shortId } from "../../../protocol/text.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
-import { ancestorsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
+import { originalsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
 import { failedTasks, jobWithId } from "../../lineage/load.ts";
 import { verdict } from "../../lineage/verdict.ts";
-import { decodeJob } from "../../storage/archive/job-json.ts";
+import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { mayHaveUndos, openUndo, openUndos, undoOfTask } from "../records/undo-views.ts";
-import { handledWarning, runsAbove } from "./bulk-ancestors.ts";
 import { tried } from "./bulk.ts";
+import { resolveAfter } from "./dependencies.ts";
 import type { Match } from "./list.ts";
 import { seeJob, storedJob } from "./lookup.ts";
 import type { BulkChoices } from "./retry.ts";
@@ -22,86 +25,66 @@ import { jobView, viewOfRow } from "./view.ts";
 import { loadForRetry } from "./retrying/findings.ts";
 import { checkOnceAfterUndos } from "./retrying/runs.ts";
 
-type Body = Call<"retryJobs">["body"];
+type Body = Pick<Call<"retryJobs">["body"], "fromStart" | "restartUndone" | "dryRun">;
 type Act = (how: BulkChoices) => Promise<Partial<BulkItem>>;
 
-/** Calls `retry`, which retries the job or checks that it could, unless an undo rules that out for now. */
+/** Calls `act`, which retries the job or checks that it could, unless that is ruled out. */
 export async function withFindings(
   context: ApiContext,
   match: Match,
-  body: Body,
-  retry: Act,
+  { fromStart, restartUndone = fromStart, dryRun }: Body,
+  act: Act,
 ): Promise<BulkItem> {
-  const act = warningIfHandled(context, match, retry);
-  const { fromStart, recover, restartUndone, overtakenUndos } = body;
-  const see = () => seeJob(context, match.number, jobView, viewOfRow);
-  if (!recover && !restartUndone && !overtakenUndos) {
-    // A plain retry reads nothing more, unless it is refused.
-    const item = await tried(match, () => act({ fromStart, unlessSuperseded: true }));
-    return item.code === "conflict" ? { ...item, ...(await marksOf(context, await see())) } : item;
-  }
-  const job = await see();
-  const isSkipped = body.skipCancelled && job.ended !== null && wasCancelled(job);
-  const marks = {
-    ...(await marksOf(context, job)),
-    ...(isSkipped && { cancelled: true as const }),
+  const { master } = context;
+  const job = await seeJob(context, match.number, jobView, viewOfRow);
+  const { id, number, callerId, tenant, ended, undoOf } = job;
+  const undone = ended !== null && (await hasUndo(master, number));
+  const isCancelled =
+    ended !== null && Boolean(job.cancelledAfterFailure ?? saysCancelled(job.reason));
+  const about = {
+    number,
+    callerId,
+    tenant,
+    ...(undone && { undone }),
+    ...(isCancelled && { cancelled: isCancelled }),
   };
   const how = {
-    fromStart,
-    unlessFutile: recover,
-    restartUndone: restartUndone && marks.undone,
-    unlessSuperseded: !(job.undoOf && overtakenUndos && !marks.cancelled),
+    unlessFutile: true,
+    unlessSuperseded: true,
+    restartUndone: restartUndone && undone,
   };
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
-  const isHeld = job.ended === null && !job.undoOf;
-  const { number, callerId, tenant } = job;
-  const about = recover ? { ...marks, number, callerId, tenant } : marks;
-  if (!recover || isHeld) return { ...(await tried(match, () => act(how))), ...about };
-  const stored = await storedJob(context, job.number);
-  const lineage = await loadForRetry(context.master, stored);
-  const { own, needed } = await owedUndos(context, job, lineage);
+  if (ended === null && !undoOf) return { ...(await tried(match, () => act(how))), ...about };
+  const stored = await storedJob(context, number);
+  const lineage = await loadForRetry(master, stored);
+  const { own, needed } = await owedUndos(context, stored, lineage);
+  const parent = parentOf(lineage);
   const item = await tried(match, async () => {
-    if (isSkipped) throw new SkeinError("conflict", `Job ${job.id} was cancelled.`);
-    const mayResume = !marks.undone || restartUndone;
+    if (parent !== undefined) throw isChild(id, parent);
+    if (isCancelled && !stored.incomplete)
+      throw wasCancelled(id, job.cancelledAfterFailure !== undefined);
+    await checkUpstream(context, stored);
+    if (fromStart && !undone && !undoOf) await checkNothingRecorded(context, stored);
+    const mayResume = !undone || restartUndone;
     if (needed.length === 0 && mayResume) return act(how);
-    const warnings = checkAfterUndos(lineage, how);
-    if (!mayResume) throw mustStartOver(job);
-    if (!body.dryRun) throw stillOwed(job, needed);
-    await checkOnceAfterUndos(context.master, stored);
+    const warnings = checkAfterUndos(lineage);
+    if (!mayResume) throw mustStartOver(id);
+    if (!dryRun) throw stillOwed(id, needed);
+    await checkOnceAfterUndos(master, stored);
     return warnings.length > 0 ? { warnings } : {};
   });
   const undos = [...needed, ...own];
-  const isOvertaken = !item.ok && !overtakenUndos && !marks.cancelled && hasOvertaker(lineage);
-  // No recovery will retry a superseded job, so no other job should wait for it.
-  const heldKey = lineage.job.successor === undefined ? orderedKeyOf(stored.spec) : undefined;
-  const ancestors = body.ids && body.dryRun ? await runsAbove(context, match) : [];
+  // No bulk retry will take these jobs, so no other job should wait for them.
+  const isInLine = !undoOf && parent === undefined && lineage.job.successor === undefined;
+  const heldKey = isInLine ? orderedKeyOf(stored.spec) : undefined;
   return {
     ...item,
-    ...(ancestors.length > 0 && { ancestors: ancestors.map(({ id }) => id) }),
     ...about,
+    ...(parent !== undefined && { parent }),
     ...(heldKey !== undefined && { heldKey }),
     ...(undos.length > 0 && { undos }),
-    ...(job.undoOf && { isUndo: true, ...(isOvertaken && { overtaken: true }) }),
+    ...(undoOf && { isUndo: true }),
   };
-}
-
-function warningIfHandled(context: ApiContext, match: Match, retry: Act): Act {
-  return async (how) => {
-    const handled = await handledWarning(context, match);
-    const item = await retry(how);
-    return handled.length > 0
-      ? { ...item, warnings: [...(item.warnings ?? []), ...handled] }
-      : item;
-  };
-}
-
-function wasCancelled({ state, reason }: JobView): boolean {
-  return state === "cancelled" || saysCancelled(reason);
-}
-
-async function marksOf({ master }: ApiContext, job: JobView): Promise<Partial<BulkItem>> {
-  const undone = job.ended !== null && (await hasUndo(master, job.number));
-  return { ...(undone && { undone }), ...(job.cancelledAfterFailure && { cancelled: true }) };
 }
 
 /** It asks the tasks, because retention may remove the job of an undo before the job that it has undone. */
@@ -115,42 +98,79 @@ async function hasUndo(master: ApiContext["master"], job: number): Promise<boole
 }
 
 /** `needed` must succeed before the job is retried. If the job is an undo, `own` has its latest run. */
-function owedUndos({ master }: ApiContext, { undoOf }: JobView, lineage: Lineage) {
+function owedUndos({ master }: ApiContext, { spec: { undoOf } }: JobJson, lineage: Lineage) {
   return readState(master, (state) => {
-    const namesOf = (number: number): JobNames => {
-      const job = state.jobs.get(number);
-      return { callerId: job?.callerId || undefined, tenant: job?.spec.tenant };
+    const jobOf = (id: string | null) => state.jobs.get(state.jobNumbers.get(id ?? "") ?? 0);
+    const viewOf = (of: string, undo: UndoView): OwedUndoView => {
+      const [original, run] = [jobOf(of), jobOf(undo.job)];
+      const names = { callerId: original?.callerId || undefined, tenant: original?.spec.tenant };
+      return { ...undo, of, ...names, backoffMs: run && undoBackoffMs(state, run) };
     };
     const needed = sameWorkOf(lineage).flatMap(({ id, number }) =>
-      openUndos(state, number).items.map((undo) => ({ ...undo, of: id, ...namesOf(number) })),
+      openUndos(state, number).items.map((undo) => viewOf(id, undo)),
     );
-    const original = state.jobNumbers.get(undoOf?.job ?? "") ?? 0;
-    const own = undoOf && openUndo(state, original, undoOf.task);
-    return { needed, own: own ? [{ ...own, of: undoOf.job, ...namesOf(original) }] : [] };
+    const own = undoOf && openUndo(state, jobOf(undoOf.job)?.number ?? 0, undoOf.task);
+    return { needed, own: own ? [viewOf(undoOf.job, own)] : [] };
+  });
+}
+
+/** The manual retry of a child belongs to the parent of its original. */
+function parentOf(lineage: Lineage): string | undefined {
+  const runs = [lineage.job, ...originalsOf(lineage, lineage.job)];
+  return runs.find(({ above, isUndo }) => above && !isUndo)?.above?.job;
+}
+
+/** Either the parent has handled the failure, or the parent's own retry continues the child. */
+function isChild(id: string, parent: string): SkeinError {
+  const message = `Job ${id} is a child of job ${parent}, and a bulk retry continues a child only through its parent.`;
+  return new SkeinError("conflict", message, {
+    hint: `If the parent has handled the failure, \`skein job retry ${shortId(id)} --force\` runs the child anyway.`,
+  });
+}
+
+function wasCancelled(id: string, isLate: boolean): SkeinError {
+  const message = `Job ${id} was cancelled${isLate ? " after it had failed" : ""}.`;
+  return new SkeinError("conflict", message, {
+    hint: `To run it anyway, use \`skein job retry ${shortId(id)} --force\`.`,
+  });
+}
+
+/** A retry depends on the same jobs as its original, even if those have been retried. */
+async function checkUpstream(context: ApiContext, { id, spec }: JobJson): Promise<void> {
+  const needed = spec.after.filter(({ mode, on }) => mode === "all" && on !== "ended");
+  const { archived } = await resolveAfter(context, needed, "leave out");
+  const [upstream] = [...archived].find(([, state]) => state !== "succeeded") ?? [];
+  if (upstream === undefined) return;
+  const message = `Job ${id} depends on job ${upstream}, which did not succeed, so its retry would be cancelled.`;
+  throw new SkeinError("conflict", message, {
+    hint: "Retry that job, and submit this one again with --after and the new id.",
+  });
+}
+
+/** Without records, a retry begins at the start in any case. With them, a start under new keys would repeat effects. */
+async function checkNothingRecorded({ master: { archive } }: ApiContext, job: JobJson) {
+  const stepped = new Set(await archive.steppedTasks(job.number));
+  const tasks = stepped.size > 0 ? await failedTasks(archive, job.number) : [];
+  if (!tasks.some((task) => stepped.has(task))) return;
+  const message = `Job ${job.id} has steps that no undo has reversed, and a retry from the start would repeat them.`;
+  throw new SkeinError("conflict", message, {
+    hint: `Resume it instead, or name it: \`skein job retry ${shortId(job.id)} --from-start\`.`,
   });
 }
 
 /** Throws or warns as the retry would once all its undos had succeeded. */
-function checkAfterUndos(
-  lineage: Lineage,
-  { unlessSuperseded: isBulk = true }: BulkChoices,
-): string[] {
-  const action = { kind: "retry", startsOver: false, isBulk } as const;
+function checkAfterUndos(lineage: Lineage): string[] {
+  const action = { kind: "retry", startsOver: false, isBulk: true } as const;
   const { refusal, isOwed, warnings } = verdict(lineage, action);
   if (refusal && !isOwed) throw toError(refusal);
   return [...warnings];
 }
 
-function hasOvertaker(lineage: Lineage): boolean {
-  const line = [lineage.job, ...ancestorsOf(lineage).map(({ job }) => job)];
-  return line.some(({ overtakenBy }) => overtakenBy !== undefined);
-}
-
-function mustStartOver({ id }: JobView): SkeinError {
+function mustStartOver(id: string): SkeinError {
   return new SkeinError("conflict", `Job ${id} has an undo, so it can only start over.`);
 }
 
-function stillOwed({ id }: JobView, [first]: readonly OwedUndoView[]): SkeinError {
+function stillOwed(id: string, [first]: readonly OwedUndoView[]): SkeinError {
   const undo = first?.of === id ? "its undo" : `the undo of the related job ${first?.of}`;
   return new SkeinError(
     "conflict",
@@ -158,7 +178,7 @@ function stillOwed({ id }: JobView, [first]: readonly OwedUndoView[]): SkeinErro
   );
 }
 
-/** A job that was submitted with its code may have any number of retries, but a recovery must be safe to repeat. */
+/** A job that was submitted with its code may have any number of retries, but a bulk retry must be safe to repeat. */
 export async function hasRetry({ master }: ApiContext, { id }: Match): Promise<boolean> {
   const terms = [fieldIs("retryOf", id)];
   const [newest] = (await master.archive.jobs({ terms, order: "newest", limit: 1 })).items;

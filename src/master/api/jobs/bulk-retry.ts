@@ -1,19 +1,20 @@
-// POST /v1/jobs:retry: retries the jobs that match a filter or have the given ids, oldest first, as bulk.ts describes.
-// With `recover`, it makes one round of a recovery, whose order is in src/client/recovery.ts (I21).
+// POST /v1/jobs:retry: one round of a recovery, for the jobs that match a filter or have the given ids (I21). It retries
+// those that can run now, oldest first, as bulk.ts describes, and reports the undos that the others need. Every check is
+// made here, so a single request is safe. src/client/recovery.ts only adds the waiting.
 
 import { invalid, SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
+import { behindOlder, cannotRunNow } from "../../../protocol/routes/bulk-order.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
-import { leftToAncestors } from "../../../protocol/routes/bulk-notes.ts";
 import { plural } from "../../../protocol/text.ts";
+import { propose, readState } from "../../deciding/loop/propose.ts";
 import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { requireInScope } from "./app-scope.ts";
-import { withoutDescendants } from "./bulk-ancestors.ts";
 import { hasRetry, withFindings } from "./bulk-recovery.ts";
-import { changeAll, countOwn, fittingJobs, joined, namesValue } from "./bulk.ts";
-import { planned, refusedItem, selectionTest, tried, type Eligible } from "./bulk.ts";
+import { changeAll, countOwn, fittingJobs, isUndo, joined, namesValue } from "./bulk.ts";
+import { planned, refusedItem, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { checkNotDeleted, seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
@@ -25,38 +26,35 @@ import { jobView, viewOfRow } from "./view.ts";
 
 const checksAtOnce = 256;
 const held: Eligible = { states: liveStates, terms: [fieldIs("asks", "true")] };
+const noChild = fieldIs("child", "false");
+const noRetry = fieldIs("replaced", "false");
 
 type RetryCall = Call<"retryJobs">;
 
 export async function handleRetryJobs(context: ApiContext, call: RetryCall): Promise<BulkView> {
   const { bearer: actor, body, request } = call;
-  if (body.fromStart && (body.recover ?? body.restartUndone)) {
-    const message = "fromStart starts every job over, and a recovery only the undone ones.";
-    throw invalid(message, "Use only one of them.");
-  }
   const thisTry = new BulkTry(context, call);
   const { fitting, refused, note, upTo, next, after } = await select(context, call, thisTry);
   const oldestFirst = fitting.toSorted((a, b) => a.number - b.number);
   if (body.dryRun) {
+    const checked = await checkAll(context, call, oldestFirst, thisTry);
+    const behind = behindOlder(checked, ({ ok }) => !ok);
+    const items = checked.map((item) => behind.get(item.id) ?? item);
     // A client of 0.11.0 sends `after` only once a response has had it.
     const start = body.limit !== undefined && body.after === undefined ? 0 : after;
-    const items = await changeAll(oldestFirst, checksAtOnce, (job) =>
-      withFindings(context, job, body, async (how) => {
-        const warnings = await checkRetry(context, job.number, how, { isBulk: true });
-        return warnings.length > 0 ? { warnings } : {};
-      }),
-    );
-    // Without its undos, a job would seem to owe none.
-    const failure = body.recover && thisTry.failureIn(items);
-    if (failure) throw failure;
     return { ...planned([...refused, ...items]), note, upTo, next, after: start };
   }
+  const behind = await outOfOrder(context, call, oldestFirst, thisTry);
   const { traceparent: trace } = request.headers;
   // These jobs have stopped matching since they were listed, and count for the request that retried them.
   const retriedByOthers = new Set<string>();
   const retryOne = async (job: Match, place: PlaceInOrder) => {
     const onAlreadyRetried = () => void retriedByOthers.add(job.id);
-    if (body.recover && (await hasRetry(context, job))) return onAlreadyRetried() ?? {};
+    if (await hasRetry(context, job)) return onAlreadyRetried() ?? {};
+    if (isWaking(job)) {
+      await propose(context.master, { kind: "wakeUndo", job: job.number });
+      return { job: job.id, isUndo: true } as const;
+    }
     const keyOf = bulkKeyOf(request, job.id);
     return withFindings(context, job, body, (how) =>
       retry(context, job.number, { ...how, actor, keyOf, trace, place, onAlreadyRetried }).then(
@@ -70,12 +68,60 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
     );
   };
   const sequence = new Sequence(({ code }) => thisTry.causesResend(code));
-  const all = await retryInOrder(context, oldestFirst, sequence, (job, place) =>
-    tried(job, () => retryOne(job, place)),
+  const all = await retryInOrder(
+    context,
+    oldestFirst,
+    sequence,
+    async (job, place) => behind.get(job.id) ?? tried(job, () => retryOne(job, place)),
   );
   const items = all.filter(({ id }) => !retriedByOthers.has(id));
   const earlier = thisTry.hasBegun ? await earlierRetries(context, request, items) : [];
   return { ...thisTry.conclude([...refused, ...earlier, ...items]), note, next, after };
+}
+
+/** An unfinished undo is retried by ending its backoff. */
+function isWaking(job: Match): boolean {
+  return isUndo(job) && !["held", "succeeded", "failed", "cancelled"].includes(job.stage ?? "");
+}
+
+async function checkAll(
+  context: ApiContext,
+  { body }: RetryCall,
+  jobs: readonly Match[],
+  thisTry: BulkTry,
+): Promise<BulkItem[]> {
+  const items = await changeAll(jobs, checksAtOnce, (job) =>
+    withFindings(context, job, { ...body, dryRun: true }, async (how) => {
+      const warnings = await checkRetry(context, job.number, how, { isBulk: true });
+      return warnings.length > 0 ? { warnings } : {};
+    }),
+  );
+  // Without its undos and its key, a job would seem to have none.
+  const failure = thisTry.failureIn(items);
+  if (failure) throw failure;
+  return items;
+}
+
+/** Refuses the jobs that must follow one which this request leaves behind, or which is on another of its pages. */
+async function outOfOrder(
+  context: ApiContext,
+  call: RetryCall,
+  oldestFirst: readonly Match[],
+  thisTry: BulkTry,
+): Promise<Map<string, BulkItem>> {
+  const { filter, limit } = call.body;
+  const keyed = oldestFirst.filter(({ concurrencyKey }) => concurrencyKey !== undefined);
+  const first = oldestFirst[0]?.number ?? 0;
+  let older: readonly Match[] = [];
+  if (keyed.length > 0 && filter !== undefined && limit !== undefined) {
+    const keys = new Set(keyed.map(({ concurrencyKey }) => concurrencyKey));
+    const eligible = [{ states: endedStates(context, filter), terms: [noChild, noRetry] }];
+    const range = { filter, upTo: first - 1 };
+    const { fitting } = await fittingJobs(context, call.bearer, range, { eligible });
+    older = fitting.filter(({ concurrencyKey }) => keys.has(concurrencyKey)).toReversed();
+  }
+  const checked = await checkAll(context, call, [...older, ...keyed], thisTry);
+  return behindOlder(checked, (job) => (job.number ?? 0) < first || cannotRunNow(job));
 }
 
 interface Selected extends Pick<BulkView, "note" | "upTo" | "next" | "after"> {
@@ -86,33 +132,42 @@ interface Selected extends Pick<BulkView, "note" | "upTo" | "next" | "after"> {
 
 async function select(context: ApiContext, call: RetryCall, thisTry: BulkTry): Promise<Selected> {
   const { bearer, body } = call;
-  const { filter, ids, recover, skipCancelled } = body;
+  const { filter, ids } = body;
   if (ids && filter === undefined) return selectByIds(context, call, ids, thisTry);
   if (ids || filter === undefined)
     throw invalid("Pass either filter or ids.", 'For example: {"filter": "state:failed"}.');
-  const names = (field: string) => namesValue(context, filter, field);
-  const takesChildren = !recover || names("child") || names("parent");
-  const ended: Eligible = {
-    states: skipCancelled ? ["failed"] : ["failed", "cancelled"],
-    terms: takesChildren ? [] : [fieldIs("child", "false")],
+  // Whoever asks for children gets a refusal for each, and anybody else only their number.
+  const namesChildren =
+    namesValue(context, filter, "child", "true") || namesValue(context, filter, "parent");
+  const ended = { states: endedStates(context, filter), terms: namesChildren ? [] : [noChild] };
+  const candidates = {
+    eligible: [held, ended, ...failingUndos(context)],
+    narrow: async (jobs: readonly Match[]) =>
+      withoutRetried(context, await withoutHealthyUndos(context, jobs)),
   };
-  // An ancestor counts even if it has a retry, which an earlier page or try of this request may have created.
-  const isSelected = selectionTest(context, bearer, filter, [held, ended]);
-  let descendants = 0;
-  const narrow = async (jobs: readonly Match[]) => {
-    const open = await withoutRetried(context, jobs, body);
-    const roots = await withoutDescendants(context, open, isSelected);
-    descendants = open.length - roots.length;
-    return roots;
-  };
-  const candidates = { eligible: [held, ended], narrow };
   const selected = await fittingJobs(context, bearer, { ...body, filter }, candidates, thisTry);
-  const note = joined(selected.note, leftToAncestors(descendants));
-  if (takesChildren || !body.dryRun) return { ...selected, refused: [], note };
-  const terms = [fieldIs("child", "true"), fieldIs("replaced", "false")];
-  const children = await countOwn(context, bearer, filter, { ...ended, terms });
-  const left = `${plural(children, "child", "children")} matched, and a child is left to the retry of its parent. To select children, add child:true.`;
-  return { ...selected, refused: [], note: joined(note, children > 0 ? left : undefined) };
+  // The dry run has given the note about all parts.
+  const counts = !namesChildren && (body.dryRun || body.limit === undefined);
+  const terms = [fieldIs("child", "true"), noRetry];
+  const children = counts ? await countOwn(context, bearer, filter, { ...ended, terms }) : 0;
+  const left = `Skipped ${plural(children, "child", "children")}, because a bulk retry continues a child only through its parent.`;
+  return { ...selected, refused: [], note: joined(selected.note, children > 0 ? left : undefined) };
+}
+
+function endedStates(context: ApiContext, filter: string): Eligible["states"] {
+  return namesValue(context, filter, "state", "cancelled") ? ["failed", "cancelled"] : ["failed"];
+}
+
+/** The job of such an undo may be cancelled, or otherwise not selected. */
+function failingUndos({ master }: ApiContext): Eligible[] {
+  const tasks = master.loop.peek((state) => [...state.failingUndos.keys()]);
+  return tasks.length > 0 ? [{ states: liveStates, terms: [fieldIs("task", ...tasks)] }] : [];
+}
+
+function withoutHealthyUndos({ master }: ApiContext, matches: readonly Match[]): Promise<Match[]> {
+  return readState(master, ({ jobs }) =>
+    matches.filter((job) => !isWaking(job) || jobs.get(job.number)?.failingSince !== undefined),
+  );
 }
 
 async function selectByIds(
@@ -129,10 +184,10 @@ async function selectByIds(
     if (bearer.scope) await requireInScope(context, bearer.scope, ref);
     const number = await findOwnJob(context, { bearer, params: { job: ref } });
     // Otherwise, a job that is deleted while its undo runs would look like one that owes nothing.
-    if (body.recover) await checkNotDeleted(context, number);
+    await checkNotDeleted(context, number);
     const job = await seeJob(context, number, jobView, viewOfRow);
-    const isRetriable = job.ended === null ? job.asks : job.state !== "succeeded";
-    if (job.undoOf && body.recover && body.dryRun) watched.set(number, matchOf(job));
+    const isRetriable = job.ended === null ? (job.asks ?? job.undoOf) : job.state !== "succeeded";
+    if (job.undoOf && body.dryRun) watched.set(number, matchOf(job));
     else if (isRetriable) found.set(number, matchOf(job));
   };
   const refuse = (id: string) => (error: unknown) => {
@@ -140,27 +195,15 @@ async function selectByIds(
     refused.push(refusedItem(id, error));
   };
   await Promise.all(ids.map((id) => find(id).catch(refuse(id))));
-  const open = await withoutRetried(context, [...found.values()], body);
-  const roots = await withoutDescendants(context, open, (job) => found.has(job));
-  const descendants = open.length - roots.length;
-  const fitting = [...roots, ...watched.values()];
+  const fitting = [...(await withoutRetried(context, [...found.values()])), ...watched.values()];
   await thisTry.begin(fitting.length);
-  const others = new Set(ids).size - refused.length - fitting.length - descendants;
+  const others = new Set(ids).size - refused.length - fitting.length;
   const note = `Skipped ${plural(others, "job")} with nothing to retry, or with a retry already.`;
-  return {
-    fitting,
-    refused,
-    note: joined(others > 0 ? note : undefined, leftToAncestors(descendants)),
-  };
+  return { fitting, refused, note: others > 0 ? note : undefined };
 }
 
-async function withoutRetried(
-  context: ApiContext,
-  jobs: readonly Match[],
-  { recover }: RetryCall["body"],
-): Promise<Match[]> {
+async function withoutRetried(context: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
   const open: Match[] = [];
-  for (const job of jobs)
-    if (!job.retriedBy && !(recover && (await hasRetry(context, job)))) open.push(job);
+  for (const job of jobs) if (!job.retriedBy && !(await hasRetry(context, job))) open.push(job);
   return open;
 }

@@ -6,7 +6,6 @@
 
 import { isPacked } from "../../../core/packing/scanned.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
-import { undoAtOrAbove } from "../../../core/undos/failing.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -16,6 +15,7 @@ import { plural } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
 import { readState } from "../../deciding/loop/propose.ts";
+import { loadAbove } from "../../lineage/load.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
@@ -28,7 +28,7 @@ import {
   type MatchRange,
 } from "./list.ts";
 import { cancel } from "./cancel.ts";
-import { isNotFound } from "./lookup.ts";
+import { isNotFound, storedJob } from "./lookup.ts";
 import { requireOwner } from "./owner.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
@@ -74,10 +74,10 @@ export async function handleCancelJobs(
   const takesFailed = namesValue(context, body.filter, "state", "failed");
   const eligible = takesFailed ? [...unfinished, failed] : unfinished;
   let spared = 0;
-  const narrow = (jobs: readonly Match[]) => {
-    if (body.skipCleanup) return withoutCleanup(context, actor, jobs);
-    // A failed undo is still owed (I19). Released scripts may rely on cancelling an unfinished one.
-    const rest = jobs.filter((job) => !isUndo(job) || job.stage !== "failed");
+  const narrow = async (jobs: readonly Match[]) => {
+    const rest = await withoutUndos(context, jobs);
+    // A selection's cancel is repeated until nothing is left, so these are no news.
+    if (body.skipCleanup) return withoutStopping(context, actor, rest);
     spared = jobs.length - rest.length;
     return rest;
   };
@@ -86,8 +86,7 @@ export async function handleCancelJobs(
   // The dry run has given the notes about all parts.
   const isPart = body.limit !== undefined && !body.dryRun;
   const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
-  const stopped = fitting.filter(isUndo).length;
-  const note = joined(selected.note, leftFailed(left), sparedUndos(spared), stoppedUndos(stopped));
+  const note = joined(selected.note, leftFailed(left), sparedUndos(spared));
   if (body.dryRun)
     return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
@@ -101,32 +100,59 @@ export async function handleCancelJobs(
     changeAll(jobs, atOnce, cancelOne),
   );
   if (isPart) return view;
-  const now = await fittingJobs(context, actor, { filter: body.filter }, { eligible: unfinished });
+  // The cancel itself has started the undos.
+  const submitted = { eligible: unfinished, narrow: withoutUndos.bind(null, context) };
+  const now = await fittingJobs(context, actor, { filter: body.filter }, submitted);
   const [newest] = fitting;
-  // The cancel itself has started the undos, and they must not be cancelled in turn.
-  const submitted = now.fitting.filter((job) => !isUndo(job));
-  const later = newest ? submitted.filter(({ number }) => number > newest.number) : [];
+  const later = newest ? now.fitting.filter(({ number }) => number > newest.number) : [];
   return { ...view, note: joined(note, stillComing(later)) };
 }
 
-function isUndo({ task }: Pick<Match, "task">): boolean {
+export function isUndo({ task }: Pick<Match, "task">): boolean {
   return undoneName(task) !== undefined;
 }
 
 /**
- * An undo has the tenant and the labels of its job, so a repeated cancel would stop the undos that it has started.
- * A task that cancelled itself or an ancestor would never send the remaining parts.
+ * Drops the undos and the jobs below them, in any state (I19). They have the tenant and the labels of their job, so a
+ * repeated cancel would otherwise stop the refunds that it has started.
  */
-function withoutCleanup({ master }: ApiContext, { pass }: Bearer, jobs: readonly Match[]) {
+async function withoutUndos(context: ApiContext, matches: readonly Match[]): Promise<Match[]> {
+  const { master } = context;
+  const unclear = await readState(master, (state) =>
+    matches.flatMap((match) => {
+      const job = state.jobs.peek(match.number);
+      const spec = job && !isPacked(job) ? job.spec : undefined;
+      const line = spec ? [spec, ...jobsAbove(state, spec).map((one) => one.spec)] : [];
+      if (isUndo(match) || line.some(({ undoOf }) => undoOf)) return [];
+      // The state may lack the original of a retry, and the parent of a job that has ended.
+      return { match, isInDoubt: match.mayHaveParent || line.some(({ retryOf }) => retryOf) };
+    }),
+  );
+  const kept: Match[] = [];
+  for (const { match, isInDoubt } of unclear)
+    if (!isInDoubt || !(await isBelowUndo(context, match))) kept.push(match);
+  return kept;
+}
+
+async function isBelowUndo(context: ApiContext, { number }: Match): Promise<boolean> {
+  try {
+    const { members } = await loadAbove(context.master.archive, await storedJob(context, number));
+    return [...members.values()].some((one) => one.isUndo);
+  } catch (error) {
+    if (isNotFound(error)) return false;
+    throw error;
+  }
+}
+
+/** Also drops the calling task's job and its ancestors, because that task would never send the remaining parts. */
+function withoutStopping({ master }: ApiContext, { pass }: Bearer, jobs: readonly Match[]) {
   return readState(master, (state) => {
     const caller = pass && state.jobs.get(pass.job);
     const spared = caller ? [caller, ...jobsAbove(state, caller.spec)] : [];
-    return jobs.filter(({ number, task }) => {
-      if (isUndo({ task })) return false;
+    return jobs.filter(({ number }) => {
       if (spared.some((one) => one.number === number)) return false;
       const job = state.jobs.peek(number);
-      if (!job || isPacked(job) || job.ended !== "") return true;
-      return job.stopping === null && !undoAtOrAbove(state, job);
+      return !job || isPacked(job) || job.ended !== "" || job.stopping === null;
     });
   });
 }
@@ -136,14 +162,9 @@ function leftFailed(jobs: number): string | undefined {
   return `The filter also matches ${plural(jobs, "failed job")}. To keep bulk retries from running failed jobs, cancel them with state:failed.`;
 }
 
-function sparedUndos(undos: number): string | undefined {
-  if (undos === 0) return undefined;
-  return `Skipped ${plural(undos, "failed undo")}, because an undo is owed even if its job is cancelled.`;
-}
-
-function stoppedUndos(undos: number): string | undefined {
-  if (undos === 0) return undefined;
-  return `This includes ${plural(undos, "unfinished undo")}. A cancelled undo leaves its job's work unreversed until you retry it by its id.`;
+function sparedUndos(jobs: number): string | undefined {
+  if (jobs === 0) return undefined;
+  return `Skipped ${plural(jobs, "undo or part of one", "undos or parts of them")}. An undo is owed even if its job is cancelled, so only its id cancels it.`;
 }
 
 function stillComing([newest, ...others]: readonly Match[]): string | undefined {
@@ -192,7 +213,8 @@ export async function fittingJobs(
   const range = { fitting, upTo: newest, ...restAfter(last, { upTo: given, after }) };
   // The note is about all parts, and the dry run has given it.
   if (limit !== undefined && !dryRun) return { ...range, note: undefined };
-  const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
+  const isBroad = ({ terms }: Eligible) => terms.every(({ field }) => field === "child");
+  const states = eligible.filter(isBroad).flatMap((kind) => kind.states);
   const versions = await listJobs(
     context,
     { filter, limit: 1 },
@@ -222,26 +244,6 @@ export async function countOwn(
 ): Promise<number> {
   const all = [...terms, ...ownTerms(bearer), { ...inServices, not: true }];
   return (await listJobs(context, { filter, limit: 1 }, { states, terms: all })).total;
-}
-
-/** Returns a test of whether the bearer's filter takes a job, or would if that had not been retried. */
-export function selectionTest(
-  context: ApiContext,
-  bearer: Bearer,
-  filter: string,
-  eligible: readonly Eligible[],
-) {
-  return async (job: number): Promise<boolean> => {
-    const asked = parseFilter("jobs", filter, context.clock.wall()).filter(
-      ({ field }) => field !== "retried" && field !== "replaced",
-    );
-    const only = { after: job - 1, upTo: job, limit: 1 };
-    for (const { states, terms } of eligible) {
-      const all = [...asked, ...ownTerms(bearer), ...terms];
-      if ((await matchingJobs(context, all, states, only)).length > 0) return true;
-    }
-    return false;
-  };
 }
 
 /** Whether the filter asks for this value by name, or without `value` for any value of the field. */

@@ -92,6 +92,8 @@ export type Match = Pick<JobView, "id" | "number" | "task" | "tasks" | "by" | "r
   readonly stage: JobPhase | JobState | undefined;
   /** It has ended, and is a child or a retry. The manual retry of a child belongs to its original's parent. */
   readonly mayHaveParent?: boolean;
+  /** Set only if it has ended. */
+  readonly concurrencyKey?: string | undefined;
 };
 
 export interface MatchRange {
@@ -145,8 +147,9 @@ export async function matchingJobs(
 
 export function matchOf(view: JobView): Match {
   const { id, number, task, tasks, by, retriedBy, retryOf, childOf, phase, state } = view;
-  const mayHaveParent = !phase && Boolean(childOf ?? retryOf);
-  return { id, number, task, tasks, by, retriedBy, mayHaveParent, stage: phase ?? state };
+  const mayHaveParent = Boolean(childOf ?? retryOf);
+  const ended = phase ? {} : { mayHaveParent, concurrencyKey: view.concurrencyKey };
+  return { id, number, task, tasks, by, retriedBy, ...ended, stage: phase ?? state };
 }
 
 export function readJobsListing(query: ListQuery, wall: number): Listing {

@@ -5,6 +5,7 @@ import { dropCallerId } from "../../../core/ids/caller-ids.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { holder } from "../tokens/holders.fixture.ts";
 
@@ -217,16 +218,22 @@ test("a submit with a user's key is new only for the call that created the job",
 
 describe("a resent bulk request", () => {
   const filter = "task:mail";
+  /** Ends a job in a way that a bulk retry may reverse. */
+  const abandon = async (id: string) => {
+    const job = Number((await view(id))["number"]);
+    await propose(world.master, { kind: "cancelJob", job, reason: "clientGone" });
+  };
 
   test.each(["cancel", "retry", "delete"])(
     "to %s reports the first try, and spares newer jobs",
     async (verb) => {
       const add = async (job: { id: string }) => {
         await enqueue([job])();
-        if (verb === "retry") await cancel(job.id);
+        if (verb === "retry") await abandon(job.id);
       };
       for (const job of [a, b]) await add(job);
-      const send = request("POST", `/v1/jobs:${verb}`, { filter, expectedCount: 2 });
+      const terms = verb === "retry" ? `${filter} state:cancelled` : filter;
+      const send = request("POST", `/v1/jobs:${verb}`, { filter: terms, expectedCount: 2 });
       const [first, concurrent] = await Promise.all([send(), send()]);
       expect(first).toMatchObject({ done: 2 });
       await add(c);
@@ -240,8 +247,8 @@ describe("a resent bulk request", () => {
 
   test("reports the retries of a leader that failed halfway, but not those of others", async () => {
     await enqueue([a, b, c])();
-    for (const { id } of [a, b, c]) await cancel(id);
-    await request("POST", "/v1/jobs:retry", { filter: "callerId:c" })();
+    for (const { id } of [a, b, c]) await abandon(id);
+    await request("POST", "/v1/jobs:retry", { filter: "callerId:c state:cancelled" })();
     const { loop } = world.master;
     const pass = loop.request.bind(loop);
     let submits = 0;
@@ -249,7 +256,7 @@ describe("a resent bulk request", () => {
       if (asked.kind === "submit" && ++submits === 2) throw new SkeinError("stalled", "Deposed.");
       pass(asked, bytes, answer);
     });
-    const send = request("POST", "/v1/jobs:retry", { filter: "retried:false", limit: 10 });
+    const send = request("POST", "/v1/jobs:retry", { filter: "state:cancelled", limit: 10 });
     expect(await send()).toMatchObject({ code: "stalled" });
     await world.restartApi();
     const outcome = await send();

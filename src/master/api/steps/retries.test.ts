@@ -297,7 +297,7 @@ describe("the child of a retried parent", () => {
     const { parent, child } = await failedFamily();
     await propose(world.master, { kind: "expireJobs", jobs: [await viewOf(world, parent)] });
     await expect.poll(() => world.master.archive.job(parent)).toEqual([]);
-    const { json } = await world.post("/v1/jobs:retry", { filter: "state:failed" });
+    const { json } = await world.post("/v1/jobs:retry", { filter: "state:failed child:true" });
     expect(json["items"]).toMatchObject([{ id: child, code: "conflict" }]);
   });
 

@@ -67,7 +67,8 @@ describe("a person", () => {
     expect((await world.post("/v1/jobs:cancel", all, olga)).json["items"]).toMatchObject([
       { id: other },
     ]);
-    expect((await world.post("/v1/jobs:retry", all, ci)).json["items"]).toMatchObject([
+    const cancelled = { filter: "state:cancelled" };
+    expect((await world.post("/v1/jobs:retry", cancelled, ci)).json["items"]).toMatchObject([
       { id: other },
     ]);
   });

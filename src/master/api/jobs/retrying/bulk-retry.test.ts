@@ -105,7 +105,7 @@ test.each([{ id: "7", reuseId: true }, { unique: "7" }, { unique: "7", uniqueSco
 test("a bulk retry keeps the keys of a failed undo, and skips it once a successor has started", async () => {
   const undo = await undoOf(await failed("order", { unique: "7" }));
   await fail(world, undo);
-  const again = (await bulk("retry", { fromStart: true })).items[1]?.job ?? "";
+  const again = (await send("retry", { fromStart: true })).items[1]?.job ?? "";
   expect(originOf(again)).toEqual({ seed: originOf(undo)?.seed });
   const successor = await enqueue("order", { unique: "7" });
   await fail(world, again);
@@ -240,7 +240,7 @@ test.each(["order", "mail"])(
     expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(undo));
     expect(await why(id)).toMatchObject({ retry: "none" });
     expect((await viewOf(world, id)).retryWarning).toContain(undo);
-    const { items } = await bulk("retry", { fromStart: true });
+    const { items } = await send("retry", { fromStart: true });
     expect(items.filter(({ ok }) => ok)).toMatchObject([{ id: undo }]);
     const again = await undoOf(leaf);
     expect((await retryDuring(id, () => succeed(world, again))).status).toBe(201);
@@ -302,20 +302,16 @@ test("the retry of a parent that was just cancelled waits for the undo of its ch
 });
 
 test("newer jobs do not overtake one that its sender will retry again, even in another group", async () => {
-  const id = await enqueue("mail");
-  const child = await invoked(id, "order");
-  for (const one of [child, id]) await fail(world, one);
-  const ids = [id];
+  const ids = [await failed("mail", { queue: "small" })];
   for (let i = 0; i < 64; i++) ids.push(await failed("mail"));
+  const body = JSON.stringify({ queuedMax: 1, paused: true });
+  await world.call("PATCH", "/v1/queues/small", { body });
+  const waiting = await enqueue("mail", { queue: "small" });
   const page = { filter: "task:mail state:failed", limit: 200, after: 0 };
-  const response = world.post("/v1/jobs:retry", { ...page, fromStart: true });
-  await world.clock.timerSet(firstPauseMs);
-  world.clock.jump(limits.retryWaitMs);
-  expect((await response).json).toMatchObject({ code: "stalled" });
-  expect(await jobsThat(world, "task:mail state:unfinished")).toEqual([]);
-  await succeed(world, await undoOf(child));
-  const { items } = await send("retry", { ...page, fromStart: true });
-  expect(items).toMatchObject(ids.map((one) => ({ id: one, ok: true })));
+  expect((await world.post("/v1/jobs:retry", page)).json).toMatchObject({ code: "queue_full" });
+  expect(await jobsThat(world, "task:mail state:unfinished")).toEqual([waiting]);
+  await world.post(`/v1/jobs/${waiting}/cancel`, {});
+  expect((await send("retry", page)).items).toMatchObject(ids.map((id) => ({ id, ok: true })));
 });
 
 test("a retry behind a slow undo names it, and a task is not told to keep asking", async () => {
@@ -363,16 +359,16 @@ test("a job with several retries is not retried while the undo of one of them ha
   expect((await retry(first, { fromStart: true })).status).toBe(201);
 });
 
-test("a bulk retry does not repeat a command that its retry has completed, unless it starts over", async () => {
+test("a bulk retry does not repeat a command that its retry has completed, even from the start", async () => {
   const id = await world.submit([1], {}, { retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 } });
   await fail(world, id);
   const done = await retried(id);
   await succeed(world, done);
   const said = expect.stringContaining(`already run again as job ${done}`);
-  expect((await bulk("retry")).items).toMatchObject([{ id, code: "conflict", message: said }]);
+  for (const fromStart of [false, true])
+    expect((await bulk("retry", { fromStart })).items).toEqual([]);
   expect((await viewOf(world, id)).retryWarning).toEqual(said);
   expect((await retry(id)).json["warnings"]).toEqual([said]);
-  expect(await bulk("retry", { fromStart: true })).toMatchObject({ done: 1 });
 });
 
 test("a bulk retry skips the failed child of a parent that has started over and succeeded", async () => {
@@ -380,12 +376,8 @@ test("a bulk retry skips the failed child of a parent that has started over and 
   const child = await invoked(id, "mail");
   for (const one of [child, id]) await fail(world, one);
   await succeed(world, await retried(id, { fromStart: true }));
-  expect(await bulk("retry")).toMatchObject({
-    items: [],
-    note: expect.stringContaining("1 child"),
-  });
-  const { items } = await bulk("retry", { filter: "child:true" });
-  expect(items).toMatchObject([{ id: child, code: "conflict" }]);
+  for (const filter of ["state:failed", "child:true"])
+    expect((await bulk("retry", { filter })).items).toEqual([]);
 });
 
 async function submitted(parent: string, task: string): Promise<string> {

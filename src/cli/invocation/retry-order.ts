@@ -1,22 +1,27 @@
-// A retry by id that starts over releases all earlier claims (Q26). If one command did that for a job and for its
-// ancestor, which creates the job again, the second retry would release what the first has just begun.
+// Orders the ids of a command that retries each by its id. If it retried a job and also its ancestor, which creates that
+// job again, the work would run twice (Q26). Lists put the newest job first, which would reverse an ordered key (I14).
 
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { JobView } from "../../protocol/views.ts";
 
-/** Drops each id that has any run of an ancestor among the others. An id that names no job stays, for its retry to report. */
-export async function withoutDescendants(
+/**
+ * Returns the ids oldest first, without those that have any run of an ancestor among the others. An id that names no job
+ * stays, for its retry to report.
+ */
+export async function inRetryOrder(
   client: Pick<Client, "job">,
   ids: readonly string[],
   signal?: AbortSignal,
 ): Promise<readonly string[]> {
   if (ids.length < 2) return ids;
   const firstRuns = new Map<string, JobView | undefined>();
+  const numbers = new Map<string, number>();
   const firstRunOf = async (id: string | null | undefined): Promise<JobView | undefined> => {
     if (!id) return undefined;
     if (!firstRuns.has(id)) {
       const job = await client.job(id, { signal }).catch(unlessRefused);
+      numbers.set(id, job?.number ?? 0);
       firstRuns.set(id, (await firstRunOf(job?.retryOf)) ?? job);
     }
     return firstRuns.get(id);
@@ -29,7 +34,7 @@ export async function withoutDescendants(
   };
   const kept: string[] = [];
   for (const id of ids) if (!(await isDescendant(firstRuns.get(id)))) kept.push(id);
-  return kept;
+  return kept.sort((a, b) => (numbers.get(a) ?? 0) - (numbers.get(b) ?? 0));
 }
 
 function unlessRefused(error: unknown): undefined {
