@@ -12,6 +12,7 @@ import { applyKeysForgotten } from "./jobs/keys.ts";
 import { applyLeading } from "./masters/lead.ts";
 import { applyWorkerLost } from "./workers/lose-worker.ts";
 import { applyMoved } from "./masters/move-journal.ts";
+import { applyStorageSeen } from "./masters/storage.ts";
 import { applyNameSet } from "./data/names.ts";
 import { applyForgotten, applyKeptLonger, applyPayloadsFreed } from "./data/payloads.ts";
 import { applyQueueSet } from "./jobs/queue.ts";
@@ -162,6 +163,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyKeyed(state, entry, effects);
     case "asked":
       return applyAsked(entry, effects);
+    case "storageSeen":
+      return applyStorageSeen(state, entry);
     case "moved":
       return applyMoved(state, entry, effects);
     case "nameSet":

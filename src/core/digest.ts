@@ -356,6 +356,7 @@ function describeRest(state: State): string {
     // Without these, the digest is the one that version 0.1.0 computes.
     ...(state.pin === null ? [] : [state.pin]),
     ...(state.moved === null ? [] : [state.moved.cluster, state.moved.prefix, state.moved.index]),
+    ...Object.entries(state.storage ?? {}),
     ...storedPaces(state),
     ...(state.deleting.size === 0 ? [] : [["deleting", ...state.deleting]]),
     ...state.keyPauses,

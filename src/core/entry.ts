@@ -3,7 +3,7 @@
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec } from "../protocol/model.ts";
-import type { FeatureLevels, QueueSettings, TokenRole } from "../protocol/model/cluster.ts";
+import type { FeatureLevels, QueueSettings, TokenRole, StorageIdentity } from "../protocol/model/cluster.ts";
 import type { ReplicaPlace } from "../protocol/model/services.ts";
 import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
@@ -456,6 +456,12 @@ export interface Asked {
   /** The public name of the job, task, queue, worker, app or master, or the first batch of a loss. */
   readonly on: string;
 }
+/** The journal is in the storage with this identity. */
+export interface StorageSeen {
+  readonly kind: "storageSeen";
+  readonly v: 1;
+  readonly identity: StorageIdentity;
+}
 /** The journal continues in etcd or PostgreSQL. */
 export interface Moved {
   readonly kind: "moved";
@@ -609,6 +615,7 @@ export type Entry =
   | Keyed
   | Asked
   | Moved
+  | StorageSeen
   | NameSet
   | ResultsFreed
   | FlowEntry

@@ -25,6 +25,7 @@ import type {
 } from "./masters/lead.ts";
 import { lose, type LoseWorkerRequest } from "./workers/lose-worker.ts";
 import { moveJournal, type MoveJournalRequest } from "./masters/move-journal.ts";
+import { vouchForStorage, type VouchForStorageRequest } from "./masters/storage.ts";
 import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./data/names.ts";
 import { forgetPruned, freePayloads, keepLonger } from "./data/payloads.ts";
 import type {
@@ -140,6 +141,7 @@ type Command =
   | EndTokensRequest
   | SetKeyRequest
   | MoveJournalRequest
+  | VouchForStorageRequest
   | BeginDrillRequest
   | EndDrillRequest
   | SetTroubleRequest
@@ -238,6 +240,7 @@ export interface Answers {
   readonly endTokens: ReturnType<typeof endTokens>;
   readonly setKey: Answer;
   readonly moveJournal: Answer;
+  readonly vouchForStorage: Answer;
   readonly beginDrill: ReturnType<typeof beginDrill>;
   readonly endDrill: ReturnType<typeof endDrill>;
   readonly setTrouble: Answer;
@@ -338,6 +341,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return endTokens(turn, request);
     case "setKey":
       return setKey(turn, request);
+    case "vouchForStorage":
+      return vouchForStorage(turn, request);
     case "moveJournal":
       return moveJournal(turn, request);
     case "beginDrill":

@@ -6,7 +6,7 @@ import type { LateCancel } from "./ids/entries.ts";
 import type { SharedSlots } from "../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec } from "../protocol/model.ts";
-import type { FeatureLevels, QueueSettings } from "../protocol/model/cluster.ts";
+import type { FeatureLevels, QueueSettings, StorageIdentity } from "../protocol/model/cluster.ts";
 import type { Hosted, WorkerInfo } from "../protocol/model/workers.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import { callerKey, JobIndex } from "./packing/job-index.ts";
@@ -48,6 +48,8 @@ export interface State {
   pin: string | null;
   /** Where the journal has moved to, and the index of the batch that says so. */
   moved: { readonly cluster: string; readonly prefix: string; readonly index: number } | null;
+  /** The storage that the journal was last known to be complete in. Null below level 12. */
+  storage: StorageIdentity | null;
 
   readonly kinds: Kinds;
   readonly jobs: JobTable<Job, PackedJob>;
@@ -790,6 +792,7 @@ export function createState(journalId: string): State {
     tokens: new Map(),
     pin: null,
     moved: null,
+    storage: null,
     kinds: {
       byNumber: new Map(),
       next: 1,

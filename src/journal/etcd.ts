@@ -32,6 +32,7 @@ import { readBytesDefault, type AppendResult, type Head, type Journal } from "./
 import type {
   EncodedBatch,
   EngineWarning,
+  Identity,
   JournalUsage,
   RefusalCode,
   StoredBatch,
@@ -199,6 +200,11 @@ export class EtcdJournal implements Journal {
   members(): number | undefined {
     const { members } = this.settings;
     return members === 0 ? undefined : members;
+  }
+
+  /** It cannot change, because the client halts at a response from another cluster. */
+  async identity(): Promise<Identity> {
+    return { etcd: this.settings.clusterId };
   }
 
   async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {

@@ -33,6 +33,7 @@ export type {
   BatchHeader,
   EncodedBatch,
   Head,
+  Identity,
   Journal,
   JournalUsage,
   RefusalCode,

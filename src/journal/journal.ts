@@ -119,6 +119,9 @@ export interface EngineWarning {
   readonly todo: string;
 }
 
+/** Named values that survive a restart of the storage, but not a copy. A part that cannot be read is absent. */
+export type Identity = Readonly<Record<string, string>>;
+
 /** The contract of an engine: an ordered, durable log of batches, with an atomic append. */
 export interface Journal extends AsyncDisposable {
   readonly journalId: string;
@@ -176,6 +179,10 @@ export interface Journal extends AsyncDisposable {
   lockedBy?(): readonly number[] | undefined;
   /** For a journal in a local file. It is the same for all processes that have the file open, but not for a copy. */
   fileId?(): string | undefined;
+  /** Reads the storage's current identity. Without this, only a process that remembers newer batches notices a restore. */
+  identity?(): Promise<Identity>;
+  /** How many connections have been opened. Absent unless a new one may lead to a storage with another identity. */
+  readonly connects?: number;
 }
 
 /** The hash before the first batch. */

@@ -13,6 +13,7 @@ import type {
   AppendResult,
   EncodedBatch,
   Head,
+  Identity,
   Journal,
   JournalUsage,
   StoredBatch,
@@ -48,6 +49,8 @@ export class MemoryStore {
   head: Head = emptyHead;
   trimmed = 0;
   bytes = 0;
+  /** For tests: another value makes this store a restored copy. */
+  identity = "original";
   /** Called after every append through any journal. */
   readonly followers = new Set<() => void>();
 
@@ -145,6 +148,10 @@ export class MemoryJournal implements Journal {
       bytesMax: this.#bytesMax,
       diskFree: Number.MAX_SAFE_INTEGER,
     }));
+  }
+
+  async identity(): Promise<Identity> {
+    return { store: this.#store.identity };
   }
 
   async verify(from?: number): Promise<void> {

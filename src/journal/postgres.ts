@@ -12,7 +12,7 @@ import { checkJournalId, decodeBatch, newJournalId } from "./batch.ts";
 import { checkExpected, checkExtends, checkNext, foreignJournal, gap } from "./chain.ts";
 import { headWentBack, trimmedAway, verifyByReading } from "./chain.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
-import type { EncodedBatch, EngineWarning, JournalUsage, StoredBatch } from "./journal.ts";
+import type { EncodedBatch, EngineWarning, Identity, JournalUsage, StoredBatch } from "./journal.ts";
 import { Logins, type UrlSource } from "./logins.ts";
 import {
   batchesBytes,
@@ -27,6 +27,7 @@ import { connect } from "./postgres/connections.ts";
 import type { Database } from "./postgres/database.ts";
 import { DatabaseFailure, unusable } from "./postgres/errors.ts";
 import { Failures } from "./postgres/failures.ts";
+import { readIdentity } from "./postgres/identity.ts";
 import { createJournal, findJournal } from "./postgres/layout.ts";
 import { preflight } from "./postgres/preflight.ts";
 import { sql } from "./postgres/sql.ts";
@@ -121,6 +122,10 @@ class PostgresJournal implements Journal {
     return this.#seen;
   }
 
+  get connects(): number {
+    return this.database.connects;
+  }
+
   get failure(): Journal["failure"] {
     return this.#failures.failure;
   }
@@ -209,6 +214,10 @@ class PostgresJournal implements Journal {
     const select = sql`select ${batchesBytes(this.database.schema)} as bytes`;
     const [row] = await this.database.read<{ bytes: number }>(select);
     return { bytes: row?.bytes ?? 0, bytesMax: this.#bytesMax, diskFree: Number.MAX_SAFE_INTEGER };
+  }
+
+  identity(): Promise<Identity> {
+    return readIdentity(this.database);
   }
 
   verify(from?: number): Promise<void> {

@@ -21,8 +21,9 @@ import { decodeChecked } from "./batch.ts";
 import { checkExpected, foreignJournal, headWentBack } from "./chain.ts";
 import { JournalHalt } from "./halt.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
-import type { EncodedBatch, EngineWarning, JournalUsage, StoredBatch } from "./journal.ts";
+import type { EncodedBatch, EngineWarning, Identity, JournalUsage, StoredBatch } from "./journal.ts";
 import type { SqliteSettings } from "./sqlite/calls.ts";
+import { fileIdentity } from "./sqlite/identity.ts";
 import { indexOf, SqliteThreads } from "./sqlite/threads.ts";
 import { checkPlace } from "./sqlite/preflight.ts";
 import { WalKeeper } from "./sqlite/wal.ts";
@@ -60,6 +61,7 @@ export async function openSqliteJournal(options: SqliteJournalOptions): Promise<
     clock,
     threads,
     shared: await indexOf(path),
+    identity: fileIdentity(path),
     bytesMax,
     inMemory: fileSystem.kind === "memory" ? fileSystem.name : undefined,
   });
@@ -71,6 +73,7 @@ interface Parts {
   readonly threads: SqliteThreads;
   readonly bytesMax: number | undefined;
   readonly shared: string;
+  readonly identity: Identity;
   readonly inMemory: string | undefined;
 }
 
@@ -166,6 +169,11 @@ export class SqliteJournal implements Journal {
   fileId(): string | undefined {
     // The path and the device number may differ between containers.
     return statSync(this.#parts.shared, { bigint: true, throwIfNoEntry: false })?.ino.toString();
+  }
+
+  /** It cannot change, because the journal halts if its file is replaced. */
+  async identity(): Promise<Identity> {
+    return this.#parts.identity;
   }
 
   lockedBy(): readonly number[] | undefined {

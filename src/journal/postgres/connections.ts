@@ -41,6 +41,9 @@ export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
     get warnings() {
       return [...server.warnings, ...logins.warnings()];
     },
+    get connects() {
+      return server.connects;
+    },
     get loginAdvice() {
       return `${logins.advice} ${backoffAdvice}`;
     },
@@ -105,6 +108,7 @@ function limited(timeoutMs: number): Sql {
 class Server {
   readonly address: string;
   readonly schema: Sql;
+  connects = 0;
   readonly #logins: Logins<PostgresPlace>;
   readonly #clock: Clock;
   readonly #backoff: LoginBackoff;
@@ -136,6 +140,7 @@ class Server {
       this.#accepted = rotation.accepted;
       this.#premature = isDeepStrictEqual(fresh, this.#accepted) ? undefined : fresh;
       this.#logins.accepted(this.#accepted);
+      this.connects++;
       return dialed;
     });
   }

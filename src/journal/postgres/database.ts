@@ -18,6 +18,8 @@ export interface Database extends AsyncDisposable {
   readonly security: Security;
   /** The server's latest warning, and any problem with the files of the credentials. */
   readonly warnings: readonly EngineWarning[];
+  /** How many connections have been opened. */
+  readonly connects: number;
   /** Says how corrected credentials reach this master. */
   readonly loginAdvice: string;
   /** An expression for the highest index that a trim may delete. If it gives null, nothing is deleted. */

@@ -42,6 +42,10 @@ const inMemory: ReadonlyMap<number, string> = new Map([
 ]);
 
 const overlay = 0x794c7630;
+/** ext2 to ext4, XFS, Btrfs, ZFS, F2FS, bcachefs, tmpfs and overlayfs. */
+const withInodes: ReadonlySet<number> = new Set([
+  0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0xca451a4e, 0x01021994, overlay,
+]);
 const mountMs = 2_000;
 
 /** The folder must exist. */
@@ -56,6 +60,11 @@ export function volatileName(folder: string): string | undefined {
   if (!isLinux) return undefined;
   const type = statfsSync(folder).type >>> 0;
   return type === overlay ? "overlayfs" : inMemory.get(type);
+}
+
+/** Whether a file keeps its inode number across mounts. For FAT and others, Linux invents the numbers. */
+export function keepsInodes(folder: string): boolean {
+  return !isLinux || withInodes.has(statfsSync(folder).type >>> 0);
 }
 
 /** Classifies a Linux magic number, signed or unsigned. */

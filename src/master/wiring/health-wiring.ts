@@ -7,6 +7,7 @@ import { ProgressWatch } from "../health/progress/progress-watch.ts";
 import { archivedDuration } from "../health/progress/usual-durations.ts";
 import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { LossWatch } from "../health/troubles/loss-watch.ts";
+import { StorageWatch } from "../health/troubles/storage-watch.ts";
 import { blockingStalls } from "../health/troubles/of-progress.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
 import { journalFailure } from "../masters/leading/known-leader.ts";
@@ -31,6 +32,7 @@ export function wireTroubles(wiring: Wiring): Troubles {
     ailing: (state) => parts().sessions.conditions.ailing(state),
     recallDuration: (task) => archivedDuration(parts().archive, task, clock.wall()),
   });
+  const storage = new StorageWatch({ clock, loop, journal: wiring.stores.journal });
   return watchTroubles({
     progress,
     clock,
@@ -46,6 +48,7 @@ export function wireTroubles(wiring: Wiring): Troubles {
       const canCommit = !journalFailure(parts());
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
       if (!loop.leads) return;
+      storage.look();
       stranded.look(state, clock.now());
       stallWarnings.look(state, clock.now(), blockingStalls(state, loop.time(), progress));
     },

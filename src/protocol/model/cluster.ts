@@ -74,3 +74,6 @@ export type Facts = Readonly<Record<string, string | number | boolean>>;
  * third element instead of a field, because journals store the array as it is.
  */
 export type FeatureLevels = readonly [min: number, max: number, supports?: number];
+
+/** What tells the journal's storage from a copy of it. Each engine names its own parts, and omits those that it cannot read. */
+export type StorageIdentity = Readonly<Record<string, string>>;

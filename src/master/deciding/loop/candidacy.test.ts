@@ -27,10 +27,10 @@ beforeEach(() => {
     },
     next: () => next,
     ready: () => ready,
-    compose() {
+    compose(done) {
       const batch = batchAt(next, 2);
       composed.push(batch);
-      return batch;
+      done(batch);
     },
     stuck: () => stuck++,
     won: ({ index }) => won.push(index),

@@ -22,7 +22,8 @@ export interface CandidacyPorts {
   next(): number;
   /** False while this master leads, has halted, or is rebuilding its state. */
   ready(): boolean;
-  compose(): EncodedBatch;
+  /** Yields the next batch, or undefined if this master must try again later. */
+  compose(done: (batch: EncodedBatch | undefined) => void): void;
   /** The journal has not answered for a lease. */
   stuck(): void;
   /** The `elected` batch is in the journal. */
@@ -79,11 +80,19 @@ export class Candidacy {
     if (!this.#isCandidate || this.#onItsWay || !this.#ports.ready()) return;
     if (this.#batch !== null && this.#batch.index < this.#ports.next())
       this.followed(this.#ports.next() - 1);
-    if (this.#batch === null) {
-      this.#batch = this.#ports.compose();
+    if (this.#batch !== null) return this.#append(this.#batch);
+    this.#onItsWay = true;
+    this.#ports.compose((batch) => {
+      this.#onItsWay = false;
+      if (!this.#isCandidate || !this.#ports.ready()) return;
+      if (!batch) {
+        this.#tries++;
+        return this.#retry();
+      }
+      this.#batch = batch;
       this.#since = this.#ports.clock.now();
-    }
-    this.#append(this.#batch);
+      this.#append(batch);
+    });
   }
 
   #append(batch: EncodedBatch): void {
@@ -103,14 +112,18 @@ export class Candidacy {
         this.#refusal = why;
         if (this.#batch === batch && !this.#unsure) this.#batch = null;
       }
-      // Follow the batch at that index. If there is none, retry.
-      this.#onItsWay = true;
-      this.#ports.look(() => {
-        const waitMs = exponentialMs(this.#tries, backoff);
-        this.#ports.clock.after(waitMs, () => {
-          this.#onItsWay = false;
-          this.go();
-        });
+      this.#retry();
+    });
+  }
+
+  /** Follows the batch at the contested index. If there is none, tries again. */
+  #retry(): void {
+    this.#onItsWay = true;
+    this.#ports.look(() => {
+      const waitMs = exponentialMs(this.#tries, backoff);
+      this.#ports.clock.after(waitMs, () => {
+        this.#onItsWay = false;
+        this.go();
       });
     });
   }

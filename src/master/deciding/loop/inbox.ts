@@ -40,6 +40,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "trim",
   "fire",
   "setTrouble",
+  "vouchForStorage",
 ]);
 
 function isOfTerm({ kind }: Request): boolean {

@@ -9,13 +9,17 @@ import type { LoopPorts } from "./loop-ports.ts";
 export function journalPorts(
   journal: Journal,
   halt: (why: Error) => void,
-): Pick<LoopPorts, "append" | "read" | "newBatchId"> {
+): Pick<LoopPorts, "append" | "read" | "identify" | "newBatchId"> {
   return {
     append(expected, batch, done) {
       journal.append(expected, batch).then(done, halt);
     },
     read(index, done) {
       readOrTrimmed(journal, index).then(done, (error: unknown) => done(asError(error)));
+    },
+    identify(done) {
+      if (!journal.identity) return done({});
+      journal.identity().then(done, (error: unknown) => done(asError(error)));
     },
     newBatchId,
   };

@@ -30,6 +30,7 @@ import { Inbox, redirect, type RequestOptions } from "./inbox.ts";
 import { JournalWatch } from "./journal-watch.ts";
 import { LeaderTurns } from "./leader-turns.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
+import { StorageCheck } from "./storage-check.ts";
 
 export class Loop {
   readonly journalWatch: JournalWatch;
@@ -46,6 +47,7 @@ export class Loop {
   /** Reads that wait for the rebuild. */
   readonly #afterRebuild: (() => void)[] = [];
   readonly #candidacy: Candidacy;
+  readonly #storage: StorageCheck;
   readonly #identity: MasterIdentity;
   readonly #ports: LoopPorts;
 
@@ -68,6 +70,7 @@ export class Loop {
       halt: (why) => this.#halt(why),
     });
     const { clock, log } = ports;
+    this.#storage = new StorageCheck(ports, () => this.#state);
     this.#candidacy = new Candidacy({
       clock,
       log,
@@ -76,7 +79,13 @@ export class Loop {
       look: (done) => ports.look(done),
       next: () => this.#state.index + 1,
       ready: () => !this.leads && !this.#halted && !this.#rebuilding,
-      compose: () => this.#machine.elected(identity, Math.floor(clock.wall()), ports.newBatchId()),
+      compose: (done) =>
+        this.#storage.beforeElection((storage) => {
+          // A rebuild may have begun meanwhile, and the discarded state must not be read.
+          if (!storage || this.#rebuilding) return done(undefined);
+          const wall = Math.floor(clock.wall());
+          done(this.#machine.elected(identity, storage, wall, ports.newBatchId()));
+        }),
       stuck: () => ports.stuck(),
       won: (batch) => {
         this.follow(batch);
@@ -262,6 +271,7 @@ export class Loop {
     const { index, wall, encoded: bytes } = batch;
     this.journalWatch.reached(index);
     if (this.#machine.isLedBy(this.#identity)) this.#turns.startLease(this.#candidacy.since);
+    else this.#storage.followed(index);
     this.#candidacy.followed(index);
     this.#ports.perform({ index, wall, effects, recalls: [], bytes, elected: false });
     if (effects.some(({ kind }) => kind === "elected")) this.#sendElsewhere();
@@ -270,8 +280,16 @@ export class Loop {
 
   /** Called at the journal's head. This master starts to lead if the last `elected` is its own. */
   caughtUp(): void {
-    if (this.#halted || this.#rebuilding || this.leads) return;
-    if (!this.#machine.isLedBy(this.#identity)) return;
+    if (this.#mayLead) this.#storage.afterElection(() => this.#lead());
+  }
+
+  get #mayLead(): boolean {
+    if (this.#halted || this.#rebuilding || this.leads) return false;
+    return this.#machine.isLedBy(this.#identity);
+  }
+
+  #lead(): void {
+    if (!this.#mayLead) return;
     this.#turns.lead();
     this.#candidacy.withdraw();
     this.#machine.proceed();

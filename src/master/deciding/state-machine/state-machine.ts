@@ -14,8 +14,9 @@ import type { EncodedBatch, StoredBatch } from "../../../journal/journal.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { FeatureLevels } from "../../../protocol/model/cluster.ts";
+import type { FeatureLevels, StorageIdentity } from "../../../protocol/model/cluster.ts";
 import { encodeEntries, formatFor } from "./codec.ts";
+import { entriesOfStorage } from "./loss-trouble.ts";
 import { createDigestCheck, foldBatch, type DigestCheck } from "./replay.ts";
 
 export interface MasterIdentity {
@@ -144,7 +145,7 @@ export class StateMachine {
   }
 
   /** Encodes this master's `elected` for the next term, as the next batch. */
-  elected(identity: MasterIdentity, wall: number, batchId: string): EncodedBatch {
+  elected(identity: MasterIdentity, storage: StorageIdentity, wall: number, batchId: string): EncodedBatch {
     const { index, time } = this.#state;
     const term = this.#state.term + 1;
     const { id, incarnation, levels, process } = identity;
@@ -158,7 +159,9 @@ export class StateMachine {
     };
     const entry = { kind: "elected", v: 1, term, ...who, digest: this.digest() } as const;
     // A lone master hears no hello that would raise the level. In this batch the raise costs no append.
-    const entries = [entry, ...levelRaise(this.#state, identity)];
+    const raise = levelRaise(this.#state, identity);
+    const raised = { ...this.#state, featureLevel: raise[0]?.level ?? this.#state.featureLevel };
+    const entries = [entry, ...raise, ...entriesOfStorage(raised, storage, wall)];
     return this.encode({ index: index + 1, term, time, wall }, entries, batchId);
   }
 

@@ -195,7 +195,7 @@ function renamed(state: State, journalId: string): State {
   const encoded = encodeState(state) as Record<string, never>; // An encoded state is an object.
   const { index } = state;
   const begun = { snapshotIndex: index, trimIndex: index };
-  const dropped = { leader: null, masters: [], tokens: [], pin: null, moved: null };
+  const dropped = { leader: null, masters: [], tokens: [], pin: null, moved: null, storage: null };
   const elections = state.elections.map((election) => ({ ...election, isInherited: true }));
   return decodeState({ ...encoded, journalId, elections, ...dropped, ...begun });
 }

@@ -23,6 +23,7 @@ import { openHistory } from "../history/history.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import { reconcileFolder } from "../../deciding/recovery/reconcile-folder.ts";
+import { entriesOfStorage } from "../../deciding/state-machine/loss-trouble.ts";
 import { StateMachine } from "../../deciding/state-machine/state-machine.ts";
 import { loadLatest, loadSnapshot, snapshotChunks } from "../snapshots/snapshot-state.ts";
 import { latestUsableFile, recentSnapshots } from "../snapshots/snapshots.ts";
@@ -121,7 +122,10 @@ async function elect(machine: StateMachine, id: string, journal: Journal): Promi
   const who = { ...identity, term: at.term, digest: machine.digest() };
   // The term and the index fence the last batch, so it needs no leader.
   const resigned = { kind: "resigned", v: 1, to: null, digest: "" } as const;
-  const elected = machine.encode(at, [{ kind: "elected", v: 1, ...who }, resigned], newBatchId());
+  // The new engine cannot tell whether the old one was a copy.
+  const storage = entriesOfStorage(machine.state, (await journal.identity?.()) ?? {}, at.wall);
+  const entries = [{ kind: "elected", v: 1, ...who } as const, ...storage, resigned];
+  const elected = machine.encode(at, entries, newBatchId());
   checkAppended(
     await journal.append(index, elected),
     journal.engine === "etcd" ? "etcd" : "SQLite",

@@ -1,0 +1,75 @@
+// Reads the storage's identity before and after an election, so that no master leads on a copy unawares (X35).
+//
+// - The first read goes into the election, which opens a loss if it differs from the recorded identity.
+// - The second read is needed because an election that is resent may land on a replica that was promoted meanwhile.
+//   Its winner then does not lead. The journal falls silent, and the next election opens the loss.
+// - A standby cannot vouch for a promoted replica, because the leader may have acknowledged batches that neither has.
+//   So it gives that leader time to reconnect and vouch (health/troubles/storage-watch.ts).
+
+import { changedParts } from "../../../core/masters/storage.ts";
+import type { State } from "../../../core/state.ts";
+import type { StorageIdentity } from "../../../protocol/model/cluster.ts";
+import type { LoopPorts } from "./loop-ports.ts";
+
+/** Covers an append and a read that both time out on the old primary, and the pause before the leader's next try. */
+export const vouchMs = 12_000;
+
+export class StorageCheck {
+  readonly #ports: Pick<LoopPorts, "clock" | "log" | "identify">;
+  readonly #state: () => State;
+  /** The last batch that this process followed live. After a start on a restored copy, no leader is worth waiting for. */
+  #followed = 0;
+  /** When another storage was first found after that batch. */
+  #changedAt: number | undefined;
+  #isConfirming = false;
+  #failure = "";
+
+  constructor(ports: Pick<LoopPorts, "clock" | "log" | "identify">, state: () => State) {
+    this.#ports = ports;
+    this.#state = state;
+  }
+
+  /** Call this for each batch of another master. */
+  followed(index: number): void {
+    this.#followed = index;
+    this.#changedAt = undefined;
+  }
+
+  /** Yields the identity for the next election, or undefined if this master must try again later. */
+  beforeElection(done: (found: StorageIdentity | undefined) => void): void {
+    this.#read((found) => done(found && this.#awaitsLeader(found) ? undefined : found));
+  }
+
+  /** Calls `lead` if the storage is still the one that the state has recorded. Otherwise call this again. */
+  afterElection(lead: () => void): void {
+    if (this.#state().storage === null) return lead();
+    if (this.#isConfirming) return;
+    this.#isConfirming = true;
+    this.#read((found) => {
+      this.#isConfirming = false;
+      if (found && changedParts(this.#state(), found).length === 0) lead();
+    });
+  }
+
+  #awaitsLeader(found: StorageIdentity): boolean {
+    const [state, now] = [this.#state(), this.#ports.clock.now()];
+    if (state.leader === null || state.index !== this.#followed) return false;
+    if (changedParts(state, found).length === 0) return false;
+    this.#changedAt ??= now;
+    return now - this.#changedAt < vouchMs;
+  }
+
+  /** Yields undefined if the read fails, or if a batch arrives meanwhile, which may record a later identity. */
+  #read(done: (found: StorageIdentity | undefined) => void): void {
+    const { identify, log } = this.#ports;
+    if (!identify) return done({});
+    const { index } = this.#state();
+    identify((found) => {
+      if (!(found instanceof Error)) return done(this.#state().index === index ? found : undefined);
+      if (found.message !== this.#failure)
+        log.warn("failed to identify the journal's storage; retrying", { error: found.message });
+      this.#failure = found.message;
+      done(undefined);
+    });
+  }
+}
