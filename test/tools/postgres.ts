@@ -110,8 +110,8 @@ export class Postgres implements AsyncDisposable {
     return stdout.split("\n").filter(Boolean);
   }
 
-  async dump(): Promise<string> {
-    const { stdout } = await this.#run("pg_dump", [this.url]);
+  async dump(...flags: string[]): Promise<string> {
+    const { stdout } = await this.#run("pg_dump", [...flags, this.url]);
     // These two commands have a random key.
     return stdout.replaceAll(/^\\(un)?restrict .*$/gm, "");
   }
@@ -170,6 +170,13 @@ export class Postgres implements AsyncDisposable {
     return this.#backedUp([]);
   }
 
+  /** Starts a server that has recovered from a base backup of this one, as for a point-in-time recovery. */
+  async recovered(): Promise<Postgres> {
+    const copy = await this.#backedUp([], "recovery.signal");
+    await until(async () => (await copy.query("SELECT pg_is_in_recovery()")).includes("f"));
+    return copy;
+  }
+
   /** Writes the data that this server has now into a new folder. */
   async saveTo(folder: string): Promise<void> {
     const args = ["-d", this.url, "--checkpoint=fast", "--no-sync", "-D", folder];
@@ -219,9 +226,14 @@ export class Postgres implements AsyncDisposable {
     await chmod(join(this.#data, "server.key"), 0o600);
   }
 
-  #backedUp(more: readonly string[]): Promise<Postgres> {
+  #backedUp(more: readonly string[], signalFile?: string): Promise<Postgres> {
     const args = ["-d", this.url, "--checkpoint=fast", "--no-sync", ...more];
-    return Postgres.#made((copy) => copy.#run("pg_basebackup", ["-D", copy.#data, ...args]));
+    return Postgres.#made(async (copy) => {
+      await copy.#run("pg_basebackup", ["-D", copy.#data, ...args]);
+      if (signalFile === undefined) return;
+      await writeFile(join(copy.#data, signalFile), "");
+      await appendFile(join(copy.#data, "postgresql.conf"), "restore_command = 'false'\n");
+    });
   }
 
   #run(program: string, args: readonly string[]) {

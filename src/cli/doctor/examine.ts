@@ -35,6 +35,7 @@ import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";
 import * as network from "./network-checks.ts";
 import * as reported from "./reported-checks.ts";
+import { checkRestores } from "./restore-check.ts";
 import { checkSchedules } from "./schedule-checks.ts";
 import { checkStore, examineBucket, examineDatabase } from "./store-checks.ts";
 import { carry, reach } from "./network.ts";
@@ -274,6 +275,7 @@ function checkSeen(
     ...coverage,
     ...checkStore(status),
     ...checkCopies(status),
+    checkRestores(status.journal.engine, view),
     ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
     reported.checkAttention(overview),
   ];

@@ -46,6 +46,8 @@ export const mastersSchema = lazyObject(() => ({
   term: z.int(),
   /** A description of the failures that the cluster can survive. */
   survives: z.string(),
+  /** The parts of the storage's identity that the leader can read. A restore is noticed if it changes one of them. */
+  storageParts: z.array(z.string()).optional(),
   /** Present if the set of masters can change. A client then drops the addresses that are no longer listed. */
   disposable: z.boolean().optional(),
 }));

@@ -18,6 +18,7 @@ export async function handleMasters({ master }: ApiContext): Promise<RouteRespon
     items: mastersIn(master, state),
     term: state.term,
     survives: survives(master),
+    ...(state.storage && { storageParts: Object.keys(state.storage) }),
     ...(master.journal.engine === "postgres" && { disposable: true }),
   }));
 }
