@@ -3,7 +3,12 @@
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { JobSpec } from "../protocol/model.ts";
-import type { FeatureLevels, QueueSettings, TokenRole, StorageIdentity } from "../protocol/model/cluster.ts";
+import type {
+  FeatureLevels,
+  QueueSettings,
+  TokenRole,
+  StorageIdentity,
+} from "../protocol/model/cluster.ts";
 import type { ReplicaPlace } from "../protocol/model/services.ts";
 import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";

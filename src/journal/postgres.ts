@@ -12,7 +12,13 @@ import { checkJournalId, decodeBatch, newJournalId } from "./batch.ts";
 import { checkExpected, checkExtends, checkNext, foreignJournal, gap } from "./chain.ts";
 import { headWentBack, trimmedAway, verifyByReading } from "./chain.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
-import type { EncodedBatch, EngineWarning, Identity, JournalUsage, StoredBatch } from "./journal.ts";
+import type {
+  EncodedBatch,
+  EngineWarning,
+  Identity,
+  JournalUsage,
+  StoredBatch,
+} from "./journal.ts";
 import { Logins, type UrlSource } from "./logins.ts";
 import {
   batchesBytes,

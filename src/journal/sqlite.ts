@@ -21,7 +21,13 @@ import { decodeChecked } from "./batch.ts";
 import { checkExpected, foreignJournal, headWentBack } from "./chain.ts";
 import { JournalHalt } from "./halt.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
-import type { EncodedBatch, EngineWarning, Identity, JournalUsage, StoredBatch } from "./journal.ts";
+import type {
+  EncodedBatch,
+  EngineWarning,
+  Identity,
+  JournalUsage,
+  StoredBatch,
+} from "./journal.ts";
 import type { SqliteSettings } from "./sqlite/calls.ts";
 import { fileIdentity } from "./sqlite/identity.ts";
 import { indexOf, SqliteThreads } from "./sqlite/threads.ts";

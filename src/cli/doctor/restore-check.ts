@@ -33,7 +33,8 @@ const engines: Readonly<Record<string, Engine>> = {
   },
 };
 
-const todo = "To have earlier jobs held after such a restore, use `skein backup` and `skein restore`.";
+const todo =
+  "To have earlier jobs held after such a restore, use `skein backup` and `skein restore`.";
 
 export function checkRestores(
   engine: string,

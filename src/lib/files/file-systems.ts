@@ -44,7 +44,14 @@ const inMemory: ReadonlyMap<number, string> = new Map([
 const overlay = 0x794c7630;
 /** ext2 to ext4, XFS, Btrfs, ZFS, F2FS, bcachefs, tmpfs and overlayfs. */
 const withInodes: ReadonlySet<number> = new Set([
-  0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0xca451a4e, 0x01021994, overlay,
+  0xef53,
+  0x58465342,
+  0x9123683e,
+  0x2fc12fc1,
+  0xf2f52010,
+  0xca451a4e,
+  0x01021994,
+  overlay,
 ]);
 const mountMs = 2_000;
 

@@ -34,7 +34,10 @@ const oneLoss = (cause: string) => [expect.stringContaining(cause)];
 /** Waits until the leader has recorded an identity after this many earlier ones. */
 const hasVouched = (server: Postgres, earlier: number) =>
   expect
-    .poll(() => server.query("select 1 from skein.batches where position('storageSeen' in bytes) > 0"), patient)
+    .poll(
+      () => server.query("select 1 from skein.batches where position('storageSeen' in bytes) > 0"),
+      patient,
+    )
     .toHaveLength(earlier + 1);
 
 async function reloadData(server: Postgres): Promise<void> {
@@ -109,10 +112,10 @@ describe.skipIf(!hasPostgres())("a master with an unprivileged role (needs Postg
     await using leader = await start(url);
     expect(await lossesOf(leader)).toEqual([]);
     await using standby = await start(url, "m2");
-    await leader.shows("/v1/masters", /"standby"/);
+    await leader.shows("/v1/masters", /"standing by"/);
     await postgres.crash();
     // Both masters stay without a database for longer than a standby waits for a silent leader.
-    await leader.shows("/v1/overview", /journal/i);
+    await expect.poll(async () => (await standby.call("/readyz")).status, patient).toBe(503);
     if (!survives) await leader.stop();
     await replica.promote();
     if (survives) await hasVouched(replica, 1);
@@ -140,16 +143,19 @@ describe.skipIf(!hasPostgres())("a master with an unprivileged role (needs Postg
     expect(await lossesOf(successor)).toEqual(oneLoss("a replica was promoted"));
   });
 
-  test.skipIf(!hasPgBouncer())("vouches and notices through a pooler (needs PgBouncer)", async () => {
-    await using pooler = await startPgBouncer(postgres, "app");
-    {
-      await using leader = await start(urlOf(pooler));
-      expect(await lossesOf(leader)).toEqual([]);
-      await postgres.query("update skein.memos set text = text where name = 'seal'");
-      await hasVouched(postgres, 1);
-    }
-    expect(await lossesAt(pooler)).toEqual([]);
-    await reloadData(postgres);
-    expect(await lossesAt(pooler)).toEqual(oneLoss("restored from a dump"));
-  });
+  test.skipIf(!hasPgBouncer())(
+    "vouches and notices through a pooler (needs PgBouncer)",
+    async () => {
+      await using pooler = await startPgBouncer(postgres, "app");
+      {
+        await using leader = await start(urlOf(pooler));
+        expect(await lossesOf(leader)).toEqual([]);
+        await postgres.query("update skein.memos set text = text where name = 'seal'");
+        await hasVouched(postgres, 1);
+      }
+      expect(await lossesAt(pooler)).toEqual([]);
+      await reloadData(postgres);
+      expect(await lossesAt(pooler)).toEqual(oneLoss("restored from a dump"));
+    },
+  );
 });

@@ -145,7 +145,12 @@ export class StateMachine {
   }
 
   /** Encodes this master's `elected` for the next term, as the next batch. */
-  elected(identity: MasterIdentity, storage: StorageIdentity, wall: number, batchId: string): EncodedBatch {
+  elected(
+    identity: MasterIdentity,
+    storage: StorageIdentity,
+    wall: number,
+    batchId: string,
+  ): EncodedBatch {
     const { index, time } = this.#state;
     const term = this.#state.term + 1;
     const { id, incarnation, levels, process } = identity;
