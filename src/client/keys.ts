@@ -35,6 +35,11 @@ export class IdempotencyKeys {
     this.#clientId = clientId;
   }
 
+  /** Whether `use` would not have to wait. */
+  get hasRoom(): boolean {
+    return this.#room() !== undefined;
+  }
+
   /** Runs `send` with a new key. Waits first if too many requests are in flight. */
   async use<T>(signal: AbortSignal | undefined, send: (key: string) => Promise<T>): Promise<T> {
     let lane = this.#room();

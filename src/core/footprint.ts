@@ -166,12 +166,14 @@ export function countUserKey({ footprint }: Counted, key: string, sign: 1 | -1):
 }
 
 export function countClient({ footprint }: Counted, { recent }: ClientKeys, sign: 1 | -1): void {
-  footprint.keys += sign * (bytesPerClient + recent.size * bytesPerClientKey);
+  const bytes = sign * (bytesPerClient + recent.size * bytesPerClientKey);
+  footprint.keys += bytes;
+  footprint.clients += bytes;
 }
 
 /** Counts everything from scratch. */
 export function footprintOf(state: State): Footprint {
-  const counted = { footprint: { extra: 0, keys: 0, offHeap: 0 } };
+  const counted = { footprint: { extra: 0, keys: 0, clients: 0, offHeap: 0 } };
   for (const job of state.jobs.scan()) countJob(counted, job, 1);
   countKeys(counted, state);
   return counted.footprint;

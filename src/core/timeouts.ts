@@ -3,6 +3,7 @@
 // turn. Each step is bounded, and the remainder is left for the next turn.
 
 import { resumeBuilds } from "./environments/pauses.ts";
+import { areKeysCrowded, keyCheckMs } from "./jobs/key-room.ts";
 import { outboxClient } from "./ids/outbox.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
@@ -233,7 +234,9 @@ function forgetClient(turn: Turn, client: string): void {
   const known = turn.state.clients.get(client);
   // A row of the outbox may outlast any time, and the window bounds its receipts.
   if (!known || client === outboxClient) return;
-  const at = known.seenTime + limits.clientForgottenMs;
+  const early = known.seenTime + keyCheckMs(client);
+  const isEarly = early > turn.time || areKeysCrowded(turn);
+  const at = isEarly ? early : known.seenTime + limits.clientForgottenMs;
   if (at > turn.time) addTimer(turn.state.timers, { at, kind: "keys", client });
   else emit(turn, { kind: "keysForgotten", v: 1, clients: [client], userKeys: [] });
 }

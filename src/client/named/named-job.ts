@@ -7,6 +7,7 @@ import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait, ResultLine } from "../../protocol/job-lines.ts";
 import type { JobView } from "../../protocol/views.ts";
+import { IdempotencyKeys, newClientId } from "../keys.ts";
 import { producerPaths } from "../paths.ts";
 import { closable } from "../resume.ts";
 import type { StreamOptions, TaskStream } from "../task-stream.ts";
@@ -68,8 +69,8 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
   const read = <T>(request: NamedRequest, limit: Limit) =>
     resend<T>(line().send, request, limit, { id });
   const change = <T>(method: string, to: string, json: object, options?: NamedCallOptions) => {
-    const request = { method, path: path + to, body: JSON.stringify(json), key: newKey() };
-    return line().track(read<T>(request, limitOf(options)));
+    const [body, limit] = [JSON.stringify(json), limitOf(options)];
+    return line().track(withKey((key) => read<T>({ method, path: path + to, body, key }, limit)));
   };
   const view = (limit: Limit) => read<JobView>({ method: "GET", path: path + strong }, limit);
   const remove = async (options?: NamedCallOptions) => {
@@ -110,6 +111,14 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     delete: (options) => line().track(remove(options)),
   };
   return checkMethods(job, namedJobSignatures, "job.");
+}
+
+let keys: IdempotencyKeys | undefined;
+
+/** The leader stores the key of each change (I11). Numbered keys replace each other, and random ones accumulate. */
+function withKey<T>(send: (key: string) => Promise<T>): Promise<T> {
+  keys ??= new IdempotencyKeys(newClientId());
+  return keys.hasRoom ? keys.use(undefined, send) : send(newKey());
 }
 
 export function segment(text: string, what: string): string {

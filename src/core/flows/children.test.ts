@@ -1,4 +1,4 @@
-import { beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
 import { endReasons } from "../../protocol/model.ts";
@@ -208,10 +208,18 @@ describe("who may submit and wait", () => {
     ]);
   });
 
-  test("a command whose child is refused gets an ordinary job, and lends nothing", () => {
-    const { cluster, parent } = withParent(command);
-    expect(cluster.child(parent, { spec: { unique: "x" } }).spec.childOf).toBeUndefined();
-    expect(isAsleep(parent, 0)).toBe(false);
+  test("a command's job that cannot be a child needs a key, and is then an ordinary job", () => {
+    const { cluster, parent } = withParent({ ...command, ...attempts(2) }, { cpu: 9_000 });
+    const spec = { unique: "x" };
+    expect(cluster.tryChild(parent, { spec, key: keyOf(1) })).toMatchObject({
+      message: expect.stringContaining("cannot be a child"),
+      hint: expect.stringContaining("--key"),
+    });
+    const key = { kind: "user", key: "k", fingerprint: "f" } as const;
+    const job = cluster.child(parent, { spec, key });
+    expect([job.spec.childOf, isAsleep(parent, 0)]).toEqual([undefined, false]);
+    cluster.end(parent, error);
+    expect(cluster.child(parent, { spec, key }).number).toBe(job.number);
   });
 
   test("a map with -j is a child, because no other job can hold its key", () => {
@@ -220,31 +228,6 @@ describe("who may submit and wait", () => {
     });
     const { cluster, parent } = withParent({ ...command, ...limited("a") }, { cpu: 9_000 });
     expect(cluster.child(parent, { spec: limited("b") }).spec.childOf?.job).toBe(parent.id);
-  });
-
-  // A known fault.
-  describe("a command that fails after such a submit", () => {
-    const keyed = (key: string) => ({ concurrency: { key, limit: 9 } });
-    let jobs: Job[] = [];
-
-    beforeAll(() => {
-      const spec = { ...command, ...attempts(2), ...keyed("a") };
-      const { cluster, parent } = withParent(spec, { cpu: 9_000 });
-      jobs = [1, 2].map(() => {
-        const job = cluster.child(parent, { spec: keyed("b"), body: "same" });
-        cluster.end(parent, error);
-        return job;
-      });
-    });
-
-    test("leaves one unfinished job per attempt", () => {
-      expect(jobs[1]?.number).not.toBe(jobs[0]?.number);
-      expect(jobs.map(({ ended, stopping }) => ended || stopping)).toEqual([null, null]);
-    });
-
-    test.fails("gets the same job in its next attempt", () => {
-      expect(jobs[1]?.number).toBe(jobs[0]?.number);
-    });
   });
 
   test("a recursion ends at the greatest depth", () => {

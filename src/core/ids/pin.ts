@@ -2,6 +2,8 @@
 // that all its tries must share (K16).
 
 import type { JobNumber } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import { checkRoomForKey } from "../jobs/key-room.ts";
 import { findKey } from "../jobs/keys.ts";
 import type { RequestKey } from "../jobs/request-key.ts";
 import type { Answer } from "../refusal.ts";
@@ -11,12 +13,17 @@ export interface PinKeyRequest {
   readonly kind: "pinKey";
   readonly key: RequestKey;
   readonly job: JobNumber;
+  /** Refuses a new key if there is no room for it. */
+  readonly needsRoom?: boolean;
 }
 
 /** Answers the job that the key stands for. */
-export function pinKey(turn: Turn, { key, job }: PinKeyRequest): Answer<{ job: JobNumber }> {
+export function pinKey(turn: Turn, request: PinKeyRequest): Answer<{ job: JobNumber }> {
+  const { key, job, needsRoom } = request;
   const known = findKey(turn.state, key);
   if (known) return known;
+  const full = needsRoom && checkRoomForKey(turn, key, limits.followUpShare);
+  if (full) return full;
   emit(turn, { kind: "keyNoted", v: 1, job, key, skipped: false });
   return { ok: true, job };
 }

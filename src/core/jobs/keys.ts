@@ -9,6 +9,7 @@ import { forgetKeyRate } from "../rates/rates.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { ClientKeys, KeyAnswer, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
+import { keyCheckMs } from "./key-room.ts";
 
 type KeyMatch = Answer<{ job: number; skipped?: true }>;
 
@@ -75,7 +76,7 @@ export function rememberKey(state: State, key: RequestKey, job: number, skipped 
   else {
     client = { highest: 0, seenTime: state.time, recent: new Map() };
     state.clients.set(key.client, client);
-    const at = state.time + limits.clientForgottenMs;
+    const at = state.time + keyCheckMs(key.client);
     addTimer(state.timers, { at, kind: "keys", client: key.client });
   }
   client.seenTime = state.time;

@@ -62,9 +62,7 @@ export function submit(
 
 /** A submit of a running task. */
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
-  // Scripts submitted jobs before there were children, and they must keep working (F7).
-  // No such script used an ordered key, with which its wait could deadlock.
-  const isCommand = job.spec.code.kind === "command" && !mayAwaitKey(turn.state, request);
+  const isCommand = mayStandAlone(turn.state, job, request);
   if (parent.outlive) {
     return parent.waits && !isCommand
       ? strangerWait("a job with `detached`")
@@ -81,12 +79,16 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
   const answer = match
     ? submitAgain(turn, request, { ...match, job, parent: named })
     : addChild(turn, request, job, named);
-  return answer.ok || answer.lookUp || !isCommand ? answer : submitJob(turn, request);
+  // Without a key, each attempt would leave another job.
+  const isAlone = !answer.ok && !answer.lookUp && isCommand && request.key?.kind === "user";
+  return isAlone ? submitJob(turn, request) : answer;
 }
 
-function mayAwaitKey(state: State, { spec, parts, open }: SubmitRequest): boolean {
+/** A command may wait for a job that is not its child (F7), unless an ordered key could make that wait deadlock. */
+function mayStandAlone(state: State, job: Job, { spec, parts, open }: SubmitRequest): boolean {
+  if (job.spec.code.kind !== "command") return false;
   const keyed = withInputKeys(spec, parts, open);
-  return awaitedKeyOf(state, keyed.ok ? keyed.spec : spec) !== undefined;
+  return awaitedKeyOf(state, keyed.ok ? keyed.spec : spec) === undefined;
 }
 
 interface Claim extends Match {
@@ -181,7 +183,14 @@ function createChild(turn: Turn, request: SubmitRequest, job: Job, birth: Birth)
   const spec = childSpec(state, keyed.spec, job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent, spec);
-  const refusal = checkChild(state, spec, job, parent) ?? checkJob(turn, asChild);
+  const unfit = checkChild(state, spec, job, parent);
+  if (unfit && mayStandAlone(state, job, request)) {
+    const message = `This job cannot be a child of the command that submits it. ${unfit.message}`;
+    const hint =
+      "Give it a --key. It then runs as an independent job, which the command's next attempt finds again.";
+    return refuse(unfit.code, message, { hint });
+  }
+  const refusal = unfit ?? checkJob(turn, asChild);
   if (refusal) return refusal;
   const child = createJob(turn, asChild, follows);
   emit(turn, { kind: "childAdded", v: 1, job: job.number, task, attempt, child, body, inParts });

@@ -97,6 +97,11 @@ export interface RefusedGroup {
   readonly lastRow: string;
 }
 
+/** The rows for a caller's id. `error` is null unless the leader has refused them all. */
+export interface WaitingRow extends Pick<OutboxRow, "task" | "id"> {
+  readonly error: string | null;
+}
+
 /** The JSON operators would fail for the entire query if one row had an escaped zero character. */
 const concurrencyPattern = String.raw`"concurrency"\s*:\s*\{(?:[^"{}]|"(?:[^"\\]|\\.)*")*\}`;
 
@@ -155,6 +160,18 @@ export class OutboxTable {
       where total - bytes < ${roundBytesMax} order by retry, place`);
     const bytes = rows.at(-1)?.total ?? 0;
     return { rows, isFull: rows.length === roundRowsMax || bytes >= roundBytesMax };
+  }
+
+  /** Scans the table, because an index would slow down the applications' inserts. */
+  async waiting(
+    callers: readonly Pick<OutboxRow, "task" | "id">[],
+  ): Promise<readonly WaitingRow[]> {
+    // One id that the database's encoding lacks must not fail the query for all.
+    const names = callers.map(({ task, id }) => Buffer.from(`${task} ${id}`).toString("hex"));
+    return this.#database.bulk<WaitingRow>(sql`
+      select distinct on (task, id) task, id, error from ${this.#table}
+      where convert_to(task || ' ' || id, 'UTF8') in (select decode(unnest(array[${names}]), 'hex'))
+      order by task, id, error is not null, place`);
   }
 
   async remove(rows: readonly string[]): Promise<void> {

@@ -52,7 +52,7 @@ import { TokenRequests } from "./http/token-requests.ts";
 import { ClientWatch } from "./jobs/client-watch.ts";
 import { LinkServer } from "./link/link-server.ts";
 import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
-import { drainOutbox } from "./named/outbox.ts";
+import { openOutbox } from "./named/outbox.ts";
 
 export interface Api {
   /** The server is not listening yet. The caller handles upgrades, after calling `checkAuth`. */
@@ -114,7 +114,9 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     reads: new Reads(master, clock),
     hasOwnCertificate: options.hasOwnCertificate ?? false,
   };
-  master.outbox = drainOutbox(context);
+  const outbox = openOutbox(context);
+  master.outbox = outbox?.drain;
+  master.committedJobs = outbox?.committed;
   const checkOrigin = createOriginCheck(auth);
   const answerProbe = createProbes(master);
   const download = new PackageDownload({ version: master.version, clock, log: master.log });

@@ -363,15 +363,10 @@ export const jobLimits = {
    */
   clientForgottenMs: 3_600_000,
   /**
-   * Memory of all idempotency keys, up to which an enqueue stores one for a job that has no id, has `reuseId`, or may be skipped.
-   * @reached The job is accepted with a `warning`, and a resend after a failover may create it again.
+   * Share of the memory for the state that the stored keys of requests may take. Above a quarter of it, those of Skein's own clients and of deleted jobs are kept only for `receiptMs`.
+   * @reached A request that must store a key is rejected with `overloaded`.
    */
-  enqueueKeyBytesMax: 64 * mib,
-  /**
-   * The same limit as a share of the memory for the state, so that on a small master those keys leave room for jobs.
-   * @reached As for `enqueueKeyBytesMax`.
-   */
-  enqueueKeyShare: 0.125,
+  requestKeyShare: 0.25,
   /**
    * Lifetime of a user-supplied idempotency key. Keys are held in memory.
    * @reached The key expires.

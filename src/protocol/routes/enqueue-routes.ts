@@ -36,7 +36,7 @@ export const enqueuedJobSchema = z
     input: z.unknown().meta({ description: "Any JSON value. Defaults to null." }),
     id: z.union([z.string(), z.int()]).meta({
       description:
-        "A caller-assigned id. While the job is retained, enqueuing the same id returns that job. Without an id, a repeated request creates a second job, unless its Idempotency-Key begins with skein:.",
+        "A caller-assigned id. While the job is retained, enqueuing the same id returns that job. Without an id, a repeated request creates a second job, unless it has an Idempotency-Key.",
     }),
     reuseId: z.boolean().meta({
       description: "If the job that has this id has finished, a new job takes over the id.",
@@ -130,8 +130,7 @@ export const enqueueRoutes = {
     answer: z.object({
       items: z.array(z.union([enqueuedSchema, z.object({ problem: z.unknown() })])),
       warning: z.string().optional().meta({
-        description:
-          "Names an ignored query parameter, or says why a resend could create a second job despite its Idempotency-Key.",
+        description: "Names an ignored query parameter.",
       }),
     }),
   },

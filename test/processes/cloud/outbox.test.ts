@@ -79,6 +79,7 @@ const patient = { callTimeout: "1m" } as const;
 const problems = async () => JSON.stringify((await (await cluster.leader()).status())?.verdict);
 
 async function resultOf(id: string, task = "echo") {
+  // A repaired row is reported as refused until it is retried.
   await expect.poll(() => createProducer({ skein }).job(task, id).view()).toBeDefined();
   return createProducer({ skein }).job(task, id).result(patient);
 }
@@ -202,27 +203,18 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     ]);
   });
 
-  // A known fault. The order of a round is decided before its rows are enqueued, so only some refusals are foreseen.
-  describe("a row behind one with its ordered key that is refused for a dependency", () => {
-    let left: unknown[] = [];
-
-    test("overtakes it", async () => {
-      const concurrency = { key: "d", hold: true };
-      const add = (id: string, options: object) =>
-        `"user".enqueue('echo', '1', '${id}', '${JSON.stringify(options)}')`;
-      const after = [{ job: "0123456789abcdef" }];
-      await settled();
-      await db.query(`select ${add("d1", { concurrency, after })}, ${add("d2", { concurrency })}`);
-      await expect.poll(async () => (await rows()).every(({ code }) => code)).toBe(true);
-      left = await rows();
-      await db.query('delete from "user".outbox');
-      expect(left).toEqual([{ id: "d1", code: "unknown_dependency" }]);
-      expect(await resultOf("d2")).toBe(1);
+  test("a committed job is found immediately, and one whose row is refused says why", async () => {
+    for (const id of ["now-1", "now-é", "now-3"]) {
+      await run(jobs.sql("echo", id, { id, delay: "1h" }));
+      expect(await jobOf(id).cancel()).toMatchObject({ callerId: id, state: "cancelled" });
+    }
+    await run(jobs.sql("undeployed", 1, { id: "now" }));
+    await expect(createProducer({ skein }).job("undeployed", "now").view()).rejects.toMatchObject({
+      code: "conflict",
+      message: expect.stringContaining("undeployed"),
     });
-
-    test.fails("waits in the outbox too", () => {
-      expect(left).toMatchObject([{ id: "d1" }, { id: "d2", code: "conflict" }]);
-    });
+    await db.query('delete from "user".outbox');
+    await expect(jobOf("now").view()).rejects.toMatchObject({ code: "not_found" });
   });
 
   test("a row that is refused anyway causes no search for earlier rows with its key", async () => {

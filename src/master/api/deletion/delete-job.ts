@@ -25,6 +25,7 @@ import { wholeId } from "../jobs/list.ts";
 import { isNotFound, lackingPart, storedJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
+import { noteDeletion } from "../resends/deleted-jobs.ts";
 
 export interface FilteredCleanup extends Omit<Cleanup, "above"> {
   /** All jobs that the filter has matched. */
@@ -69,7 +70,7 @@ export async function deleteWithKin(
 ): Promise<DeletedView> {
   const { master } = context;
   const { job, cleanup, removed } = await checkWithKin(context, asked, filtered);
-  context.receipts.noteFormerJob(job);
+  await noteDeletion(master, job);
   const ask = async (step: "cancel" | "remove", kin: readonly Member[]) => {
     const among = new Set(kin.map(({ number }) => number));
     if (kin.length > deletedAtOnce) await checkAll(master, kin, { among, cleanup });
@@ -97,7 +98,6 @@ export async function deleteWithKin(
     const known = kin.length;
     await ask("cancel", kin);
     const again = await checkWithKin(context, asked);
-    context.receipts.noteFormerJob(again.job);
     kin = again.removed;
     more = kin.length > known;
   }

@@ -12,7 +12,7 @@ import { readQuery, routes, type ReadQuery, type RouteName } from "../../../prot
 import { receiptsHeader, warningHeader } from "../../../protocol/headers/own-headers.ts";
 import { linkedRoutes, linkHeader } from "../../../protocol/routes/link.ts";
 import { bearerOf, type Access } from "../../access/bearer.ts";
-import { callKeyOf } from "../resends/receipts.ts";
+import { sentKeyOf } from "../resends/receipts.ts";
 import { checkNotRefused } from "./failing-journal.ts";
 import { asLeader, dependsOnState } from "./final-answers.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
@@ -243,7 +243,7 @@ async function serveRoute(
       ? handlers.atMoment(context, moment, typed)
       : (handlers[name] as Handler<RouteName>)(context, typed);
   const run = () => runHandler(context, handlers, name, call, serve);
-  const answer = await (callKeyOf(typed) && hasReceipts(name)
+  const answer = await (sentKeyOf(typed) && hasReceipts(name)
     ? runOnce(context, typed, run)
     : run());
   if (answer === answered) return reply;

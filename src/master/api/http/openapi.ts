@@ -151,7 +151,8 @@ function headersOf(name: RouteName, route: Route): Json[] {
     return [header("Idempotency-Key", text)];
   }
   if (name === "enqueue" || hasReceipts(name)) {
-    const text = `With a key of the form ${clientKeyPrefix}UUID:1, a resend gets the outcome of the first try. Use a new UUID for each request.`;
+    const text =
+      "A resend with the same key and body gets the outcome of the first try. Use a new key, such as a UUID, for each request.";
     return [header("Idempotency-Key", text)];
   }
   if (name === "payload") return [header("Range", "One range of bytes.")];

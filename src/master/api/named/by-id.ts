@@ -13,7 +13,7 @@ import { retry, type KeyOf } from "../jobs/retry.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { findByCaller, findNamedJob } from "./find.ts";
 import { readAt } from "./members.ts";
-import { pinnedJob } from "./pin.ts";
+import { pinOf } from "./pin.ts";
 
 export async function handleNamedJob(
   context: ApiContext,
@@ -28,7 +28,9 @@ export async function handleCancelNamedJob(
   call: Call<"cancelNamedJob">,
 ): Promise<JobView> {
   const found = await findByCaller(context, call);
-  const pinned = await pinnedJob(context, call, found.number);
+  const key = pinOf(call);
+  const pin = key && ({ kind: "pinKey", key, job: found.number, needsRoom: true } as const);
+  const pinned = pin ? (await propose(context.master, pin)).job : found.number;
   const { id: job } =
     pinned === found.number ? found : await seeJob(context, pinned, jobView, viewOfRow);
   const view = await handleCancelJob(context, { ...call, params: { job } });

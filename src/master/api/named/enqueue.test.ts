@@ -460,6 +460,7 @@ test("a resent cancel or event spares the job that has reused the id", async () 
   expect(await send("/events/paid", "e1")).toEqual({ outcome: "accepted" });
   await send("/cancel", "c1");
   const second = await order("7", { ...reuse("b"), delay: "1h" });
+  await world.restartApi();
   expect(await send("/events/paid", "e1")).toEqual({ outcome: "duplicate" });
   expect((await send("/cancel", "c1"))["id"]).toBe(first.jobId);
   expect(await view("7")).toMatchObject({ id: second.jobId, phase: "delayed" });

@@ -6,6 +6,8 @@ import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
+import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts";
+import { findKey } from "../../../core/jobs/keys.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
@@ -18,6 +20,7 @@ import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import { overrideConcurrency, unlessGiven } from "../../../protocol/model/concurrency.ts";
 import { toError } from "../../deciding/loop/propose.ts";
+import type { Sequence } from "../../deciding/loop/sequence.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
 import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
@@ -28,7 +31,7 @@ import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { ignoredQueryText } from "../http/ignored-query.ts";
-import { EnqueueTry, resendWarning } from "../resends/enqueue-try.ts";
+import { EnqueueTry } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
 import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
@@ -44,7 +47,7 @@ interface Sender {
   /** The body and the header of a request. */
   readonly bytes?: Uint8Array;
   readonly traceparent?: string | string[] | undefined;
-  /** Only a request with the key of a client's call has this. */
+  /** Only a request with an Idempotency-Key has this. */
   readonly thisTry?: EnqueueTry | undefined;
   /** Called with the number of members that have just entered the loop's inbox. */
   readonly onQueued?: (count: number) => void;
@@ -84,9 +87,8 @@ export async function handleEnqueue(
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
   const bodyOf = <Item>(items: Item[]) => {
-    const ignored = ignoredQueryText(enqueueRoutes.enqueue, request.query);
-    const warning = [ignored, resendWarning(call, thisTry, members)].filter(Boolean).join(" ");
-    return warning === "" ? { items } : { items, warning };
+    const warning = ignoredQueryText(enqueueRoutes.enqueue, request.query);
+    return warning ? { items, warning } : { items };
   };
   // If this try has created every job, no later round and no confirmation of the lead can change the response.
   const onDecided: Sender["onDecided"] = (items) => {
@@ -95,7 +97,9 @@ export async function handleEnqueue(
   };
   const { traceparent } = request.headers;
   const sender = { actor, bytes, traceparent, thisTry, onQueued, onDecided };
-  const answers = await enqueueMembers(context, sender, members, await requireLead(context));
+  const term = await requireLead(context);
+  master.loop.peek((state) => thisTry?.checkBody(state));
+  const answers = await enqueueMembers(context, sender, members, term);
   const [first] = answers;
   if (first instanceof SkeinError && answers.every(isRefusedByCluster)) throw first;
   const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, call.request, error));
@@ -222,7 +226,7 @@ async function answerAll(
 function inState({ master }: ApiContext, some: readonly PendingEnqueue[]): Set<PendingEnqueue> {
   const repeats = new Set<PendingEnqueue>();
   for (const one of some) {
-    one.answer ??= one.thisTry?.recall(one);
+    one.answer ??= master.loop.peek((state) => one.thisTry?.recall(state, one));
     if (one.answer) continue;
     const job = master.loop.peek((state) => jobOfCaller(state, one.task, one.id));
     one.reuses = job && takesOver(one, foundOf(job)) ? job.number : 0;
@@ -280,7 +284,18 @@ async function decideAll(
       sender.onDecided?.(unanswered.map(({ answer }) => answer));
       resolve();
     };
-    for (const wanted of unanswered) send(context, sender, wanted, { term, done });
+    // The loop stops a sequence at its own refusals. These precede it, and must not affect the members before them.
+    let stopped: Map<Sequence, SkeinError> | undefined;
+    for (const wanted of all) {
+      const { sequence } = wanted.member;
+      if (isOpen(wanted)) {
+        wanted.answer = sequence && stopped?.get(sequence);
+        if (wanted.answer) done();
+        else send(context, sender, wanted, { term, done });
+      }
+      if (sequence && wanted.answer instanceof SkeinError)
+        (stopped ??= new Map()).set(sequence, wanted.answer);
+    }
   });
   sender.onQueued?.(unanswered.length);
   await (live.size === 0 ? decided : Promise.all([decided, answerRepeats(context, [...live])]));
@@ -363,10 +378,13 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const { member, jobId, upstream } = wanted;
   const common = commonSpecOf(master, member, sender.actor.name);
   const own = common instanceof SkeinError ? common : withOwnOptions(common, member);
-  if (own instanceof SkeinError) {
-    wanted.answer = own;
-    return sending.done();
-  }
+  const refuse = (error: SkeinError) => {
+    wanted.answer = error;
+    sending.done();
+  };
+  if (own instanceof SkeinError) return refuse(own);
+  const key = keyToStore(context, wanted, own);
+  if (key instanceof SkeinError) return refuse(key);
   const after = upstream && { after: upstream.after };
   const reuse = member.reusesId ? { callKey: member.callKey ?? jobId } : undefined;
   const whole = after || reuse ? Object.assign({}, own, after, reuse) : own;
@@ -374,10 +392,6 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const { spec, span } = traceSubmit(trace, whole, jobId);
   const isByTask = sender.actor.pass !== undefined;
   const reuses = reuse && wanted.reuses;
-  const needsKey = member.id === undefined || member.reusesId || spec.overlap === "skip";
-  const key = needsKey
-    ? master.loop.peek((state) => wanted.thisTry?.keyOf(state, master.memory.masters(), wanted))
-    : undefined;
   // It has no parent even with a pass, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {
     kind: "submit",
@@ -392,7 +406,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     strictQueues: master.settings.strictQueues,
     enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall, isByTask, reuses },
   };
-  requestSubmit(context, request, member.input.part.bytes.length + 512, (submitted) => {
+  const answered = (submitted: Submitted) => {
     span?.end();
     const finish = (answer: Answer) => {
       conclude(wanted, answer);
@@ -402,6 +416,21 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     if (key && submitted.ok && !master.loop.peek(({ jobs }) => jobs.has(submitted.job)))
       void earlierOutcome(context, member.id, submitted).then(finish);
     else finish(answerOf(context, wanted, submitted));
+  };
+  requestSubmit(context, request, member.input.part.bytes.length + 512, answered, member.sequence);
+}
+
+/** A skip changes nothing, so a job that may be skipped takes effect at most once even without its key. */
+function keyToStore({ master }: ApiContext, wanted: PendingEnqueue, { overlap }: JobSpec) {
+  const { member, thisTry } = wanted;
+  const isNeeded = member.id === undefined || member.reusesId;
+  if (!thisTry || (!isNeeded && overlap !== "skip")) return undefined;
+  const [key, memory] = [thisTry.keyOf(wanted), master.memory.masters()];
+  return master.loop.peek((state) => {
+    if (!isNeeded)
+      return findKey(state, key) || !areKeysCrowded({ state, memory }) ? key : undefined;
+    const full = checkRoomForKey({ state, memory }, key);
+    return full ? toError(full) : key;
   });
 }
 

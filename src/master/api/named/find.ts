@@ -44,10 +44,13 @@ export async function findByCaller(
   { bearer, params }: { readonly bearer: Bearer; readonly params: CallerRef },
 ): Promise<FoundJob> {
   const caller = { task: params.task, id: checkCallerId(params.id) };
-  const [found] = await findVisible(context, bearer, [caller]);
+  const find = async () => (await findVisible(context, bearer, [caller]))[0];
+  const found = await find();
   if (found) return found;
   const outside = checkNameScope(context, bearer.scope, caller.task);
   if (outside) throw outside;
+  const committed = await context.master.committedJobs?.find(caller, find);
+  if (committed) return committed;
   const message = `Task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
   const hint = "It was never enqueued, was deleted, or has passed its retention period.";
   const partial = lackingPart(context.master.archive);

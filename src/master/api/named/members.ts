@@ -21,6 +21,7 @@ import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import { checkFitsNamed, givenSpec } from "../../../protocol/policy/policy-spec.ts";
 import { parseDelay, type Duration } from "../../../protocol/data/duration.ts";
+import type { Sequence } from "../../deciding/loop/sequence.ts";
 import { checkRoomToParse, type RequestMemory } from "../http/request-memory.ts";
 import { isDeeper, isObject, parseBody, parseText } from "../http/validation.ts";
 import { refuseTags, textOf } from "../http/validation.ts";
@@ -50,6 +51,8 @@ export interface Member {
   readonly cause?: string;
   /** When that row was inserted. */
   readonly trigger?: { readonly wall: number };
+  /** The rows with its ordered key. None is enqueued after one of them has been refused (I9). */
+  readonly sequence?: Sequence | undefined;
 }
 
 interface MemberInput {

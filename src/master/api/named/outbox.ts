@@ -5,34 +5,38 @@ import { databaseOf } from "../../../journal/postgres/database.ts";
 import { OutboxTable, type OutboxRow } from "../../../journal/postgres/outbox.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName } from "../../../protocol/model/cluster.ts";
+import { CommittedJobs } from "../../controllers/outbox/committed-jobs.ts";
 import { OutboxDrain, type Drained } from "../../controllers/outbox/drain.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { checkCapacity } from "../jobs/submit.ts";
+import { commonSpecOf } from "./common-specs.ts";
 import { enqueueMembers } from "./enqueue.ts";
 import { readRow } from "./members.ts";
-import { inKeyOrder, keyFieldsByTask, lastOrderedPlace } from "./row-order.ts";
+import { keyFieldsByTask, RowOrder, wantsOrderedKey, type ReadRow } from "./row-order.ts";
 
 /** Only a journal on PostgreSQL has an outbox. */
-export function drainOutbox(context: ApiContext): OutboxDrain | undefined {
-  const { journal, loop, log } = context.master;
+export function openOutbox(context: ApiContext) {
+  const { master, clock, reads } = context;
+  const { journal, loop, log } = master;
   const database = databaseOf(journal);
   if (!database) return undefined;
   const table = new OutboxTable(database);
   const enqueue = (rows: readonly OutboxRow[], term: number) =>
     enqueueRows(context, table, rows, term);
-  return new OutboxDrain({
+  const drain = new OutboxDrain({ table, clock, loop, log, enqueue });
+  const committed = new CommittedJobs({
     table,
-    clock: context.clock,
-    loop,
-    log,
-    enqueue,
+    clock,
+    nextRound: () => drain.nextRound(),
+    confirmLead: () => reads.ready({ strong: true }),
   });
+  return { drain, committed };
 }
 
-async function enqueueRows(
+export async function enqueueRows(
   context: ApiContext,
-  table: OutboxTable,
+  table: Pick<OutboxTable, "refusedGroups">,
   rows: readonly OutboxRow[],
   term: number,
 ): Promise<Drained> {
@@ -40,34 +44,47 @@ async function enqueueRows(
   checkCapacity(master);
   const policies = new Map();
   const readWall = Math.floor(clock.wall());
-  const read = rows.map((row) => {
+  let lastPlace = 0;
+  const read = rows.map((row): ReadRow => {
     // A delay counts from the call. The database measures the row's age, so its clock need not agree with ours.
-    const wall = readWall - row.ageMs;
-    return { row, member: readRow(row, { wall, policies }, context.memory) };
+    const member = readRow(row, { wall: readWall - row.ageMs, policies }, context.memory);
+    if (
+      member instanceof SkeinError ||
+      !master.loop.peek((state) => wantsOrderedKey(state, member))
+    )
+      return { row, member };
+    // The search for earlier rows is slow, so the many rows of a task that is not deployed must not cause it.
+    const spec = commonSpecOf(master, member, outboxName);
+    if (spec instanceof SkeinError) return { row, member: spec };
+    lastPlace = Math.max(lastPlace, row.place);
+    return { row, member };
   });
-  const lastPlace = master.loop.peek((state) => lastOrderedPlace(state, read));
   const ids = rows.map(({ row }) => row);
   const began = clock.now();
   const groups =
-    lastPlace > 0 && (await table.refusedGroups(lastPlace, ids, master.loop.peek(keyFieldsByTask)));
+    lastPlace > 0
+      ? await table.refusedGroups(lastPlace, ids, master.loop.peek(keyFieldsByTask))
+      : [];
   const lookupMs = clock.now() - began;
-  const { ordered, behind } = groups
-    ? master.loop.peek((state) => inKeyOrder(state, read, groups))
-    : { ordered: read, behind: new Map<string, string>() };
-  const members = ordered.map(({ row, member }, place) => {
-    if (member instanceof SkeinError) return member;
-    const key = master.loop.peek((state) => receiptFor(state, row.row, place));
-    return { ...member, key, cause: row.row, trigger: { wall: readWall - row.ageMs } };
-  });
-  const answers = await enqueueMembers(context, { actor: { name: outboxName } }, members, term);
+  const order = master.loop.peek((state) => new RowOrder(state, read, groups));
   const done: string[] = [];
   const refused = new Map<string, SkeinError>();
   let failure: SkeinError | undefined;
-  for (const [place, { row }] of ordered.entries()) {
-    const answer = answers[place];
-    if (!(answer instanceof SkeinError)) done.push(row.row);
-    else if (isOfCluster(answer)) failure = answer;
-    else refused.set(row.row, answer);
+  for (const part of order.parts()) {
+    const members = part.map((one, place) => {
+      const [{ row, ageMs }, member] = [one.row, order.admit(one)];
+      if (member instanceof SkeinError) return member;
+      const key = master.loop.peek((state) => receiptFor(state, row, place));
+      return { ...member, key, cause: row, trigger: { wall: readWall - ageMs } };
+    });
+    const answers = await enqueueMembers(context, { actor: { name: outboxName } }, members, term);
+    for (const [place, one] of part.entries()) {
+      const answer = answers[place];
+      const error = answer instanceof SkeinError && order.outcomeOf(one, answer);
+      if (!error) done.push(one.row.row);
+      else if (isOfCluster(error)) failure = error;
+      else refused.set(one.row.row, error);
+    }
   }
-  return { done, refused, behind, lookupMs, failure };
+  return { done, refused, behind: order.behind, lookupMs, failure };
 }

@@ -1,64 +1,113 @@
 // Keeps an outbox row with an ordered key behind the refused rows with that key (I9). Their transactions have committed,
 // so no caller could notice that they were overtaken.
 
-import { namedSpec } from "../../../core/apps/named-spec.ts";
 import type { State } from "../../../core/state.ts";
 import type { OutboxRow, RefusedGroup } from "../../../journal/postgres/outbox.ts";
 import { keysOfInput } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { outboxName } from "../../../protocol/model/cluster.ts";
+import { Sequence } from "../../deciding/loop/sequence.ts";
+import { IdLocks } from "../http/id-locks.ts";
+import { isOfCluster } from "../jobs/submit-group.ts";
 import type { Member } from "./members.ts";
 import { concurrencyKeyIn } from "./row-options.ts";
 
-interface ReadRow {
+export interface ReadRow {
   readonly row: OutboxRow;
   readonly member: Member | SkeinError;
 }
 
-/** The place of the youngest row that may have to wait, or 0. Only the refused rows before it matter. */
-export function lastOrderedPlace(state: State, round: readonly ReadRow[]): number {
-  const ordered = round.filter((one) => wantsOrderedKey(state, one) && isValid(state, one));
-  return Math.max(0, ...ordered.map(({ row }) => row.place));
+/** The rows of a round that have one ordered key. */
+interface Line {
+  readonly key: string;
+  readonly sequence: Sequence;
+  /** The oldest refused rows outside the round. */
+  ahead?: RefusedGroup;
+  /** The first refusal in this round. */
+  refusal?: SkeinError;
+  /** A row of this round has been refused before it was enqueued. */
+  isCut?: boolean;
 }
 
-function wantsOrderedKey({ definitions }: State, { member }: ReadRow): boolean {
+export function wantsOrderedKey({ definitions }: State, member: Member | SkeinError): boolean {
   if (member instanceof SkeinError) return false;
   const defined = definitions.get(member.task)?.task.concurrency;
   return member.own?.concurrency?.hold ?? defined?.hold ?? false;
 }
 
-/**
- * Sorts a round by age, and refuses the rows that must wait. `groups` has the refused rows outside the round.
- * A waiting row is retried together with the one in `behind`. With a minute of its own, a busy key would never catch up.
- */
-export function inKeyOrder(
-  state: State,
-  round: readonly ReadRow[],
-  groups: readonly RefusedGroup[],
-) {
-  const oldest = new Map<string | undefined, RefusedGroup>();
-  for (const group of groups.toSorted((a, b) => b.firstPlace - a.firstPlace))
-    oldest.set(keyOf(state, group), group);
-  const refusedNow = new Set<string>();
-  const behind = new Map<string, string>();
-  const byAge = round.toSorted((a, b) => a.row.place - b.row.place);
-  const ordered = byAge.map((one): ReadRow => {
-    const { row } = one;
-    const key = keyOf(state, row);
-    if (key === undefined) return one;
-    if (!isValid(state, one)) {
-      refusedNow.add(key);
-      return one;
+/** For each of its `parts`, call `admit` for all rows, enqueue them, and call `outcomeOf` for those that were refused. */
+export class RowOrder {
+  /** A waiting row is retried together with the one here. With a minute of its own, a busy key would never catch up. */
+  readonly behind = new Map<string, string>();
+  readonly #rows: readonly ReadRow[];
+  readonly #lines = new Map<OutboxRow, Line>();
+
+  /** `groups` has the refused rows outside the round. */
+  constructor(state: State, round: readonly ReadRow[], groups: readonly RefusedGroup[]) {
+    this.#rows = round;
+    if (!round.some(({ member }) => wantsOrderedKey(state, member))) return;
+    this.#rows = round.toSorted((a, b) => a.row.place - b.row.place);
+    const keyed = round.map((one) => ({ ...one, key: keyOf(state, one.row) }));
+    const byKey = new Map<string | undefined, Line>();
+    for (const { key, member } of keyed) {
+      if (key !== undefined && wantsOrderedKey(state, member))
+        byKey.set(key, { key, sequence: new Sequence(() => true) });
     }
-    if (!wantsOrderedKey(state, one)) return one;
-    const ahead = oldest.get(key);
-    if (ahead && ahead.firstPlace < row.place) behind.set(row.row, ahead.lastRow);
-    else if (!refusedNow.has(key)) return one;
-    const message = `An earlier row with the ordered key ${JSON.stringify(key)} has not become a job yet.`;
-    const hint = "This row follows once that one is accepted or deleted.";
-    return { row, member: new SkeinError("conflict", message, { hint }) };
-  });
-  return { ordered, behind };
+    for (const { row, key } of keyed) {
+      const line = byKey.get(key);
+      if (line) this.#lines.set(row, line);
+    }
+    for (const group of groups.toSorted((a, b) => b.firstPlace - a.firstPlace)) {
+      const line = byKey.get(keyOf(state, group));
+      if (line) line.ahead = group;
+    }
+  }
+
+  /** Splits the round where a row repeats an id, because an enqueue would not decide that row in its place. */
+  *parts(): Iterable<readonly ReadRow[]> {
+    const ids = new Set<string>();
+    let from = 0;
+    for (const [i, { row }] of this.#rows.entries()) {
+      const id = IdLocks.nameOf(row);
+      if (ids.has(id) && this.#lines.has(row)) {
+        yield this.#rows.slice(from, i);
+        ids.clear();
+        from = i;
+      }
+      ids.add(id);
+    }
+    yield this.#rows.slice(from);
+  }
+
+  /** Returns what to enqueue for the row, or why it must wait. */
+  admit({ row, member }: ReadRow): Member | SkeinError {
+    const line = this.#lines.get(row);
+    if (!line) return member;
+    if (member instanceof SkeinError) {
+      line.isCut = true;
+      return member;
+    }
+    if (line.ahead && line.ahead.firstPlace < row.place) {
+      this.behind.set(row.row, line.ahead.lastRow);
+      return waiting(line);
+    }
+    return line.isCut || line.refusal ? waiting(line) : { ...member, sequence: line.sequence };
+  }
+
+  /** Takes the error that the enqueue has given a row, which may be that of an earlier one. Returns the row's own. */
+  outcomeOf({ row, member }: ReadRow, error: SkeinError): SkeinError {
+    const line = this.#lines.get(row);
+    if (!line) return error;
+    const { refusal } = line;
+    line.refusal ??= error;
+    if (!refusal || member instanceof SkeinError) return error;
+    return isOfCluster(refusal) ? refusal : waiting(line);
+  }
+}
+
+function waiting({ key }: Line): SkeinError {
+  const message = `An earlier row with the ordered key ${JSON.stringify(key)} has not become a job yet.`;
+  const hint = "This row follows once that one is accepted or deleted.";
+  return new SkeinError("conflict", message, { hint });
 }
 
 /** A row that was refused before its task was deployed has a key only now, so the table cannot have recorded it. */
@@ -75,10 +124,4 @@ function keyOf({ definitions }: State, { task, options, input }: OutboxRow | Ref
   if (given !== undefined || !keysFrom?.key) return given ?? concurrency?.key;
   const keys = keysOfInput({ task, keysFrom: { key: keysFrom.key } }, input);
   return "message" in keys ? undefined : keys.key;
-}
-
-function isValid(state: State, { row, member }: ReadRow): boolean {
-  if (member instanceof SkeinError) return false;
-  const named = namedSpec(state, member.task, { ...member.policy, ...member.own }, outboxName);
-  return named.ok && !(named.spec.keysFrom && "message" in keysOfInput(named.spec, row.input));
 }

@@ -7,7 +7,7 @@
 import { errorKinds, isErrorCode, SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
+import { requestIdOf, type Receipts, type Try } from "./receipts.ts";
 import { RequestFacts } from "./request-facts.ts";
 
 interface BulkBody {
@@ -26,8 +26,6 @@ export class BulkTry {
   readonly #body: BulkBody;
   readonly #id: string | undefined;
   readonly #facts: RequestFacts;
-  /** With a user's own key too, a change must not reach newer jobs. */
-  readonly #bound: RequestFacts;
   /** Whether an earlier try may have changed jobs. */
   readonly hasBegun: boolean;
 
@@ -40,16 +38,13 @@ export class BulkTry {
     this.#body = call.body;
     this.#id = requestIdOf(call);
     this.#facts = new RequestFacts(master, this.#id);
-    this.#bound = call.body.dryRun
-      ? this.#facts
-      : new RequestFacts(master, requestIdOf(call, sentKeyOf(call)));
     this.hasBegun = this.#facts.has("begun");
   }
 
   /** The number of the newest job that the request may reach. */
   async upTo(): Promise<number> {
     const newest = this.#master.loop.peek(({ nextJob }) => nextJob - 1);
-    return this.#body.upTo ?? this.#bound.record("newestJob", newest);
+    return this.#body.upTo ?? this.#facts.record("newestJob", newest);
   }
 
   /** Call this with the number of matching jobs, before any is changed. @throws SkeinError `count_differs` */

@@ -3,16 +3,18 @@
 //
 // The usual outcome is a new job, whose id shows its creator, so it needs no receipt. A resend finds that job by the
 // caller's id. That fails for a job that has no id, loses it to `reuseId` or is skipped, so those also journal a key.
+//
+// Only a client's call resends some of its jobs. With any other key, another body is another request.
 
 import { hash } from "node:crypto";
-import { memoryUse, type MasterMemory } from "../../../core/footprint.ts";
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { State } from "../../../core/state.ts";
-import { limits } from "../../../protocol/limits.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { deletedJobs } from "./deleted-jobs.ts";
 import { isCreatedBy, markedId } from "./marked-ids.ts";
-import { callKeyOf, requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
+import { isOfCall, requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
 
 interface Wanted extends CallerRef {
   /** Identifies it among the jobs of its request, in every try. */
@@ -25,40 +27,35 @@ interface Wanted extends CallerRef {
 /** Jobs without an id share a record of keys, which takes less memory than one each. */
 const jobsPerRecord = 16;
 
-/** Says why a resend of this request could create its jobs again. */
-export function resendWarning(
-  call: Try,
-  thisTry: EnqueueTry | undefined,
-  members: readonly (Wanted["member"] | Error)[],
-): string | undefined {
-  if (thisTry?.lacksKeys)
-    return "The cluster stores too many idempotency keys, so a resend after a restart or failover could create a second job. Give each job an id that is never reused.";
-  if (thisTry || sentKeyOf(call) === undefined) return undefined;
-  if (members.every((one) => one instanceof Error || one.id !== undefined)) return undefined;
-  return "This Idempotency-Key does not deduplicate a job without an id, so a repeated request creates another. Give each job an id, or use a key of the form skein:UUID:1.";
-}
-
 export class EnqueueTry {
   /** The jobs that this try reports as created, although an earlier one has created them. */
   createdBefore = 0;
-  /** Some job needed a journaled key, but the state had no room for it. */
-  lacksKeys = false;
   readonly #receipts: Receipts;
   readonly #call: Try;
+  readonly #isOfCall: boolean;
+  /** The token and the key. */
   readonly #sender: string;
   #round = 0;
   #requestId: string | undefined;
 
-  /** Without a call's key, a resend cannot be told from a new request. */
+  /** Without a key, a resend cannot be told from a new request. */
   static of(receipts: Receipts, call: Try): EnqueueTry | undefined {
-    const key = callKeyOf(call);
+    const key = sentKeyOf(call);
     return key === undefined ? undefined : new EnqueueTry(receipts, call, key);
   }
 
   private constructor(receipts: Receipts, call: Try, key: string) {
     this.#receipts = receipts;
     this.#call = call;
+    this.#isOfCall = isOfCall(call);
     this.#sender = `${call.bearer.hash ?? call.bearer.name}\n${key}`;
+  }
+
+  /** @throws SkeinError `key_reused` if a user's key was journaled with another body */
+  checkBody({ clients }: State): void {
+    const [known] = (!this.#isOfCall && clients.get(this.#userRecord)?.recent.values()) || [];
+    if (known && known.fingerprint !== this.#request)
+      throw new SkeinError("key_reused", "This idempotency key was used with a different body.");
   }
 
   /** The jobs that follow have the same ids as earlier ones of this request, but outcomes of their own. */
@@ -68,22 +65,17 @@ export class EnqueueTry {
 
   /** A job without an id is known only by its place in the same body. */
   nameAt(index: number): string {
-    return `${(this.#requestId ??= requestIdOf(this.#call))}/${index}`;
+    return `${this.#request}/${index}`;
   }
 
   /** The key that is journaled with the job, or with its skip. */
-  keyOf(
-    state: State,
-    masters: readonly MasterMemory[],
-    { name, index, member }: Wanted,
-  ): RequestKey | undefined {
+  keyOf({ name, index, member }: Wanted): RequestKey {
+    if (!this.#isOfCall)
+      return { kind: "client", client: this.#userRecord, n: index + 1, fingerprint: this.#request };
     const offset = member.id === undefined ? index % jobsPerRecord : 0;
     const first = offset === 0 ? name : this.nameAt(index - offset);
     const client = `enqueue/${hash("sha256", this.#creatorOf(first), "base64url")}`;
-    if (state.clients.has(client) || hasRoomForKeys(state, masters))
-      return { kind: "client", client, n: offset + 1, fingerprint: "" };
-    this.lacksKeys = true;
-    return undefined;
+    return { kind: "client", client, n: offset + 1, fingerprint: "" };
   }
 
   mark(randomId: string, name: string): string {
@@ -95,11 +87,12 @@ export class EnqueueTry {
   }
 
   /** Returns an earlier try's outcome, if a lookup of the id might not show it. */
-  recall(wanted: Wanted): EnqueuedView | undefined {
+  recall(state: State, wanted: Wanted): EnqueuedView | undefined {
     const known = this.#receipts.enqueues.get(this.#creatorOf(wanted.name));
     if (known?.created) this.createdBefore++;
     if (known) return known;
-    const own = this.#receipts.formerJobs(wanted).find(({ id }) => this.hasCreated(wanted, id));
+    const former = [...this.#receipts.formerJobs(wanted), ...deletedJobs(state, wanted)];
+    const own = former.find(({ id }) => this.hasCreated(wanted, id));
     if (!own) return undefined;
     this.createdBefore++;
     return { id: wanted.id, jobId: own.id, created: true, state: own.state };
@@ -117,13 +110,18 @@ export class EnqueueTry {
     return outcome;
   }
 
-  #creatorOf(name: string): string {
-    return `${this.#sender}\n${this.#round}\n${name}`;
+  get #request(): string {
+    return (this.#requestId ??= requestIdOf(this.#call) ?? "");
   }
-}
 
-/** Keys stay for an hour, so a steady flow of enqueues would otherwise fill the state and lock out all new jobs. */
-function hasRoomForKeys(state: State, masters: readonly MasterMemory[]): boolean {
-  const share = memoryUse(state, masters).bytesMax * limits.enqueueKeyShare;
-  return state.footprint.keys < Math.min(share, limits.enqueueKeyBytesMax);
+  /** All jobs under a user's key share one record, which a request with another body finds too. */
+  get #userRecord(): string {
+    const { pass } = this.#call.bearer;
+    const name = JSON.stringify([this.#sender, pass, this.#round]);
+    return `keyed/${hash("sha256", name, "base64url")}`;
+  }
+
+  #creatorOf(name: string): string {
+    return `${this.#isOfCall ? this.#sender : this.#request}\n${this.#round}\n${name}`;
+  }
 }

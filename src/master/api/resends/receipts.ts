@@ -1,8 +1,8 @@
-// All tries of a client's call have the same Idempotency-Key, and get the outcome of the first (K16). A receipt is
+// All tries of a request have the same Idempotency-Key, and get the outcome of the first (K16). A receipt is
 // such an outcome. A try that arrives while another is being handled waits for that one.
 //
 // Receipts are in this master's memory only. What must also hold after a failover is in the journal: the keys of
-// requests that create something (K8), the mark in a job's id (marked-ids.ts), and request-facts.ts.
+// requests that create something (K8), the mark in a job's id (marked-ids.ts), deleted-jobs.ts and request-facts.ts.
 
 import { createHash } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
@@ -51,6 +51,7 @@ export class Receipts {
    * Returns the body of the response. Call this after the auth check, so that a revoked token gets no receipt.
    *
    * A final refusal is an outcome too, or the late copy of a refused cancel could reach a job that was enqueued since.
+   * That holds only for the key of a call. A user's key may stand for a webhook, which is redelivered until it succeeds.
    */
   async once(
     call: Try,
@@ -66,14 +67,14 @@ export class Receipts {
     try {
       this.#responses.set(id, response, (await response).length);
     } catch (error) {
-      if (isFinal(error)) this.#responses.set(id, response, errorBytes);
+      if (isFinal(error) && isOfCall(call)) this.#responses.set(id, response, errorBytes);
     } finally {
       this.#handling.delete(id);
     }
     return response;
   }
 
-  /** Call this before a job loses its caller's id, after which a resend of its enqueue could not find it. */
+  /** Call this before a retry takes a job's id over, after which a resend of its enqueue could not find it. */
   noteFormerJob({
     task,
     callerId,
@@ -98,14 +99,14 @@ export function sentKeyOf({ request }: Try): string | undefined {
   return typeof key === "string" && key !== "" ? key : undefined;
 }
 
-/** The key of one call of a client. Users repeat their own keys on purpose, and then expect the current state. */
-export function callKeyOf(call: Try): string | undefined {
-  const key = sentKeyOf(call);
-  return key?.startsWith(clientKeyPrefix) ? key : undefined;
+/** Whether the key stands for one call of a client, and so is never used for another. */
+export function isOfCall(call: Try): boolean {
+  return sentKeyOf(call)?.startsWith(clientKeyPrefix) === true;
 }
 
 /** Only the tries of one request with one token have the same id. A request without a key has none. */
-export function requestIdOf(call: Try, key = callKeyOf(call)): string | undefined {
+export function requestIdOf(call: Try): string | undefined {
+  const key = sentKeyOf(call);
   if (key === undefined) return undefined;
   const { hash, party, name, pass } = call.bearer;
   const { method, url } = call.request;

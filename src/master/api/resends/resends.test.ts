@@ -123,28 +123,10 @@ describe("a resent enqueue", () => {
     expect(jobCount()).toBe(1);
   });
 
-  test("journals no key for a plain job, and warns if its key cannot deduplicate", async () => {
-    const warningOf = async (job: object, headers = keyed()) =>
-      (await request("POST", "/v1/enqueue", { jobs: [{ task: "mail", ...job }] }, headers)())[
-        "warning"
-      ];
-    const { clients, footprint } = world.master.loop.peek((state) => state);
-    expect([await warningOf(a), clients.size]).toEqual([undefined, 0]);
-    expect(await warningOf({})).toBeUndefined();
-    expect(await warningOf(b, keyed("mine"))).toBeUndefined();
-    expect(await warningOf({}, keyed("mine"))).toContain("Give each job an id");
-    footprint.keys += limits.enqueueKeyBytesMax;
-    expect(await warningOf({})).toContain("too many idempotency keys");
-  });
-
-  test("stores no more keys before they would fill the state of a small master", async () => {
-    const small = { ...world.master.memory.own, bytes: 256 * 2 ** 20 };
-    vi.spyOn(world.master.memory, "masters").mockReturnValue([small]);
-    const { clients, footprint } = world.master.loop.peek((state) => state);
-    footprint.keys += roomIn(small.bytes) / 2;
-    const body = await request("POST", "/v1/enqueue", { jobs: [{ task: "mail" }] }, keyed())();
-    expect(body).toMatchObject({ items: [{ created: true }], warning: expect.any(String) });
-    expect(clients.size).toBe(0);
+  test("journals no key for a plain job", async () => {
+    await enqueue([a])();
+    await enqueue([b], keyed("mine"))();
+    expect(world.master.loop.peek(({ clients }) => clients.size)).toBe(0);
   });
 
   test("does not take its id back from a later job", async () => {
@@ -166,44 +148,97 @@ describe("a resent enqueue", () => {
   });
 });
 
-// Known faults. These requests journal no key, so only the memory of the first leader connects their tries.
-describe("under a new leader, the resend of", () => {
-  describe("an enqueue whose job had an id and was deleted", () => {
-    beforeEach(async () => {
-      const send = enqueue([a]);
-      await world.call("DELETE", `/v1/jobs/${(await send())[0]?.jobId}`);
-      await world.restartApi();
-      await send();
-    });
+describe.each(["skein:one:", "mine-"])("under a new leader, with the key %s1,", (prefix) => {
+  const remove = async (id: string) => world.call("DELETE", `/v1/jobs/${(await view(id))["id"]}`);
 
-    test("creates the job again", () => expect(jobCount()).toBe(2));
-
-    test.fails("creates no second job", () => expect(jobCount()).toBe(1));
+  test.each<[string, () => unknown]>([
+    ["was deleted", () => {}],
+    ["was retried and deleted", () => world.post(`${pathOf("a")}/retry`)],
+    ["lost its id to a job that was deleted", () => enqueue([{ ...a, reuseId: true }])()],
+  ])("a resent enqueue creates no second job if the first %s", async (_, change) => {
+    const send = enqueue([a], keyed(`${prefix}1`));
+    const jobId = (await send())[0]?.jobId;
+    await cancel("a");
+    await change();
+    await remove("a");
+    const count = jobCount();
+    await world.restartApi();
+    expect(await send()).toEqual([{ id: "a", jobId, created: true, state: "cancelled" }]);
+    expect(jobCount()).toBe(count);
+    expect(await enqueue([a])()).toMatchObject([{ created: true, state: "waiting" }]);
   });
 
-  describe("a cancel or an event for a job without reuseId, whose id a later job has", () => {
-    let later: { state: unknown; outcome: unknown };
+  test("a resent enqueue without ids gets its jobs, and another token gets its own", async () => {
+    const key = keyed(`${prefix}1`);
+    const send = enqueue([{}, {}], key);
+    const first = await send();
+    await world.restartApi();
+    expect([await send(), jobCount()]).toEqual([first, 2]);
+    const { headers } = await holder(world, "producer", "other");
+    await enqueue([{}, {}], { ...key, ...headers })();
+    expect(jobCount()).toBe(4);
+  });
 
-    beforeEach(async () => {
-      await enqueue([a])();
-      const event = `${pathOf("a")}/events/paid`;
-      const [send, stop] = [request("POST", event, {}), request("POST", `${pathOf("a")}/cancel`)];
-      await send();
-      await stop();
-      await enqueue([{ ...a, reuseId: true }])();
-      await world.restartApi();
-      const { outcome } = await send();
-      await stop();
-      later = { outcome, state: (await view("a"))["state"] };
-    });
+  test("a resent cancel or event spares the later job with that id", async () => {
+    await enqueue([a])();
+    const send = request("POST", `${pathOf("a")}/events/paid`, {}, keyed(`${prefix}1`));
+    const stop = request("POST", `${pathOf("a")}/cancel`, {}, keyed(`${prefix}2`));
+    await send();
+    await stop();
+    await enqueue([{ ...a, reuseId: true }])();
+    await world.restartApi();
+    expect(await send()).toEqual({ outcome: "duplicate" });
+    await stop();
+    expect(await view("a")).toMatchObject({ state: "waiting" });
+  });
+});
 
-    test("reaches that job", () => {
-      expect(later).toEqual({ outcome: "accepted", state: "cancelled" });
-    });
+test("an event and its key take one batch", async () => {
+  await enqueue([a])();
+  const before = world.master.loop.durableIndex;
+  await request("POST", `${pathOf("a")}/events/paid`, {})();
+  expect(world.master.loop.durableIndex).toBe(before + 1);
+});
 
-    test.fails("spares the later job", () => {
-      expect(later).toEqual({ outcome: "duplicate", state: "waiting" });
-    });
+describe("without room for keys", () => {
+  const small = 256 * 2 ** 20;
+  const fill = (share: number) => {
+    const { memory, loop } = world.master;
+    vi.spyOn(memory, "masters").mockReturnValue([{ ...memory.own, bytes: small }]);
+    loop.peek(
+      ({ footprint }) => (footprint.clients = share * limits.requestKeyShare * roomIn(small)),
+    );
+  };
+  const overloaded = { code: "overloaded" };
+
+  test("a new request that needs one is refused, and a resend is not", async () => {
+    const send = enqueue([{}]);
+    const first = await send();
+    fill(1.05);
+    await world.restartApi();
+    expect(await send()).toEqual(first);
+    const skippable = { ...c, unique: "u", overlap: "skip" };
+    expect(await enqueue([{}, { ...a, reuseId: true }, b, skippable])()).toMatchObject([
+      { problem: overloaded },
+      { problem: overloaded },
+      { created: true },
+      { created: true },
+    ]);
+  });
+
+  test("a change to a job is refused later than a new job, and before it has an effect", async () => {
+    const jobId = (await enqueue([a])())[0]?.jobId;
+    fill(1.05);
+    expect(await request("POST", `${pathOf("a")}/events/x`, {})()).toEqual({ outcome: "accepted" });
+    fill(100);
+    expect(await request("POST", `${pathOf("a")}/events/y`, {}, keyed("y"))()).toMatchObject(
+      overloaded,
+    );
+    expect(await request("POST", `${pathOf("a")}/cancel`, {}, keyed("z"))()).toMatchObject(
+      overloaded,
+    );
+    expect(await request("DELETE", `/v1/jobs/${jobId}`)()).toMatchObject(overloaded);
+    expect((await world.post(`${pathOf("a")}/events/y`, {})).json).toEqual({ outcome: "accepted" });
   });
 });
 
@@ -320,28 +355,38 @@ describe("a resent bulk request", () => {
 describe("a request that repeats a user's own key", () => {
   const mine = keyed("mine");
 
-  test("is told that its job or event exists", async () => {
+  test("gets the outcome of the first try", async () => {
     const event = request("POST", `${pathOf("a")}/events/paid`, {}, mine);
-    await enqueue([a], mine)();
-    await event();
-    expect(await enqueue([a], mine)()).toMatchObject([{ created: false }]);
-    expect(await event()).toEqual({ outcome: "duplicate" });
+    const first = [await enqueue([a], mine)(), await event()];
+    expect([await enqueue([a], mine)(), await event()]).toEqual(first);
   });
 
-  test("pauses a queue again", async () => {
-    for (const paused of [true, false, true])
-      await request("PATCH", "/v1/queues/default", { paused }, mine)();
-    expect((await world.get("/v1/queues/default")).json).toMatchObject({ paused: true });
+  test("with another body is never taken for a resend", async () => {
+    const send = (...jobs: object[]) =>
+      request(
+        "POST",
+        "/v1/enqueue",
+        { jobs: jobs.map((job) => ({ task: "mail", ...job })) },
+        mine,
+      )();
+    await send({ ...a, input: 1, delay: "1h" });
+    expect(await send({ ...a, input: 2 })).toMatchObject({ items: [{ created: false }] });
+    await send({ input: 1 });
+    const event = (value: number) => request("POST", `${pathOf("a")}/events/x`, { value }, mine)();
+    await event(1);
+    await world.restartApi();
+    const reused = { code: "key_reused" };
+    expect([await send(b, { input: 2 }), await event(2)]).toMatchObject([reused, reused]);
+    expect(jobCount()).toBe(2);
   });
 
-  test("reaches no newer job by its filter, although its dry run is current", async () => {
-    const send = (dryRun: boolean) =>
-      request("POST", "/v1/jobs:delete", { filter: "task:mail", dryRun }, mine)();
+  test("reaches no newer job by its filter, also under a new leader", async () => {
+    const send = request("POST", "/v1/jobs:delete", { filter: "task:mail" }, mine);
     await enqueue([a])();
-    await send(true);
-    await send(false);
+    await send();
     await enqueue([b])();
-    expect([await send(false), await send(true)]).toMatchObject([{ done: 0 }, { matched: 1 }]);
+    await world.restartApi();
+    expect([await send(), await view("b")]).toMatchObject([{ done: 1 }, { phase: "delayed" }]);
   });
 });
 

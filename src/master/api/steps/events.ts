@@ -12,7 +12,7 @@ import { exactField, refuseTags } from "../http/validation.ts";
 import { jobIsGone } from "../jobs/lookup.ts";
 import { checkReserve } from "../jobs/submit.ts";
 import { findNamedJob } from "../named/find.ts";
-import { pinnedJob } from "../named/pin.ts";
+import { pinOf } from "../named/pin.ts";
 import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
 
 export async function handleSendEvent(
@@ -23,12 +23,12 @@ export async function handleSendEvent(
   const { bearer: actor, body, params } = call;
   const { name } = params;
   const found = await findNamedJob(context, call, "send an event");
-  const job = "job" in params ? found : await pinnedJob(context, call, found);
+  const pin = "job" in params ? undefined : pinOf(call);
   const task = "task" in body ? body.task : undefined;
   const value = jsonOf(call.bytes, body.value);
   checkReserve(master);
-  const request = { kind: "sendEvent", job, task, name, value, actor } as const;
-  const { outcome } = await propose(master, request, value.length + 512);
+  const request = { kind: "sendEvent", job: found, task, name, value, pin, actor } as const;
+  const { outcome, job } = await propose(master, request, value.length + 512);
   return { outcome: outcome === "ended" ? await afterEnd(master, job, task ?? 0, name) : outcome };
 }
 

@@ -28,7 +28,7 @@ export interface Drained {
 }
 
 export interface DrainPorts {
-  readonly table: Omit<OutboxTable, "refusedGroups">;
+  readonly table: Omit<OutboxTable, "refusedGroups" | "waiting">;
   readonly loop: Loop;
   readonly clock: Clock;
   readonly log: Log;
@@ -64,6 +64,8 @@ export class OutboxDrain {
   readonly #next: Deadline;
   #isInRound = false;
   #isStopped = false;
+  /** Those who wait for the end of a round. */
+  #awaiting: (() => void)[] = [];
 
   constructor(ports: DrainPorts) {
     this.#ports = ports;
@@ -74,6 +76,12 @@ export class OutboxDrain {
   /** A standby has no timer, so call this when it is elected. */
   elected(): void {
     if (!this.#isInRound) this.#next.within(0);
+  }
+
+  /** Starts a round without the usual rest, unless the last one has failed. Resolves when a round ends. */
+  nextRound(): Promise<void> {
+    if (!this.#isInRound && !this.#failure) this.#next.within(restFactor * this.#lastReadMs);
+    return new Promise((resolve) => this.#awaiting.push(resolve));
   }
 
   get facts(): OutboxFacts {
@@ -92,6 +100,7 @@ export class OutboxDrain {
     this.#isInRound = false;
     if (this.#ports.loop.leads) this.#next.within(restMs);
     else this.#refused = this.#failure = undefined;
+    for (const resolve of this.#awaiting.splice(0)) resolve();
   }
 
   /** Returns how long to rest. */

@@ -1,0 +1,52 @@
+import { expect, test } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { IdLocks } from "../http/id-locks.ts";
+import { enqueueRows } from "./outbox.ts";
+
+const ordered = (key: string, more = {}) => ({ concurrency: { key, hold: true }, ...more });
+
+/** Returns the code of each row's refusal, or "job". */
+async function drain(world: ApiWorld, all: readonly (readonly [id: string, options: object])[]) {
+  const { master } = world;
+  // These are all that an enqueue reads of the context.
+  const context = {
+    master,
+    clock: master.clock,
+    idLocks: new IdLocks(),
+    memory: { budget: master.memory, bodyBytes: 0, parsedBytes: 0 },
+    reads: { ready: async () => {} },
+  } as unknown as ApiContext;
+  const rows = all.map(([id, options], n) => {
+    const row = { row: `row${n}`, place: n + 1, task: "book", id, input: "1", ageMs: 0 };
+    return { ...row, options: JSON.stringify(options) };
+  });
+  const term = master.loop.peek((state) => state.term);
+  const drained = await enqueueRows(context, { refusedGroups: async () => [] }, rows, term);
+  return rows.map(({ row }) =>
+    drained.done.includes(row) ? "job" : drained.refused.get(row)?.code,
+  );
+}
+
+test.each([
+  ["queue_full", { queue: "full" }],
+  ["unknown_dependency", { after: ["0123456789abcdef"] }],
+  ["invalid", { priority: "high" }],
+])("the rows of an ordered key stop at the first that is refused with %s", async (code, wrong) => {
+  await using world = await ApiWorld.open();
+  await world.register("w1", { cpu: 1_000 }, manifestOf(["book"]));
+  const body = JSON.stringify({ queuedMax: 1, paused: true });
+  await world.call("PATCH", "/v1/queues/full", { body });
+  await world.post("/v1/enqueue", { jobs: [{ task: "book", queue: "full" }] });
+  const outcomes = await drain(world, [
+    ["before", ordered("k")],
+    ["refused", ordered("k", wrong)],
+    ["behind", ordered("k")],
+    ["other", ordered("j")],
+    // It shares the refusal of the row with its id, unless it is decided by itself.
+    ["refused", ordered("i")],
+    ["last", ordered("k")],
+  ]);
+  expect(outcomes).toEqual(["job", code, "conflict", "job", "job", "conflict"]);
+});

@@ -1,0 +1,81 @@
+// Lets a resent enqueue recognize its job after that was deleted (K16). The usual enqueue journals no key, because its
+// job's id shows its creator. So a deletion journals that id instead, under a hash of the caller's id.
+
+import { hash } from "node:crypto";
+import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts";
+import type { State } from "../../../core/state.ts";
+import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+import { fieldIs, type Term } from "../../../protocol/filter.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { EndState } from "../../../protocol/model.ts";
+import { propose, toError } from "../../deciding/loop/propose.ts";
+import { pagesOf } from "../../lineage/load.ts";
+import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
+import type { Master } from "../../wiring/parts.ts";
+
+interface DeletedJob {
+  readonly id: string;
+  readonly state: EndState;
+}
+
+/**
+ * Call this before the deletion, with the lock of the caller's id. It also notes the earlier jobs with that id, because
+ * this one may be all that keeps their resends from finding the id free. @throws SkeinError `overloaded`
+ */
+export async function noteDeletion(master: Master, job: JobJson): Promise<void> {
+  const { loop, archive, clock } = master;
+  const memory = master.memory.masters();
+  const isCrowded = loop.peek((state) => areKeysCrowded({ state, memory }));
+  const since = clock.wall() - (isCrowded ? limits.receiptMs : limits.clientForgottenMs);
+  if (!job.callerId || Date.parse(job.created) < since) return;
+  if (hasOwnKey(job) && job.idReusedBy) return;
+  const caller = { task: job.spec.task, id: job.callerId };
+  const terms: Term[] = [
+    fieldIs("callerId", caller.id),
+    fieldIs("task", caller.task),
+    { kind: "before", field: "created", not: true, at: since },
+  ];
+  const wanted = new Map<string, EndState | null>([[job.id, null]]);
+  for await (const rows of pagesOf(archive, { terms })) {
+    for (const { id, state, json } of rows) {
+      if (hasOwnKey(decodeJob(json))) wanted.delete(id);
+      else wanted.set(id, state);
+    }
+  }
+  for (const { id } of loop.peek((state) => deletedJobs(state, caller))) wanted.delete(id);
+  const client = clientOf(caller);
+  for (const [id, ended] of wanted) {
+    const n = loop.peek(({ clients }) => clients.get(client)?.highest ?? 0) + 1;
+    const key = {
+      kind: "client",
+      client,
+      n,
+      fingerprint: `${id} ${ended ?? "cancelled"}`,
+    } as const;
+    const full = loop.peek((state) =>
+      checkRoomForKey({ state, memory }, key, limits.followUpShare),
+    );
+    if (full) throw toError(full);
+    await propose(master, { kind: "pinKey", key, job: 0 });
+  }
+}
+
+export function deletedJobs({ clients }: State, caller: CallerRef): DeletedJob[] {
+  const noted = clients.size > 0 && clients.get(clientOf(caller));
+  if (!noted) return [];
+  return Array.from(noted.recent.values(), ({ fingerprint }) => {
+    const [id = "", state] = fingerprint.split(" ");
+    // `noteDeletion` has written the state.
+    return { id, state: state as EndState };
+  });
+}
+
+/** An enqueue with `reuseId` journals its key. */
+function hasOwnKey({ spec }: JobJson): boolean {
+  return spec.callKey !== undefined;
+}
+
+/** The caller's id may be personal data, which must not outlast the deletion. */
+function clientOf({ task, id }: CallerRef): string {
+  return `deleted/${hash("sha256", `${task} ${id}`, "base64url")}`;
+}
