@@ -59,6 +59,7 @@ test("one task is retried alone, and a late repeat does not retry it again", asy
     world.post(`/v1/jobs/${job}/tasks/${task}/retry`, {}, keyed(key));
   expect((await retry(1, "a")).json).not.toHaveProperty("asks");
   await fail(world, job, 1, 2);
+  await world.restartApi();
   expect((await retry(1, "a")).json).toMatchObject({ asks: true, attempt: 2 });
   expect((await viewOf(world, job)).asks?.tasks).toBe(2);
   expect((await retry(0, "a")).json).toMatchObject({ code: "key_reused" });
@@ -77,6 +78,7 @@ test("the retry of a held job responds with that job, also when it is repeated a
   expect((await retry("a")).json).toMatchObject({ id: job, attempts: 2 });
   expect((await retry("b", next)).json).toMatchObject({ code: "not_leading" });
   await world.post(`/v1/jobs/${job}/cancel`);
+  await world.restartApi();
   expect((await retry("a")).json).toMatchObject({ id: job, state: "cancelled" });
   expect((await retry("b")).json).toMatchObject({ retryOf: job });
 });
