@@ -229,6 +229,8 @@ describe("a recovery", () => {
     const refused = { undos: [{ outcome: "refused", message }], jobs: [{ ok: false }] };
     expect(await planRecovery(ask, all, restart)).toMatchObject(refused);
     expect(await recover(all, restart)).toMatchObject(refused);
+    const { text } = await world.post("/v1/jobs:retry", { ...all, overtakenUndos: true });
+    expect(text).toContain("was removed");
   });
 
   test("is not the only way to retry such an undo, because `why` gives the command", async () => {

@@ -15,6 +15,7 @@ const replacements = {
   "skein.queue": "createProducer({ skein }).queue",
   "skein.where": "createProducer({ skein }).where",
   "skein.payload": "bytes() of a StoredFile, or skein.client.payload(hash),",
+  overtakenUndos: "`skein job retry UNDO --force`",
   "undone.begun": "mayHaveRun(name)",
   "skein.job(task, id)": "createProducer({ skein }).job(task, id)",
 };

@@ -93,6 +93,9 @@ const recoveryFields = {
   fromStart: z.boolean().optional().meta({
     description: "Like `restartUndone`, but refuses any other job that has recorded steps.",
   }),
+  overtakenUndos: z.boolean().optional().meta({
+    description: "Removed, so true is refused. Retry such an undo by its id, with `force`.",
+  }),
 };
 const ownJobs = "A submitter may change only its own jobs.";
 const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);

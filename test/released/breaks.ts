@@ -60,7 +60,7 @@ export const breaks: readonly Break[] = [
   },
 
   { name: "--overtaken-undos", offers: / --overtaken-undos$/ },
-  { name: "overtakenUndos", offers: /^POST \/v1\/jobs:retry .*\.overtakenUndos / },
+  { name: "overtakenUndos" },
   { name: "ancestors", offers: /^POST \/v1\/jobs:\w+ .*\.(overtaken|ancestors)\b/ },
 
   { name: "BufferJson", types: ["read BufferJson"] },

@@ -67,7 +67,8 @@ export const namedJobSignatures = {
 
 const filter = ifUnknown("validate", without(selectionNames, "queue"));
 const page = names("after", "limit", "oldestFirst");
-const retry = names("restartUndone", "fromStart", "timeout", "dryRun");
+/** The call itself refuses `overtakenUndos`, and names its replacement. */
+const retry = names("restartUndone", "fromStart", "timeout", "dryRun", "overtakenUndos");
 const settings = names(
   "paused",
   "runningMax",

@@ -4,6 +4,7 @@
 
 import { invalid, SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
+import { removed } from "../../../protocol/removed-names.ts";
 import { behindOlder, cannotRunNow } from "../../../protocol/routes/bulk-order.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { plural } from "../../../protocol/text.ts";
@@ -33,6 +34,7 @@ type RetryCall = Call<"retryJobs">;
 
 export async function handleRetryJobs(context: ApiContext, call: RetryCall): Promise<BulkView> {
   const { bearer: actor, body, request } = call;
+  if (body.overtakenUndos) throw removed("overtakenUndos");
   const thisTry = new BulkTry(context, call);
   const { fitting, refused, note, upTo, next, after } = await select(context, call, thisTry);
   const oldestFirst = fitting.toSorted((a, b) => a.number - b.number);
