@@ -39,6 +39,8 @@ export class MemorySteps implements StepPort {
   readonly records: StepRecord[] = [];
   /** The virtual time that has passed. */
   elapsedMs = 0;
+  /** The backoffs in which an undo has waited for the end of an outage. They do not move the clock. */
+  outageMs = 0;
   /** The failures that count against `retry.attempts`, which records set as they do in the core (Q3). */
   failures = 0;
   readonly #startWall = Date.now();

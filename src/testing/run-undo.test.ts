@@ -74,7 +74,7 @@ test("a failed undo fails the test, even if a parent catches the failure of its 
   await expect(runTask(tour, "twice")).rejects.toThrow(
     "the undo of trip failed: Error: the hotel is closed",
   );
-  expect(undone).toHaveLength(2);
+  expect(verbs()).toBe("book pay");
 });
 
 test("a cancel that never comes fails the test", async () => {

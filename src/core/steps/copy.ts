@@ -34,6 +34,7 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   const kept = rewritten(all, (record) => {
     const { type, name } = record;
     if (type === "started" || type === "withdrawn") return starts.has(record) ? [record] : [];
+    if (type === "skipped" && record.value === "resumed") return [];
     if (type === "withheld" || isOfBackoff(record)) return [];
     if (type === "passed") return submits.has(name) ? [record] : [];
     if (isOfSubmit(record)) return submits.get(name) === record ? [record] : [];

@@ -96,6 +96,18 @@ export const flowLimits = {
    */
   undoTriesRecordedMax: 20,
   /**
+   * How long an undo is retried from a step that has used up its tries. Services usually keep an idempotency key for a day.
+   * @reached The undo fails with the step's error, and the trouble `UndoFailed` begins.
+   * @user
+   */
+  undoOutageMs: 20 * 60 * 60_000,
+  /**
+   * Maximum delay between those further tries.
+   * @reached The delay stops doubling.
+   * @user
+   */
+  undoOutageBackoffMs: 5 * 60_000,
+  /**
    * How long an undo may fail without finishing a step, including its backoffs.
    * @reached The trouble `UndoFailing` begins, and `skein doctor` fails. The undo is still retried.
    * @user

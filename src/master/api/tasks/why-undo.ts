@@ -1,16 +1,40 @@
 // Adds to the explanation of a task what has become of its undo, or which task it undoes.
 
+import { parseError } from "../../../core/jobs/parse-error.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { taskName } from "../../../protocol/ids.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { hasStepRetry } from "../../../protocol/model/steps.ts";
+import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { duration, shortId } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
+import type { AttemptRecord } from "../../storage/archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
 import { undoOfTask } from "../records/undo-views.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
 import { retryRiskText } from "./why-retry.ts";
+
+/** Only the last attempt's error tells that an undo is retried beyond its attempts (Q36). */
+export function withOutage(view: WhyView, attempts: readonly AttemptRecord[]): WhyView {
+  const last = view.phase === "retrying" ? attempts.at(-1) : undefined;
+  if (!last?.error || !hasStepRetry(last.error)) return view;
+  // A task can write its own report, and spreading anything is safe.
+  const { step, untilWall }: Record<string, unknown> = {
+    ...(parseError(last.error).stepRetry as object),
+  };
+  if (typeof untilWall !== "number" || Number.isNaN(new Date(untilWall).getTime())) return view;
+  const verdict = `Its step ${JSON.stringify(step)} keeps failing. It is retried at least every ${duration(limits.undoOutageBackoffMs)} until ${sentenceTime(untilWall)}, and then the undo fails.`;
+  // The sentence about its backoff would count its attempts, which no longer limit it.
+  const others = view.reasons.filter(({ text }) => text !== view.verdict);
+  return {
+    ...view,
+    verdict,
+    reasons: [{ rule: "backoff", text: verdict, workers: [] }, ...others],
+  };
+}
 
 export async function withUndo(
   context: ApiContext,

@@ -46,7 +46,7 @@ import { failingTaskOf, whileFailing } from "./why-failing.ts";
 import { withOverdue } from "./why-overdue.ts";
 import { withDeferredRefusal } from "./why-refused.ts";
 import { withStall, type StallFacts } from "./why-stalled.ts";
-import { withUndo } from "./why-undo.ts";
+import { withOutage, withUndo } from "./why-undo.ts";
 import { withRetryAdvice } from "./why-retry.ts";
 
 type Outcome = NonNullable<TaskRecord["outcome"]>;
@@ -191,7 +191,8 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
     stuck: live.stuck || live.parked?.stuck || (stopped !== undefined && live.state === "ready"),
     attempts: attemptsOf(record, live),
   };
-  return stopped ? view : withStall(withDeferredRefusal(view, record.attempts), live);
+  if (stopped) return view;
+  return withStall(withOutage(withDeferredRefusal(view, record.attempts), record.attempts), live);
 }
 
 /** While nothing is started, there is no forecast, and more room would not help. */

@@ -46,11 +46,12 @@ export interface TaskDefinition {
   readonly kind?: string;
   readonly name: string;
   readonly input?: InputSchema;
-  /** For a job, the submit has read it. Only a replica reads it here. */
+  /** For a job, the submit has read it. Only a replica and an undo read it here. */
   readonly policy?: {
     readonly timeouts?: { readonly run?: number | string };
     readonly environment?: unknown;
     readonly retry?: { readonly attempts?: number };
+    readonly undoRetry?: { readonly attempts?: number };
   };
   readonly [codecMark]?: ValueCodec;
   readonly errors?: readonly ErrorClass[] | undefined;

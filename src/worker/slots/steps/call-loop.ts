@@ -30,6 +30,7 @@ import { StepRecorder } from "./step-recorder.ts";
 import { StepWork } from "./step-work.ts";
 import { SuspensionDelay } from "./suspension-delay.ts";
 import { Turns } from "./turns.ts";
+import { UndoOutages } from "./undo-outages.ts";
 import { UnrecordedCalls } from "./unrecorded-calls.ts";
 
 export class CallLoop {
@@ -41,6 +42,7 @@ export class CallLoop {
   readonly errors: StepErrors;
   readonly backoffs: StepBackoffs;
   readonly recorder: StepRecorder;
+  readonly outages: UndoOutages;
   readonly work: StepWork;
   readonly deadline: RunDeadline | undefined;
   readonly #host: StepHost;
@@ -86,12 +88,14 @@ export class CallLoop {
     const backoffs = (this.backoffs = new StepBackoffs(host, log, calls));
     const recorder = (this.recorder = new StepRecorder({ host, log, calls, errors }));
     const inputs = (this.#inputs = new InvokeInputs(host, log));
-    this.work = new StepWork({ host, log, calls, status, errors, backoffs, recorder, inputs });
+    const outages = (this.outages = new UndoOutages({ host, log, errors, recorder }));
+    const parts = { host, log, calls, status, errors, backoffs, recorder };
+    this.work = new StepWork({ ...parts, inputs, outages });
     this.deadline = host.extensions && new RunDeadline(host.extensions);
     this.#outcomes = new CallOutcomes({ host, log, errors, recorder });
     this.#unrecorded = new UnrecordedCalls(host.bursts, () => turns.soon());
     const pending = (this.#pending = new PendingTries(
-      { host, log, calls, status, turns, errors, backoffs, recorder },
+      { ...parts, turns },
       { begin: (call) => this.#beginAgain(call), suspend: () => this.#idle.suspend() },
     ));
     const delay = (this.#delay = new SuspensionDelay(

@@ -52,6 +52,8 @@ export class StepLog {
   readonly #retries = new Map<string, PendingRetry>();
   /** The names of the sleeps and the waits for events that have not ended. */
   readonly #openWaits = new Set<string>();
+  /** For each step that has ever used up its tries, the first record of that. */
+  readonly firstExhausted = new Map<string, NumberedRecord>();
   readonly #queue: Queued[] = [];
   readonly #records: NumberedRecord[] = [];
   #requests = 0;
@@ -227,7 +229,10 @@ export class StepLog {
     if (countedStepTypes.includes(type)) this.used++;
     this.bytes += inlineBytesOf(known);
     if (type === "failed" || type === "exhausted") this.#tries.set(name, this.triesOf(name) + 1);
+    if (type === "exhausted" && !this.firstExhausted.has(name))
+      this.firstExhausted.set(name, known);
     if (type === "reset") this.#reset();
+    if (type === "skipped" && value === "resumed") this.#known.delete(`exhausted\n${name}`);
     if (type === "skipped" && value === "renewed") this.#renew(name);
     if (type === "withdrawn") this.#known.delete(`started\n${name}`);
     this.#trackWait(known);
