@@ -37,10 +37,6 @@ export const exemptions = {
     "reference/steps.md",
     "If the function ends while a step has tries left, the job waits for them.",
   ],
-  "overtaken tries": [
-    "reference/steps.md",
-    "They are dropped only if a sleep or an event has reached the function since the step's last try.",
-  ],
   "new winner": [
     "reference/steps.md",
     "A replay that gets another winner is parked, and only a rollback lets it continue.",

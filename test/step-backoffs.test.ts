@@ -32,32 +32,40 @@ const deadline = (ctx: TaskContext, time = "10s") =>
 
 describe.each<[string, (ctx: TaskContext) => Promise<string>]>([
   ["its own policy", (ctx) => ctx.step("charge", failsOnce, { retry })],
-  ["the task's policy", (ctx) => ctx.step("charge", failsOnce)],
-  ["a nested step", (ctx) => ctx.step("charge", () => ctx.step("inner", failsOnce))],
+  ["the task's policy", (ctx) => ctx.step("charge", failsOnce, {})],
+  ["a nested step", (ctx) => ctx.step("charge", () => ctx.step("inner", failsOnce), {})],
   [
     "retryAfter",
     (ctx) =>
-      ctx.step("charge", async () =>
-        ++calls > 1 ? "charged" : Promise.reject(ctx.retryAfter("50s")),
+      ctx.step(
+        "charge",
+        async () => (++calls > 1 ? "charged" : Promise.reject(ctx.retryAfter("50s"))),
+        {},
       ),
   ],
 ])("during a step's backoff from %s,", (_policy, charge) => {
+  const against = (rival: (ctx: TaskContext) => Promise<unknown>) => async (ctx: TaskContext) => {
+    const winner = await Promise.race([charge(ctx), rival(ctx)]);
+    await ctx.stopWaiting("charge");
+    return winner;
+  };
+
   test("a deadline wins on time, and no try follows", async () => {
-    const run = await ran((ctx) => Promise.race([charge(ctx), deadline(ctx)]));
+    const run = await ran(against(deadline));
     expect([run.result, run.elapsedMs, calls]).toEqual(["expired", 10_000, 1]);
   });
 
   test("an event wins on time", async () => {
     const options = { events: { cancel: "cancelled" }, eventDelays: { cancel: "20s" } };
     const run = await ran(
-      (ctx) => Promise.race([charge(ctx), ctx.waitFor("cancel", { timeout: "1d" })]),
+      against((ctx) => ctx.waitFor("cancel", { timeout: "1d" })),
       options,
     );
     expect([run.result, run.elapsedMs, calls]).toEqual(["cancelled", 20_000, 1]);
   });
 
   test("a deadline that ends together with it prevents the try", async () => {
-    const run = await ran((ctx) => Promise.race([charge(ctx), deadline(ctx, "50s")]));
+    const run = await ran(against((ctx) => deadline(ctx, "50s")));
     expect([run.result, calls]).toEqual(["expired", 1]);
   });
 
@@ -114,7 +122,7 @@ describe("stopWaiting of a running step", () => {
       name: "typed",
       events: typeOnly<{ paid: true }>(),
       async run(_: null, ctx) {
-        void ctx.step("charge", () => pause(5, "charged"));
+        void ctx.step("charge", () => pause(5, "charged"), {});
         const value: string | null = await ctx.stopWaiting<string>("charge");
         await ctx.sleep("replay", "1h");
         return value;
@@ -125,7 +133,7 @@ describe("stopWaiting of a running step", () => {
 
   test("makes that try the last", async () => {
     const run = await ran((ctx) => {
-      void ctx.step("charge", () => pause(5).then(failsOnce));
+      void ctx.step("charge", () => pause(5).then(failsOnce), {});
       return ctx.stopWaiting("charge");
     });
     expect([run.result, calls]).toEqual([null, 1]);
@@ -149,13 +157,33 @@ describe("stopWaiting does not return null beside a possible effect:", () => {
     await expect(run).rejects.toMatchObject({ code: "outcome_unknown" });
   });
 
+  const hangsOnce = ({ signal }: StepArgument) =>
+    ++calls === 1 ? next(signal, "abort") : Promise.reject(new Error("503"));
+  test.each<[string, string, (ctx: TaskContext) => Promise<unknown>]>([
+    ["the latest try", "10s", (ctx) => ctx.step("charge", hangsOnce, { timeout: 5 })],
+    ["an earlier try", "1h", (ctx) => ctx.step("charge", hangsOnce, { timeout: 5 })],
+    [
+      "a nested step",
+      "10s",
+      (ctx) => ctx.step("charge", () => ctx.step("inner", hangsOnce, { timeout: 5 }), {}),
+    ],
+  ])("it throws, also in a replay, if %s has timed out", async (_, time, charge) => {
+    const run = await ran(async (ctx) => {
+      await Promise.race([charge(ctx).catch(() => {}), deadline(ctx, time)]);
+      const end = await ctx.stopWaiting("charge").catch(({ code }) => code);
+      await ctx.sleep("replay", "1h");
+      return end;
+    });
+    expect(run.result).toBe("outcome_unknown");
+  });
+
   test("it rejects the name of an invoke", async () => {
     const child = defineTask({ name: "child", run: () => "paid" });
     const run = ran((ctx) => {
       void ctx.invoke("pay", child, null);
       return ctx.stopWaiting("pay");
     });
-    await expect(run).rejects.toThrow('cannot stop the invoke "pay"');
+    await expect(run).rejects.toThrow("names an invoke");
   });
 
   test("a once step that is called after its stop does not run", async () => {
@@ -168,45 +196,50 @@ describe("stopWaiting does not return null beside a possible effect:", () => {
   });
 });
 
-describe("stopWaiting for an event, as in earlier releases,", () => {
+describe("stopWaiting never takes a step for an event:", () => {
   const child = defineTask({ name: "child", run: () => "asked" });
+  const ask = (ctx: TaskContext, options?: object) => ctx.step("approval", () => "asked", options);
+  const stopAfter = (call: (ctx: TaskContext) => Promise<unknown>) => (ctx: TaskContext) =>
+    call(ctx).then(() => ctx.stopWaiting("approval"));
+  const parked = { code: "replay_diverged", hint: expect.stringContaining("another name") };
 
   test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
-    ["step", (ctx) => ctx.step("approval", () => "asked")],
-    ["invoke", (ctx) => ctx.invoke("approval", child, null)],
-  ])("ignores a %s of that name that ran alone, and warns", async (_, ask) => {
-    const flow = async (ctx: TaskContext) => {
-      await ask(ctx);
-      await ctx.sleep("window", "1d");
-      const approval = await ctx.stopWaiting("approval");
-      await ctx.sleep("replay", "1d");
-      return approval;
-    };
-    expect((await ran(flow)).result).toBeNull();
-    expect(warnings).toEqual([expect.stringContaining("Give the event another name")]);
-    expect((await ran(flow, { events: { approval: "yes" } })).result).toBe("yes");
+    ["a step without options", ask],
+    ["such a step beside another", (ctx) => Promise.all([ask(ctx), ctx.step("other", () => {})])],
+    ["a nested step", (ctx) => ctx.step("outer", () => ask(ctx, {}))],
+    ["an invoke", (ctx) => ctx.invoke("approval", child, null)],
+  ])("the name of %s parks the job", async (_, call) => {
+    await expect(ran(stopAfter(call))).rejects.toMatchObject(parked);
   });
 
-  test("does not hide the value of a step with options", async () => {
-    const run = await ran(async (ctx) => {
-      await ctx.step("wire", () => "paid", { once: true });
-      return ctx.stopWaiting("wire");
-    });
-    expect([run.result, warnings]).toEqual(["paid", []]);
+  test("a step with options is stopped, unless its name is also an event's", async () => {
+    const flow = stopAfter((ctx) => ask(ctx, { once: true }));
+    expect([(await ran(flow)).result, warnings]).toEqual(["asked", []]);
+    await expect(ran(flow, { events: { approval: "yes" } })).rejects.toMatchObject(parked);
   });
 });
 
-test("tries that are dropped cause a warning, unless the step was stopped", async () => {
-  const flow = (stops: boolean) => async (ctx: TaskContext) => {
-    calls = 0;
-    ctx.step("mail", failsOnce).catch(() => {});
+describe("a step that a wait has overtaken", () => {
+  const flow = (end: (ctx: TaskContext) => unknown) => async (ctx: TaskContext) => {
+    ctx.step("mail", failsOnce, {}).catch(() => {});
     await deadline(ctx);
-    if (stops) await ctx.stopWaiting("mail");
+    await end(ctx);
   };
-  await ran(flow(true));
-  expect(warnings).toEqual([]);
-  await ran(flow(false));
-  expect(warnings).toEqual([expect.stringContaining('step "mail" had tries left')]);
+
+  test("gets its remaining tries after the function has returned", async () => {
+    await ran(flow(() => {}));
+    expect([calls, warnings]).toEqual([2, []]);
+  });
+
+  test("loses them silently if it is stopped", async () => {
+    await ran(flow((ctx) => ctx.stopWaiting("mail")));
+    expect([calls, warnings]).toEqual([1, []]);
+  });
+
+  test("loses them with a warning if the task fails", async () => {
+    await expect(ran(flow(() => Promise.reject(new Error("late"))))).rejects.toThrow("late");
+    expect([calls, warnings]).toEqual([1, [expect.stringContaining('"mail" had tries left')]]);
+  });
 });
 
 describe("noEffect", () => {

@@ -28,6 +28,4 @@ export const agent = defineTask({
   undo: async (_city, ctx, { keyOf }) => {
     await ctx.step("release", () => hotel.release(keyOf("book")));
   },
-  // The hotel may be down for longer than the task's three attempts last.
-  undoRetry: { attempts: Infinity, backoffMax: "5m" },
 });

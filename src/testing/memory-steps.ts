@@ -72,6 +72,7 @@ export class MemorySteps implements StepPort {
     if (ask.type === "backoff") return ask.ofKey ? undefined : this.#beginBackoff(ask);
     const { type, name, call } = ask;
     if (type === "value" || type === "exhausted") this.#backoffs.delete(name);
+    if (type === "value" || type === "failed") this.#receiveNamesake(name);
     const now = this.#startWall + this.elapsedMs;
     const value = "value" in ask ? ask.value : String(ask.at ?? now + (ask.ms ?? 0));
     const isOver = (type === "wait" || type === "stopped") && this.#hasEnded(name);
@@ -86,6 +87,12 @@ export class MemorySteps implements StepPort {
     if (isWaitType(record.type)) this.#waits.push(record);
     if (call?.tries !== undefined) this.failures = failuresAfter(call) - 1;
     else if (type === "value" || type === "error") this.failures = 0;
+  }
+
+  /** An event is otherwise recorded only when it is read, but `stopWaiting` must know of one that has a step's name. */
+  #receiveNamesake(name: string): void {
+    const wait = { type: "wait", name, value: "" } as const;
+    if (this.#arrivalOf(wait) <= this.elapsedMs && !this.#hasEnded(name)) this.#end(wait);
   }
 
   #beginBackoff({ type, name, call, tries = 1, backoff = {}, ms }: BackoffAsk): void {

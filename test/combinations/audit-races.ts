@@ -1,5 +1,5 @@
 // The oracle for races with a backoff. A backoff delays only its step: the rival wins on time, no try begins early, and
-// the remaining tries are dropped exactly if the function stops them, or ends after the rival has won during a backoff.
+// the remaining tries are dropped exactly if the function stops them.
 
 import { exempt } from "../exemptions.ts";
 import { checkTurn, recordedBefore } from "./audit-tries.ts";
@@ -9,8 +9,6 @@ import { entriesOf, type Entry, type EntryOf } from "./providers.ts";
 
 /** A wake takes a few commits and a replay. The long backoffs outlast their rivals by far more. */
 const wakeMs = 1_500;
-/** This close to either end of a backoff, the ledger cannot tell on which side the rival has won. */
-const edgeMs = 200;
 
 /** What one job did. A retry is another job, with all its tries. */
 interface Run {
@@ -67,11 +65,11 @@ function* checkEnd(desk: Desk, race: Race, { start, marks, bids }: Run): Finding
   const { at: failedAt, isAttemptAborted } = current.end;
   const isDisrupted = desk.wasDisrupted(start.at, Math.max(closed.at, failedAt) + wakeMs);
   if (exempt("cut off", isAttemptAborted || isDisrupted)) return;
-  const next = bids[bids.indexOf(current) + 1];
-  if (next && failedAt + edgeMs < closed.at && closed.at + edgeMs < next.at)
-    yield ["tried after the race", order, `${next.id} began after the function had ended`];
-  const wasRunning = current.at + edgeMs < closed.at && closed.at < failedAt;
-  const hasGivenUp = desk.seen.get(job)?.state === "succeeded" && !next;
-  if (wasRunning && hasGivenUp && bids.length < race.attempts)
-    yield ["gave up early", order, `the race was decided during ${current.id}, not a backoff`];
+  const hasGivenUp = desk.seen.get(job)?.state === "succeeded" && current === bids.at(-1);
+  if (hasGivenUp && bids.length < race.attempts)
+    yield [
+      "gave up early",
+      order,
+      `no try followed ${current.id}, although nothing stopped the step`,
+    ];
 }

@@ -18,7 +18,7 @@ export function auctionOf(connect: Connect, race: Race) {
     const key = ctx.stepKey("bid");
     const bid = () => providers.bid(key, ctx.signal);
     providers.mark("racing", key);
-    const step = race.policy === "step" ? ctx.step("bid", bid, { retry }) : ctx.step("bid", bid);
+    const step = ctx.step("bid", bid, race.policy === "step" ? { retry } : {});
     const rival: Promise<unknown> =
       race.rival === "sleep"
         ? ctx.sleep("closing", `${race.rivalMs}ms`)

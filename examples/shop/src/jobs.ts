@@ -29,12 +29,10 @@ export const order = defineTask({
   undo: async ({ id }, ctx, { values }) => {
     if ("receipt" in values) return;
     const payment = values["paid"] as { id: string } | undefined;
-    // This is a step of the undo. A child would have only its own attempts.
+    // A step of an undo outlasts an outage. A child would have only its own attempts.
     if (payment) await callProvider(ctx, "/refunds", payment);
     await ctx.step("close", () => setState(id, payment ? "refunded" : "cancelled"));
   },
-  // The refund is retried for as long as the provider is down.
-  undoRetry: { attempts: Infinity, backoffMax: "5m" },
 });
 
 export const invoice = defineTask({

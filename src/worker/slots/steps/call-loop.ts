@@ -404,7 +404,7 @@ export class CallLoop {
     // There is no `await` between this check and the step's function, so an abort cannot intervene.
     if (!isGoing()) return;
     if (this.#isDraining && !call.parent) return void (call.state = "held");
-    if (type === "stop" && this.#pending.takeStop(call, this.replay.history)) return;
+    if (type === "stop" && this.#pending.takeStop(call, this.replay)) return;
     if (type === "step") calls.waiting.delete(call);
     try {
       const isUnsettled = await this.work.begin(call);

@@ -35,8 +35,9 @@ export class CallOutcomes {
     const stopped = stop && isStepStop(stop) ? log.finished(name) : undefined;
     if (stopped && stopped.type !== "value") {
       // Null would say that a `once` step has had no effect, which only a withdrawal shows.
-      if (!this.#hasStartWithin(name)) return { value: null };
-      return { errorOf: () => texts.stoppedUnknown(name) };
+      if (this.#hasStartWithin(name)) return { errorOf: () => texts.stoppedUnknown(name) };
+      if (log.note("timedOut", name)) return { errorOf: () => texts.stoppedAfterTimeout(name) };
+      return { value: null };
     }
     if (stopped?.value === "null") host.warn(texts.stoppedWithNull(name));
     if (request.type === "wait" || (stop && !stopped)) {

@@ -35,6 +35,16 @@ export function insideUnrecorded(name: string): SkeinError {
   return refusal("unrecorded_await", message, "Make and await that call outside ctx.unrecorded.");
 }
 
+export function ambiguousStop(name: string, hasEvent: boolean): SkeinError {
+  const what = hasEvent
+    ? "both an event and a step or an invoke"
+    : "an invoke, a nested step or a step without options, which it cannot stop";
+  const message = `ctx.stopWaiting(${quoted(name)}) names ${what}.`;
+  const hint =
+    "If you mean an event, give it another name. To stop a step, give it options, such as a timeout. Await an invoke, and put the deadline inside the child.";
+  return refusal("replay_diverged", message, hint);
+}
+
 /** `missing` are recorded calls that the replay has not made, and `made` are the new calls in their place. */
 export function otherCalls(missing: string[], made: string[]): SkeinError {
   const [former, current] = likeliestRename(missing, made);
