@@ -1,6 +1,7 @@
-// Replaces the journal of in-process masters with an older copy, and checks each kind of witness.
+// Replaces the journal of in-process masters with an older copy, and checks how each kind of loss is noticed.
 
-import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -55,6 +56,17 @@ async function copy(from: string, to: string): Promise<void> {
   cpSync(join(root, from), join(root, to), { recursive: true });
 }
 
+/** Gives "live" the files of a copy, as a disk snapshot would. Its journal keeps its identity, so only a witness can tell. */
+async function rollBackTo(name: string): Promise<void> {
+  await stop();
+  const [live, kept] = [join(root, "live"), join(root, "kept.db")];
+  renameSync(join(live, "journal.db"), kept);
+  rmSync(live, { recursive: true });
+  cpSync(join(root, name), live, { recursive: true });
+  writeFileSync(kept, readFileSync(join(live, "journal.db")));
+  renameSync(kept, join(live, "journal.db"));
+}
+
 async function declare(): Promise<void> {
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
   const body = JSON.stringify({ tasks: manifestOf(["mail"]).tasks });
@@ -76,6 +88,22 @@ async function begun() {
   return items.flatMap(({ trouble }) => (trouble?.name === "BatchesLost" ? trouble : []));
 }
 
+test("a copy of the data directory has one loss, with or without a witness, and a renamed one has none", async () => {
+  await copy("live", "older");
+  renameSync(join(root, "live"), join(root, "renamed"));
+  await start("renamed");
+  const witness = newClient();
+  await grow(3, witness);
+  expect(await losses()).toEqual([]);
+
+  await start("older");
+  const loss = { text: expect.stringContaining("the data directory was copied") };
+  expect(await losses()).toMatchObject([loss]);
+  await witness.status();
+  await start("older");
+  expect(await losses()).toMatchObject([loss]);
+});
+
 test("a producer reports a loss after the journal has outgrown it, and only a new loss follows its acknowledgement", async () => {
   await copy("live", "older");
   await start("live");
@@ -84,9 +112,10 @@ test("a producer reports a loss after the journal has outgrown it, and only a ne
   const after = Date.now();
   const late = newClient();
   await late.status();
-  await start("older");
+  await rollBackTo("older");
+  await start("live");
   await grow(20);
-  await start("older");
+  await start("live");
   expect(await losses()).toEqual([]);
 
   await producer().enqueue("mail", 2);
@@ -94,16 +123,17 @@ test("a producer reports a loss after the journal has outgrown it, and only a ne
   const [{ about, facts } = { about: "" }] = await begun();
   expect(facts?.["fromWall"]).toBeLessThanOrEqual(before);
   expect(facts?.["untilWall"]).toBeGreaterThanOrEqual(after);
-  await start("older");
+  await start("live");
   expect((await newClient().status()).verdict).toContain(`skein journal acknowledge ${about}`);
 
   await newClient().acknowledgeLoss(Number(about));
-  await copy("older", "oldest");
-  await start("older");
+  await copy("live", "oldest");
+  await start("live");
   await late.status();
   expect(await losses()).toEqual([]);
 
-  await start("oldest");
+  await rollBackTo("oldest");
+  await start("live");
   await late.status();
   expect(await losses()).toMatchObject([{ text: expect.stringContaining("a client has seen") }]);
 });
@@ -116,12 +146,13 @@ test.each(["kept", "trimmed"])(
     await grow(3);
     const { index } = (await newClient().status()).journal;
     await stop();
-    const folder = join(root, "older", "masters", "m2");
-    cpSync(join(root, "live", "masters", "m1"), folder, { recursive: true });
-    await start("older");
+    const [own, folder] = [join(root, "live", "masters", "m1"), join(root, "live", "masters", "m2")];
+    cpSync(own, join(root, "older", "masters", "m2"), { recursive: true });
+    await rollBackTo("older");
+    await start("live");
     const trimmed = () => grow(5).then(async () => (await newClient().status()).journal.trimmed);
     if (fate === "trimmed") await expect.poll(trimmed, patiently).toBeGreaterThan(index + 2);
-    const dataDir = join(root, "older");
+    const dataDir = join(root, "live");
     await using _ = await startMaster({ ...options, dataDir, id: "m2", port: 0 });
     await expect.poll(begun, patiently).toMatchObject([{ facts: { witness: "master m2" } }]);
     await expect.poll(() => existsSync(join(folder, "lost-batches")), patiently).toBe(false);
@@ -135,9 +166,10 @@ test("a master that appends the lost batches again reports nothing", async () =>
   await stop();
   const journalIn = (name: string) =>
     readdirSync(join(root, name)).filter((file) => file.startsWith("journal.db"));
-  for (const file of journalIn("live")) rmSync(join(root, "live", file));
+  for (const file of journalIn("live")) if (file !== "journal.db") rmSync(join(root, "live", file));
+  // A file that is overwritten keeps its identity.
   for (const file of journalIn("older"))
-    cpSync(join(root, "older", file), join(root, "live", file));
+    writeFileSync(join(root, "live", file), readFileSync(join(root, "older", file)));
   await start("live");
   await producer().enqueue("mail", 2);
   expect(await losses()).toEqual([]);
