@@ -7,6 +7,7 @@ export const databaseName = "postgres";
 
 export class RoundDatabase implements AsyncDisposable {
   readonly url: string;
+  hasFailedOver = false;
   #primary: Postgres;
   #standby: Postgres | undefined;
 
@@ -36,6 +37,7 @@ export class RoundDatabase implements AsyncDisposable {
     await this.heal();
     await beforePromotion();
     await this.#primary.promote();
+    this.hasFailedOver = true;
   }
 
   async heal(): Promise<void> {

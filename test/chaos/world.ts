@@ -345,6 +345,10 @@ export class World implements AsyncDisposable {
     for (const id of this.workers) this.startWorker(id);
     const whims = join(this.cluster.dir, "whims");
     for (const [pid] of this.#pids) setWhims(whims, pid, {});
+    if (!this.#database?.hasFailedOver) return;
+    // Another fault may have ended the leader before it could vouch for the promoted standby (X35).
+    await using skein = await this.connect(60_000);
+    await skein.client.acknowledgeLoss("all");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

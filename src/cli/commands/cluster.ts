@@ -31,9 +31,10 @@ bucket is not touched. This is refused while a leader runs on the database.`,
     summary: "rename the cluster in a database, and keep its jobs",
     description: `Rename the cluster in a database to SKEIN_CLUSTER, and keep its jobs.
 
-Its next master runs all unfinished jobs, schedules and hooks, even if the
-original runs them too. This is refused while a leader runs on the database.`,
-    outcome: "Its next master runs its unfinished jobs, schedules and hooks.",
+After \`skein journal acknowledge\`, it runs all unfinished jobs, schedules and
+hooks, even if the original runs them too. This is refused while a leader runs
+on the database.`,
+    outcome: "Start a master, and release its earlier work with `skein journal acknowledge`.",
   },
 } as const;
 

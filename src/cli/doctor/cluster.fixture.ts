@@ -88,6 +88,7 @@ export function wellRoutes(url: () => string, more: FakeRoutes = {}): FakeRoutes
       items: [fakeMaster({ address: url() })],
       term: 1,
       survives: "Nothing is lost when it dies.",
+      storageParts: ["inode", "birth"],
     }),
     ...more,
   };

@@ -33,8 +33,7 @@ const engines: Readonly<Record<string, Engine>> = {
   },
 };
 
-const todo =
-  "To have earlier jobs held after such a restore, use `skein backup` and `skein restore`.";
+const todo = "Before such a restore, see docs/reference/backups.md.";
 
 export function checkRestores(
   engine: string,

@@ -2,6 +2,7 @@
 
 import { emptyHead } from "../journal.ts";
 import type { Database } from "./database.ts";
+import { breakSeal } from "./identity.ts";
 import { readMemos } from "./memos.ts";
 import { sql } from "./sql.ts";
 
@@ -23,6 +24,7 @@ const lookMs = 10;
 /**
  * Replaces the name in one transaction, and returns false instead if a master is running. With `journalId`, it also
  * deletes all data. The tables are truncated, not dropped, so that the application keeps its grants.
+ * Otherwise a new name opens a loss, because the database may be a copy that has the original's identity.
  *
  * A copy has the original's lease and addresses, and a leader that is idle and alone appends nothing. So this locks
  * the journal and watches for a session that waits for it. That finds masters of any version and role, even behind a
@@ -51,6 +53,9 @@ export async function replaceName(
         perform pg_sleep(${lookMs} / 1000.0);
       end loop;
       ${journalId === undefined ? sql`` : reset(journalId)}
+      if not exists (select from ${schema}.memos where name = 'cluster' and text = ${name}) then
+        ${breakSeal(schema)};
+      end if;
       insert into ${schema}.memos values ('cluster', ${name}) on conflict (name) do update set text = excluded.text;
       perform set_config('skein.renamed', 'on', true);
     end $$;

@@ -27,6 +27,11 @@ export async function readIdentity(database: Database): Promise<Identity> {
   return selectIdentity(database);
 }
 
+/** A statement after which the next master takes the journal for a copy. */
+export function breakSeal(schema: Sql): Sql {
+  return sql`delete from ${schema}.memos where name = 'seal'`;
+}
+
 async function selectIdentity(database: Database): Promise<Identity> {
   const [row] = await database.read<Record<string, string | null>>(sql`
     do $$ begin

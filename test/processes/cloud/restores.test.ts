@@ -1,6 +1,10 @@
 // Masters notice a restore of PostgreSQL by its identity, although no process remembers the newer batches (X35).
+import { cpSync } from "node:fs";
 import { beforeEach, describe, expect, test } from "vitest";
+import { silentLog } from "../../../src/lib/log.ts";
 import { listening, newFolder, patient } from "../../../src/master/listening.fixture.ts";
+import { discardCluster, takeOverCluster } from "../../../src/master/rename-cluster.ts";
+import { moveJournal } from "../../../src/master/storage/moving/move-journal.ts";
 import { hasPgBouncer, startPgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 
@@ -85,6 +89,48 @@ describe.skipIf(!hasPostgres())("a master with an unprivileged role (needs Postg
   test("opens a loss after a point-in-time recovery", async () => {
     await using recovered = await postgres.recovered();
     expect(await lossesAt(recovered)).toEqual(oneLoss("recovered to an earlier time"));
+  });
+
+  test("opens one loss after a take-over of an identical copy, and none after a discard", async () => {
+    await using copy = await postgres.copy();
+    expect(await lossesAt(copy)).toEqual([]);
+    const url = urlOf(copy);
+    const lossesAs = async (clusterName: string) => {
+      await using master = await listening(newFolder(), { journalUrl: url, clusterName });
+      return await lossesOf(master);
+    };
+    for (const wasDone of [false, true]) {
+      expect(await takeOverCluster({ url, name: "staging" })).toMatchObject({ wasDone });
+      expect(await lossesAs("staging")).toEqual(oneLoss("taken over"));
+    }
+    await discardCluster({ url, name: "preview", confirm: `127.0.0.1:${copy.port}/postgres` });
+    expect(await lossesAs("preview")).toEqual([]);
+  });
+
+  test("opens no loss after a move from SQLite, unless the directory was a copy", async () => {
+    const [original, copy] = [newFolder(), newFolder()];
+    {
+      await using master = await listening(original);
+      expect(await lossesOf(master)).toEqual([]);
+    }
+    cpSync(original, copy, { recursive: true });
+    for (const dataDir of [original, copy]) {
+      await moveJournal({ dataDir, url: postgres.journalUrl(), log: silentLog });
+      await using moved = await listening(dataDir);
+      expect(await lossesOf(moved)).toEqual(dataDir === copy ? oneLoss("was copied") : []);
+    }
+  });
+
+  test("records no identity while the level is capped, and adopts it afterward", async () => {
+    const journalUrl = `${urlOf(postgres)}?skein_schema=capped`;
+    const partsAt = async (featureLevel?: number) => {
+      await using master = await listening(newFolder(), { journalUrl, featureLevel });
+      expect(await lossesOf(master)).toEqual([]);
+      return (await master.call("/v1/masters")).json["storageParts"];
+    };
+    expect(await partsAt(11)).toBeUndefined();
+    await postgres.restore(await postgres.dump("--clean"));
+    expect(await partsAt()).toEqual(["system", "timeline", "database", "row"]);
   });
 
   test("takes no revoked or granted function for a change, and still notices a dump", async () => {

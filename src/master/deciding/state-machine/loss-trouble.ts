@@ -14,7 +14,7 @@ const copied = "the data directory was copied, restored or moved to another disk
 const causes: Readonly<Record<string, string>> = {
   system: "the database was restored, migrated or upgraded into another PostgreSQL server",
   database: "the database was replaced with a copy or restored from a dump",
-  row: "Skein's tables were restored from a dump or rewritten",
+  row: "Skein's tables were restored from a dump, rewritten or taken over",
   branch: "the database was branched or restored to an earlier time",
   timeline:
     "the database was recovered to an earlier time, or a replica was promoted and no leader stayed in office",
