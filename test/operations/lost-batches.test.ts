@@ -146,7 +146,10 @@ test.each(["kept", "trimmed"])(
     await grow(3);
     const { index } = (await newClient().status()).journal;
     await stop();
-    const [own, folder] = [join(root, "live", "masters", "m1"), join(root, "live", "masters", "m2")];
+    const [own, folder] = [
+      join(root, "live", "masters", "m1"),
+      join(root, "live", "masters", "m2"),
+    ];
     cpSync(own, join(root, "older", "masters", "m2"), { recursive: true });
     await rollBackTo("older");
     await start("live");

@@ -441,6 +441,7 @@ describe("a cluster", () => {
       ok    workers             1 active
       ok    worker connections  reachable in both directions
       ok    archive             2 batches behind
+      ok    restores            noticed, except for a disk snapshot or a copy that overwrites journal.db in place
       ?     backup              age unknown: the cluster does not track backups
                                 do   skein doctor --backup FILE-OR-DIR checks yours.
       ok    cluster             the masters report no problems

@@ -469,7 +469,12 @@ export function worldRoutes(url: () => string): FakeRoutes {
     }),
     "GET /v1/queues": () => page([queue, film, night]),
     "PATCH /v1/queues/film": () => film,
-    "GET /v1/masters": () => ({ items: masters(url()), term: 3, survives, storageParts: ["inode", "birth"] }),
+    "GET /v1/masters": () => ({
+      items: masters(url()),
+      term: 3,
+      survives,
+      storageParts: ["inode", "birth"],
+    }),
     "POST /v1/masters/step-down": () => ({ id: "m1", to: "m2", term: 3, done: true }),
     "GET /v1/losses/all": () => ({ batch: 4711, items: [heldBack], next: null }),
     "POST /v1/losses/all/acknowledge": () => ({ batch: 4711, done: true }),
