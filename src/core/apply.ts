@@ -50,6 +50,7 @@ import { applyMemoryRaised } from "./memory/raise.ts";
 import { applyUnassigned } from "./jobs/give-back.ts";
 import { applySuspensionsSet } from "./steps/suspensions.ts";
 import { applyUndosWaived } from "./undos/waive.ts";
+import { applyJobFollows } from "./settling/unkeyed-jobs.ts";
 import { applyJobBlocked } from "./settling/retried-undos.ts";
 import { applyPlaceLent } from "./flows/loans.ts";
 import { applyAttemptOverdue } from "./hosted/overdue.ts";
@@ -70,6 +71,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyJobChanged(state, entry);
     case "jobBlocked":
       return applyJobBlocked(state, entry);
+    case "jobFollows":
+      return applyJobFollows(state, entry);
     case "jobRetried":
     case "idReused":
       return applyTakeover(state, entry, effects);

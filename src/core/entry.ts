@@ -13,7 +13,13 @@ import type { ReplicaPlace } from "../protocol/model/services.ts";
 import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
-import type { AttemptOverdue, FlowEntry, JobBlocked, PlaceLent } from "./flows/entries.ts";
+import type {
+  AttemptOverdue,
+  FlowEntry,
+  JobBlocked,
+  JobFollows,
+  PlaceLent,
+} from "./flows/entries.ts";
 import type { GangEntry } from "./gangs/gang.ts";
 import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
@@ -632,6 +638,7 @@ export type Entry =
   | ParkingEntry
   | LossNarrowed
   | JobBlocked
+  | JobFollows
   | ServiceSet
   | ReplicaChanged
   | ScheduleChanged<RequestKey>

@@ -52,6 +52,12 @@ const jsonFile = new URL(`${manifest.version}.json`, folder);
 writeFileSync(jsonFile, `${JSON.stringify(outcome, null, 2)}\n`);
 console.log(`${outcome.batches} batches, ${outcome.entries} entries, ${packed.length} bytes`);
 
+function otherThan({ jobs }: State, job: number): number {
+  return (
+    [...jobs.values()].find(({ number, ended }) => number !== job && ended === "")?.number ?? 0
+  );
+}
+
 /** Adds one batch for each entry that the story cannot produce: those about masters, and those not yet in use. */
 function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const last = before.at(-1);
@@ -86,6 +92,14 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
   const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
+  for (const follows of [true, false])
+    add(term, {
+      kind: "jobFollows",
+      v: 1,
+      job: moved.job,
+      earlier: otherThan(state, moved.job),
+      follows,
+    });
   for (const entry of marksOfEnded(state, delayed?.id ?? "")) add(term, entry);
   add(term, { kind: "jobClosed", v: 2, job: moved.job });
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });

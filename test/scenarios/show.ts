@@ -82,6 +82,8 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
       return entry.tasks.map(([job, task]) => `${names.job(job)}/${task}`).join(", ");
     case "jobBlocked":
       return `${names.job(entry.job)} by ${names.job(entry.by)}`;
+    case "jobFollows":
+      return `${names.job(entry.job)} ${entry.follows ? "after" : "not after"} ${names.job(entry.earlier)}`;
     case "undosWaived":
       return entry.jobs.map((job) => names.job(job)).join(", ");
     case "nameSet":

@@ -48,6 +48,8 @@ export interface Definition {
   readonly isOffered: boolean;
   /** The lowest rank among the live versions that have this name, or Infinity. */
   oldestLiveRank: number;
+  /** Only a leader fills it in: ordered key → the earlier jobs that would have had it, oldest first (F17). */
+  unkeyed?: Map<string, number[]>;
   /** The same objects for all jobs without options, so that their kind is found at once. */
   readonly code: AppCode;
   readonly timeouts: Timeouts;

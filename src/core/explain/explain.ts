@@ -30,6 +30,7 @@ import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 import { orderText } from "./in-line.ts";
 import { keyPauseText, retryLaterText } from "./retry-later.ts";
+import { followsAsUnkeyed } from "../settling/unkeyed-jobs.ts";
 import { hasUnlimitedAttempts, policyOf } from "../apps/policy.ts";
 import { fallbackText, unofferedText } from "./apps.ts";
 import { isSuspended } from "../steps/steps.ts";
@@ -295,6 +296,10 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
     const text = `It is waiting for job ${upstream.id} (${upstream.spec.task}) to finish`;
     const isNamed = job.spec.after.some((one) => one.job === upstream.id);
     if (isNamed) reasons.push(reason("dependency", `${text}.`));
+    else if (followsAsUnkeyed(job, upstream))
+      reasons.push(
+        reason("heldKey", `${text}, which was created before its task had this ordered key.`),
+      );
     else reasons.push(reason("unique", `${text}, because they share a unique name.`));
   }
   for (const text of predecessorTexts(state, job)) reasons.push(reason("predecessor", text));

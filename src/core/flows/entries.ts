@@ -74,6 +74,15 @@ export interface JobBlocked {
   readonly by: JobNumber;
 }
 
+/** A job begins or ceases to wait for an earlier one that lacks its ordered key (F17). */
+export interface JobFollows {
+  readonly kind: "jobFollows";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly earlier: JobNumber;
+  readonly follows: boolean;
+}
+
 /** Precedes the `assigned` entry of an attempt that borrows the place of one that waits for it (F15). */
 export interface PlaceLent extends AttemptName {
   readonly kind: "placeLent";

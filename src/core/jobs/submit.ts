@@ -4,6 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
+import { unfollowForChild } from "../settling/unkeyed-jobs.ts";
 import { withInputKeys } from "./input-keys.ts";
 import { findKey } from "./keys.ts";
 import { stopJob } from "./stop.ts";
@@ -183,6 +184,7 @@ function createChild(turn: Turn, request: SubmitRequest, job: Job, birth: Birth)
   const spec = childSpec(state, keyed.spec, job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent, spec);
+  if (spec.concurrency?.hold) unfollowForChild(turn, spec);
   const unfit = checkChild(state, spec, job, parent);
   if (unfit && mayStandAlone(state, job, request)) {
     const message = `This job cannot be a child of the command that submits it. ${unfit.message}`;

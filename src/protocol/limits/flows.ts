@@ -96,6 +96,13 @@ export const flowLimits = {
    */
   undoTriesRecordedMax: 20,
   /**
+   * Number of a task's latest unfinished inputs that the leader reads when a deploy has added an ordered key. It reads them
+   * in one turn.
+   * @reached Jobs with the key do not wait for the older ones. The status keeps warning about those.
+   * @user
+   */
+  unkeyedInputsMax: 50_000,
+  /**
    * How long an undo is retried from a step that has used up its tries. Services usually keep an idempotency key for a day.
    * @reached The undo fails with the step's error, and the trouble `UndoFailed` begins.
    * @user

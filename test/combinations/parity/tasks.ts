@@ -33,10 +33,14 @@ interface Tasks {
   readonly all: readonly Task<null, unknown>[];
 }
 
-export function taskOf({ name, retry, calls }: Program, seen: Observations): Tasks {
+export function taskOf(
+  { name, retry, calls }: Program,
+  seen: Observations,
+  isChild = false,
+): Tasks {
   const children = new Map<Call, Task<null, unknown>>(
     calls.flatMap((call) =>
-      call.kind === "invoke" ? [[call, taskOf(call.child, seen).task]] : [],
+      call.kind === "invoke" ? [[call, taskOf(call.child, seen, true).task]] : [],
     ),
   );
   const make = (call: Call, ctx: Context): Promise<unknown> => {
@@ -59,16 +63,24 @@ export function taskOf({ name, retry, calls }: Program, seen: Observations): Tas
       for (const call of calls) outcomes.push(await make(call, ctx));
       return outcomes;
     },
-    undo(_input, _ctx, { mayHaveRun, values, error }) {
+    async undo(_input, ctx: Context, { mayHaveRun, values, error }) {
       const undone = {
         mayHaveRun: calls.flatMap(onceSteps).filter(mayHaveRun),
         values: { ...values },
         error: error?.message,
       };
       (seen[`${name}/undo`] ??= []).push(undone);
+      // A child's failed undo fails only the test, and not its parent on a cluster.
+      for (const call of isChild ? [] : calls)
+        if (call.kind === "step") await runStep(inUndo(call), { ctx, seen, workMs });
     },
   });
   return { task, all: [task, ...children.values()] };
+}
+
+/** The same step with a script of its own, so that its error may end the undo. */
+function inUndo({ name, nested, ...step }: Step): Step {
+  return { ...step, name: `${name}-undo`, ...(nested && { nested: inUndo(nested) }) };
 }
 
 function onceSteps(call: Call): string[] {
