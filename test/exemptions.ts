@@ -108,7 +108,7 @@ export const exemptions = {
   ],
   "new keys after a restore": [
     "reference/backups.md",
-    "work that was done since the backup runs again. An external service can recognize the repetition only if `ctx.stepKey` is the same",
+    "An external service can recognize the repetition only if `ctx.stepKey` is the same",
   ],
   "undone since the backup": [
     "reference/backups.md",
@@ -116,15 +116,15 @@ export const exemptions = {
   ],
   "acknowledged loss": [
     "reference/backups.md",
-    "A start that was lost cannot keep its step from running again. So until the loss is acknowledged, these jobs begin no `once` step",
+    "Once you acknowledge a restore, work that was done since the backup runs again, unless you have marked its job.",
   ],
   "begun is incomplete": [
     "reference/steps.md",
     "`begun` lists only the recorded starts that were not withdrawn, so a name's absence there proves nothing.",
   ],
   "unreported loss": [
-    "reference/backups.md",
-    "A step with `once` that began in the lost span can run again until the loss is reported.",
+    "reference/events.md",
+    "There is no witness if all processes were stopped before the loss",
   ],
 
   // The cluster

@@ -124,7 +124,7 @@ test("a producer reports a loss after the journal has outgrown it, and only a ne
   expect(facts?.["fromWall"]).toBeLessThanOrEqual(before);
   expect(facts?.["untilWall"]).toBeGreaterThanOrEqual(after);
   await start("live");
-  expect((await newClient().status()).verdict).toContain(`skein journal acknowledge ${about}`);
+  expect((await newClient().status()).verdict).toContain("`skein journal acknowledge`");
 
   await newClient().acknowledgeLoss(Number(about));
   await copy("live", "oldest");
@@ -212,52 +212,19 @@ async function startFromBackup(): Promise<number> {
   return from.index + 1;
 }
 
-test("after a restore, an undo that asks `mayHaveRun` waits although no start is known, and other undos run", async () => {
+test("after a restore, earlier jobs and the once steps of new ones wait for the acknowledgement", async () => {
   const effects: string[] = [];
-  const payout = defineTask({
-    name: "payout",
-    run: (_: null, ctx) => ctx.sleep("cooling", "1d"),
-    undo: (_input, _ctx, { mayHaveRun }) =>
-      void effects.push(mayHaveRun("wire") ? "ask" : "credit"),
-  });
-  const order = defineTask({
-    name: "order",
-    run: (_: null, ctx) => ctx.sleep("cooling", "1d"),
-    undo: () => void effects.push("restock"),
-  });
-  const open = () =>
-    createWorker({ app: "bank", url: url(), token, version: "1" }).handle(payout).handle(order);
-  const job = (task: string) => producer().job(task, "1");
-  {
-    await using before = open();
-    await before.start();
-    for (const task of ["payout", "order"]) {
-      await producer().enqueue(task, null, { id: "1" });
-      await expect.poll(() => job(task).view(), patiently).toMatchObject({ phase: "suspended" });
-    }
-  }
-  const batch = await startFromBackup();
-  for (const task of ["payout", "order"]) await job(task).cancel();
-  await using after = open();
-  await after.start();
-  await expect.poll(losses, patiently).toMatchObject([{ loss: batch }]);
-  await expect.poll(() => effects, patiently).toEqual(["restock"]);
-  expect((await newClient().loss(batch)).items).toMatchObject([
-    { task: "payout/undo", undo: true },
-  ]);
-  await newClient().acknowledgeLoss(batch);
-  await expect.poll(() => effects, patiently).toEqual(["restock", "ask"]);
-});
-
-test("after a restore, once steps and undos wait for the acknowledgement, even if the backup has no start", async () => {
-  const effects: string[] = [];
+  const earlier = ["paid", "mailed", "cancelled"];
+  const later = ["plain", "nested", "unawaited"];
   const payout = defineTask({
     name: "payout",
     retry: { attempts: 1 },
     async run(id: string, ctx) {
       const wire = () => ctx.step("wire", () => void effects.push(`wire ${id}`), { once: true });
-      if (id !== "new") await ctx.waitFor("approved", { timeout: "1d" });
-      if (id === "nested") await ctx.step("outer", wire, { timeout: "1m" });
+      if (earlier.includes(id)) await ctx.waitFor("approved", { timeout: "1d" });
+      if (id === "free" || id === "mailed")
+        await ctx.step("mail", () => void effects.push(`mail ${id}`));
+      else if (id === "nested") await ctx.step("outer", wire, { timeout: "1m" });
       else if (id === "raced") await Promise.race([wire(), ctx.sleep("deadline", 200)]);
       else if (id === "unawaited") void wire();
       else await wire();
@@ -265,36 +232,38 @@ test("after a restore, once steps and undos wait for the acknowledgement, even i
     undo: (id, _, undone) => void effects.push(`undo ${id} ${undone.mayHaveRun("wire")}`),
   });
   const open = () => createWorker({ app: "bank", url: url(), token, version: "1" }).handle(payout);
-  const held = ["plain", "nested", "unawaited", "cancelled", "paid"];
   const job = (id: string) => producer().job("payout", id);
-  const areSuspended = async (ids: string[]) => {
+  const enqueue = (id: string) => producer().enqueue("payout", id, { id });
+  const suspend = async (ids: readonly string[]) => {
+    for (const id of ids) await enqueue(id);
     for (const id of ids)
       await expect.poll(() => job(id).view(), patiently).toMatchObject({ phase: "suspended" });
   };
   {
     await using before = open();
     await before.start();
-    for (const id of [...held, "raced"]) await producer().enqueue("payout", id, { id });
-    await areSuspended([...held, "raced"]);
+    await suspend(earlier);
   }
   const batch = await startFromBackup();
   await using after = open();
   await after.start();
-  for (const id of [...held, "raced"]) await job(id).send("approved");
-  await job("raced").result();
-  await areSuspended(held);
+  for (const id of earlier) await job(id).send("approved");
   await job("cancelled").cancel();
-  await producer().enqueue("payout", "new", { id: "new" });
-  await job("new").result();
-  expect(effects.splice(0)).toEqual(["wire new"]);
+  await suspend(later);
+  for (const id of ["raced", "free"]) await enqueue(id).then(() => job(id).result());
+  expect(effects.splice(0)).toEqual(["mail free"]);
   expect(await losses()).toMatchObject([{ loss: batch, text: expect.stringContaining("`once`") }]);
-  const { items } = await newClient().loss(batch);
-  const waitOf = (id: string) => (id === "cancelled" ? { undo: true } : { steps: ["wire"] });
-  expect(items).toMatchObject(held.map((callerId) => ({ callerId, ...waitOf(callerId) })));
+  const { items } = await newClient().loss("all");
+  expect(items).toMatchObject([
+    { callerId: "paid", isEarlier: true },
+    { callerId: "mailed", isEarlier: true },
+    { partOf: { callerId: "cancelled" }, undo: true },
+    ...later.map((callerId) => ({ callerId, isEarlier: false, steps: ["wire"] })),
+  ]);
 
-  await newClient().markTask(items.at(-1)?.id ?? "", 0, { state: "succeeded" });
-  await newClient().acknowledgeLoss(batch);
+  await newClient().markTask(items[0]?.id ?? "", 0, { state: "succeeded" });
+  await newClient().acknowledgeLoss("all");
   await expect
     .poll(() => effects.toSorted(), patiently)
-    .toEqual(["undo cancelled true", "wire nested", "wire plain", "wire unawaited"]);
+    .toEqual(["mail mailed", "undo cancelled true", "wire nested", "wire plain", "wire unawaited"]);
 });

@@ -57,6 +57,7 @@ test("a cluster is packed while it works, and goes on elsewhere under a new jour
   const lines = [];
   for await (const line of again.client.results(stored.id)) lines.push(line);
   expect(lines).toEqual([JSON.stringify("7".repeat(100_000))]);
+  await again.client.acknowledgeLoss("all");
   // The unfinished task needs a new worker, because the old cluster's worker does not join this one.
   next.startWorker("w1");
   writeFileSync(`${gate}.1`, "");

@@ -62,13 +62,15 @@ test("schedules outlast their leader, and a restored copy has them paused, with 
   const [backup, dir] = [join(cluster.dir, "backup"), join(cluster.dir, "restored")];
   await skeinAt(cluster, "backup", backup);
   const restored = await skeinAt(cluster, "restore", backup, "--data", dir);
-  expect(restored.stderr).toContain("The restore paused 2 schedules");
+  expect(restored.stderr).toContain("schedules and hooks are held back");
   await using copy = await ProcessCluster.start({ workers: 1, dir });
   await using again = await copy.connect();
-  const paused = async () => (await again.client.schedules()).items.filter((one) => one.paused);
-  expect(await paused()).toHaveLength(3);
-  await skeinAt(copy, "schedule", "resume", "--restored");
-  expect(await paused()).toMatchObject([{ name: "tick" }]);
+  const schedules = async () => (await again.client.schedules()).items;
+  expect((await schedules()).filter((one) => one.stopped)).toHaveLength(2);
+  await skeinAt(copy, "journal", "acknowledge");
+  expect((await schedules()).filter((one) => one.paused || one.stopped)).toMatchObject([
+    { name: "tick" },
+  ]);
   const resultOf = async (schedule: string) => {
     const run = await again.client.runSchedule(schedule, { scheduled: "2027-01-01T00:00:00Z" });
     return again.job(run.id).results();

@@ -63,6 +63,15 @@ export const breaks: readonly Break[] = [
   { name: "overtakenUndos" },
   { name: "ancestors", offers: /^POST \/v1\/jobs:\w+ .*\.(overtaken|ancestors)\b/ },
 
+  {
+    name: "limitedBy",
+    declaration: [
+      "protocol/views.d.ts",
+      /(?<=limitedBy: z.ZodOptional<z.ZodEnum<\{)/g,
+      ' loss: "loss";',
+    ],
+  },
+
   { name: "BufferJson", types: ["read BufferJson"] },
   { name: "EventName", types: ["read EventName"] },
   { name: "WholeClient", types: ["read WholeClient"] },

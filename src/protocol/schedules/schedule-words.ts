@@ -3,7 +3,7 @@
 import { durationUnits } from "../data/duration.ts";
 import type { ScheduleView } from "./schedule-routes.ts";
 
-/** The reason of the pause that `skein restore` makes. */
+/** The reason of the pause that `skein restore` made up to 0.11.0. */
 export const restoredReason = "restored from a backup";
 
 export function scheduleState({ ended, paused, stopped }: ScheduleView) {

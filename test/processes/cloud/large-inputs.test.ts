@@ -224,6 +224,7 @@ describe.skipIf(!hasPostgres())("with PostgreSQL (needs PostgreSQL)", () => {
     for (const cluster of [replaced, restored]) {
       await startEchoApp(cluster, "w2", ["echo"]);
       await using skein = await cluster.connect();
+      if (cluster === restored) await skein.client.acknowledgeLoss("all");
       for (const [id, digest] of inputs) {
         const { id: job } = await skein.client.changeNamedJob("echo", id, { at: "now" });
         expect(digestOf((await skein.client.task(job, 0)).input)).toBe(digest);

@@ -110,9 +110,10 @@ function definePause(pause: Command, cli: Cli): void {
 function defineResume(resume: Command, cli: Cli): void {
   described(resume, "Resume a hook, and create jobs for the occurrences queued during the pause.", [
     "skein hook resume refund",
-    "skein hook resume --restored",
   ]);
-  resume.argument("[hook]").option("--restored", "resume everything that `skein restore` paused");
+  resume
+    .argument("[hook]")
+    .option("--restored", "resume what a restore by 0.11.0 or earlier paused");
   clusterOptions(jsonOption(resume)).action(
     async (name: string | undefined, options: ClusterOptions & { readonly restored?: boolean }) => {
       if ((name === undefined) !== Boolean(options.restored)) {

@@ -101,11 +101,10 @@ function definePause(pause: Command, cli: Cli): void {
 function defineResume(resume: Command, cli: Cli): void {
   described(resume, "Resume a schedule. Runs that were due during the pause are skipped.", [
     "skein schedule resume nightly",
-    "skein schedule resume --restored",
   ]);
   resume
     .argument("[schedule]")
-    .option("--restored", "resume everything that `skein restore` paused");
+    .option("--restored", "resume what a restore by 0.11.0 or earlier paused");
   clusterOptions(jsonOption(resume)).action(
     async (name: string | undefined, options: ClusterOptions & { readonly restored?: boolean }) => {
       if ((name === undefined) !== Boolean(options.restored)) {

@@ -13,7 +13,7 @@ export function addScheduleMetrics(
   registry.gauge(
     {
       name: "skein_schedules",
-      help: "Schedules: ok, paused, failing (the last run failed), refused (its runs cannot be submitted), stalled (its runs do not finish), or restored (still paused after a restore). A standby learns of a stall from its trouble; aggregate with max.",
+      help: "Schedules: ok, paused, failing (the last run failed), refused (its runs cannot be submitted), stalled (its runs do not finish), or restored (held back after a restore). A standby learns of a stall from its trouble; aggregate with max.",
       labels: ["state"],
     },
     () =>

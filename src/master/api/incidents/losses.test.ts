@@ -1,0 +1,51 @@
+// The tests play the worker w1.
+
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { lossAt } from "../../../core/losses/losses.fixture.ts";
+import { propose } from "../../deciding/loop/propose.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
+import { fail, viewOf } from "../jobs/flow-world.fixture.ts";
+
+let world: ApiWorld;
+beforeEach(async () => {
+  world = await ApiWorld.open();
+});
+afterEach(() => world[Symbol.asyncDispose]());
+
+const lose = () => propose(world.master, lossAt(7, Math.floor(world.clock.wall())));
+const acknowledge = async (body = {}) =>
+  (await world.post("/v1/losses/all/acknowledge", body)).json;
+const listed = async (query = "") => (await world.get(`/v1/losses/all${query}`)).json;
+
+test("the jobs that are held back are listed and released by queue, without a batch number", async () => {
+  expect(await acknowledge()).toEqual({ batch: 0, done: true });
+  const [mail, pay] = [
+    await world.submit([1], {}, { queue: "mail" }),
+    await world.submit([1], {}, { queue: "pay" }),
+  ];
+  await lose();
+  await world.submit([1], {}, { queue: "pay" });
+  expect(await listed()).toMatchObject({ batch: 7, items: [{ id: mail }, { id: pay }] });
+  expect(await listed("?queue=pay")).toMatchObject({ items: [{ queue: "pay", isEarlier: true }] });
+  expect(await viewOf(world, pay)).toMatchObject({ limitedBy: "loss" });
+
+  expect(await acknowledge({ queue: "mail" })).toEqual({ batch: 7, done: true });
+  expect(await listed()).toMatchObject({ items: [{ id: pay }] });
+  expect((await world.get("/v1/status")).json["verdict"]).toMatch(
+    /held back.*except in queue mail/,
+  );
+  await acknowledge();
+  expect(await listed()).toEqual({ batch: 0, items: [], next: null });
+});
+
+test("a job that the acknowledgement did not list is not retried until lost retries are ruled out", async () => {
+  await world.register("w1");
+  const id = await world.submit([1]);
+  await fail(world, id);
+  await lose();
+  await acknowledge();
+  const retry = async () => (await world.post(`/v1/jobs/${id}/retry`, {})).json;
+  expect(JSON.stringify(await retry())).toMatch(/conflict.*acknowledge 7 --retries/);
+  await acknowledge({ retries: true });
+  expect(await retry()).toMatchObject({ retryOf: id });
+});
