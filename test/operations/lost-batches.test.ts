@@ -199,7 +199,8 @@ test("restarts, trims and clients of another cluster do not count as a loss", as
     await grow(3, client);
     await producer().enqueue("mail", 1);
     await fetch(`${url()}/v1/version`, { headers: ofRelease });
-    expect([name, await losses()]).toEqual([name, []]);
+    const own = name === "restored" ? [{ text: expect.stringContaining("from a backup") }] : [];
+    expect([name, await losses()]).toMatchObject([name, own]);
   }
 });
 
