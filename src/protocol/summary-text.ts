@@ -29,7 +29,6 @@ export function inputOf(job: JobView): string | undefined {
 }
 
 const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = {
-  loss: "for the acknowledgement of a loss",
   queuePause: "for its paused queue",
   queueLimit: "for its queue's limit",
   keyPause: "for its paused key",
@@ -41,6 +40,7 @@ const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = 
 /** When an unfinished job is due, or what it waits for: "due in 5 min", 'for event "paid"'. */
 export function waitingText(job: JobView, now: number): string | undefined {
   const { phase, due, retryAt, blockedBy, limitedBy, suspended } = job;
+  if (job.loss !== undefined) return "for the acknowledgement of a loss";
   if (phase === "ready") return limitedBy && limitTexts[limitedBy];
   if (phase === "delayed") return due && dueText(due, now);
   if (phase === "retrying") return retryAt && dueText(retryAt, now);

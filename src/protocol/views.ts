@@ -134,9 +134,11 @@ export const jobSchema = z.object({
   retryAt: z.string().optional(),
   /** For a job that is `blocked`: one of the jobs that it waits for, such as the holder of its key. */
   blockedBy: z.string().optional(),
-  /** For a job that is `ready`: what keeps it from starting, other than a lack of workers. */
+  /** For a job that is `ready`: the batch of a loss that must be acknowledged before it starts. */
+  loss: z.int().optional(),
+  /** For a job that is `ready`: what else keeps it from starting, other than a lack of workers. */
   limitedBy: z
-    .enum(["loss", "queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate"])
+    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate"])
     .optional(),
   unique: z.string().optional(),
   /** The longest wait of its debounce. `delayMs` is at most what was left of it. */

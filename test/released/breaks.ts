@@ -63,14 +63,7 @@ export const breaks: readonly Break[] = [
   { name: "overtakenUndos" },
   { name: "ancestors", offers: /^POST \/v1\/jobs:\w+ .*\.(overtaken|ancestors)\b/ },
 
-  {
-    name: "limitedBy",
-    declaration: [
-      "protocol/views.d.ts",
-      /(?<=limitedBy: z.ZodOptional<z.ZodEnum<\{)/g,
-      ' loss: "loss";',
-    ],
-  },
+  { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
   { name: "BufferJson", types: ["read BufferJson"] },
   { name: "EventName", types: ["read EventName"] },

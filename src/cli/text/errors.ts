@@ -167,3 +167,11 @@ function stackOf(error: unknown, causesLeft = 16): string {
       : `\ncaused by: ${stackOf(error.cause, causesLeft - 1)}`;
   return (error.stack ?? error.message) + cause;
 }
+
+/** A script that still runs `resume --restored` must not conclude that its schedules and hooks are running. */
+export function nothingRestored(what: "schedule" | "hook") {
+  return usageError(
+    `No ${what} was paused by a restore. Since 0.12.0, the acknowledgement of the loss resumes it.`,
+    "skein journal acknowledge",
+  );
+}

@@ -5,23 +5,14 @@ import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import { holderAheadOf } from "../settling/key-sharing.ts";
 import type { Job, State } from "../state.ts";
 import { rateSentences } from "./rates.ts";
-import { blockingLoss } from "../losses/exposure.ts";
 
-type ReadyLimit =
-  | "loss"
-  | "queuePause"
-  | "queueLimit"
-  | "keyPause"
-  | "heldKey"
-  | "keyLimit"
-  | "rate";
+type ReadyLimit = "queuePause" | "queueLimit" | "keyPause" | "heldKey" | "keyLimit" | "rate";
 
 /** Returns the first that applies, in the order of `explain`. */
 export function readyLimitOf(state: State, job: Job): ReadyLimit | undefined {
   const { concurrency } = job.spec;
   const queue = state.queues.get(job.spec.queue);
   if (!queue) return undefined;
-  if (blockingLoss(state, job)) return "loss";
   if (queue.paused) return "queuePause";
   if (queueLimitRoom(queue) === 0) return "queueLimit";
   if (concurrency && state.keyPauses.has(concurrency.key)) return "keyPause";

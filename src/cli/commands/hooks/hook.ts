@@ -7,7 +7,7 @@ import { ago, count, plural, shortId } from "../../../protocol/text.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, dryRunOption, jsonOption } from "../../invocation/options.ts";
-import { usageError } from "../../text/errors.ts";
+import { nothingRestored, usageError } from "../../text/errors.ts";
 import { fieldList, state, table } from "../../text/render.ts";
 import { defineSet, targetText } from "./set.ts";
 
@@ -130,6 +130,7 @@ function defineResume(resume: Command, cli: Cli): void {
       }
       const all = (await client.hooks({ signal })).items;
       const restored = all.filter(({ pausedReason }) => pausedReason === restoredReason);
+      if (restored.length === 0) throw nothingRestored("hook");
       const items = await Promise.all(restored.map((hook) => one(hook.name)));
       if (options.json) return cli.json({ items });
       cli.say(`${cli.err.symbols.ok} Resumed ${plural(items.length, "hook")}.`);

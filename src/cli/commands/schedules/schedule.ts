@@ -17,7 +17,7 @@ import {
   jsonOption,
 } from "../../invocation/options.ts";
 import { wholeNumber } from "../../invocation/options.ts";
-import { usageError } from "../../text/errors.ts";
+import { nothingRestored, usageError } from "../../text/errors.ts";
 import { plural, shortId } from "../../../protocol/text.ts";
 import { stepsText } from "../../text/wrap.ts";
 import { nextSentence, schedulePage, scheduleTable, stoppedText } from "./schedule-text.ts";
@@ -113,6 +113,7 @@ function defineResume(resume: Command, cli: Cli): void {
       const client = await cli.client(options);
       if (name === undefined) {
         const items = await resumeRestored(client, cli.io.signal);
+        if (items.length === 0) throw nothingRestored("schedule");
         if (options.json) return cli.json({ items });
         return cli.say(`${cli.err.symbols.ok} Resumed ${plural(items.length, "schedule")}.`);
       }

@@ -27,7 +27,7 @@ test("the jobs that are held back are listed and released by queue, without a ba
   await world.submit([1], {}, { queue: "pay" });
   expect(await listed()).toMatchObject({ batch: 7, items: [{ id: mail }, { id: pay }] });
   expect(await listed("?queue=pay")).toMatchObject({ items: [{ queue: "pay", isEarlier: true }] });
-  expect(await viewOf(world, pay)).toMatchObject({ limitedBy: "loss" });
+  expect(await viewOf(world, pay)).toMatchObject({ loss: 7 });
 
   expect(await acknowledge({ queue: "mail" })).toEqual({ batch: 7, done: true });
   expect(await listed()).toMatchObject({ items: [{ id: pay }] });

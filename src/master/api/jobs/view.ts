@@ -1,5 +1,6 @@
 // Converts live and archived jobs into the API's JSON views.
 
+import { blockingLoss } from "../../../core/losses/exposure.ts";
 import { readyLimitOf } from "../../../core/explain/ready-limit.ts";
 import { waitLeft } from "../../../core/explain/wait-left.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
@@ -45,6 +46,8 @@ export function currentView(state: State, job: Job): JobView {
   } else if (view.phase === "ready") {
     const limit = readyLimitOf(state, job);
     if (limit) view.limitedBy = limit;
+    const loss = blockingLoss(state, job);
+    if (loss) view.loss = loss.batch;
   } else if (job.ended !== "" && job.tasks.terminating > 0) {
     // Any other worker kills the attempt within seconds.
     const hosts = [...state.workers.values()].filter(
