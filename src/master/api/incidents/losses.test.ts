@@ -44,8 +44,9 @@ test("a job that the acknowledgement did not list is not retried until lost retr
   await fail(world, id);
   await lose();
   await acknowledge();
-  const retry = async () => (await world.post(`/v1/jobs/${id}/retry`, {})).json;
-  expect(JSON.stringify(await retry())).toMatch(/conflict.*acknowledge 7 --retries/);
+  const retry = async () => (await world.post("/v1/jobs:retry", { ids: [id] })).json["items"];
+  const message = expect.stringContaining("acknowledge 7 --retries");
+  expect(await retry()).toMatchObject([{ ok: false, message }]);
   await acknowledge({ retries: true });
-  expect(await retry()).toMatchObject({ retryOf: id });
+  expect(await retry()).toMatchObject([{ ok: true }]);
 });
