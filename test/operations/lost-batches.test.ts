@@ -216,7 +216,7 @@ async function startFromBackup(): Promise<number> {
 test("after a restore, earlier jobs and the once steps of new ones wait for the acknowledgement", async () => {
   const effects: string[] = [];
   const earlier = ["paid", "mailed", "cancelled"];
-  const later = ["plain", "nested", "unawaited"];
+  const later = ["plain", "nested", "unawaited", "raced"];
   const payout = defineTask({
     name: "payout",
     retry: { attempts: 1 },
@@ -251,7 +251,8 @@ test("after a restore, earlier jobs and the once steps of new ones wait for the 
   for (const id of earlier) await job(id).send("approved");
   await job("cancelled").cancel();
   await suspend(later);
-  for (const id of ["raced", "free"]) await enqueue(id).then(() => job(id).result());
+  await enqueue("free");
+  await job("free").result();
   expect(effects.splice(0)).toEqual(["mail free"]);
   expect(await losses()).toMatchObject([{ loss: batch, text: expect.stringContaining("`once`") }]);
   const { items } = await newClient().loss("all");
@@ -266,5 +267,5 @@ test("after a restore, earlier jobs and the once steps of new ones wait for the 
   await newClient().acknowledgeLoss("all");
   await expect
     .poll(() => effects.toSorted(), patiently)
-    .toEqual(["mail mailed", "undo cancelled true", "wire nested", "wire plain", "wire unawaited"]);
+    .toEqual(["mail mailed", "undo cancelled true", ...later.map((id) => `wire ${id}`).toSorted()]);
 });

@@ -21,6 +21,7 @@ import { pauseForecast } from "./retry-later.ts";
 import { isSuspended } from "../steps/steps.ts";
 import { awaitsRaise } from "./memory.ts";
 import { keyBlockerOf } from "../settling/ordered-keys.ts";
+import { blockingLoss } from "../losses/exposure.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -42,6 +43,7 @@ export function outlook(
 ): Outlook {
   const byte = stateOf(job.tasks, task);
   if (job.stopping !== null || isHeld(job, task) || isSuspended(job, task)) return nothing;
+  if (blockingLoss(state, job)) return nothing;
   if (isParked(job, task)) {
     const change = { kind: "release", job: job.id } as const;
     return isRefusedByAll(state, job) ? { ...nothing, change: [change] } : nothing;

@@ -8,6 +8,7 @@ import { present } from "../invariants.ts";
 import { isTooLarge, liveWorkers, roomEver } from "./gangs.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
 import { anyIsSelective, shapeAmong } from "../placement/takes.ts";
+import { blockingLoss } from "../losses/exposure.ts";
 
 /** Workers that cannot start anything: worker number → reason. */
 type UnhealthyWorkers = ReadonlyMap<number, string>;
@@ -24,8 +25,9 @@ export interface StuckTasks {
 const classesMax = 50_000;
 const looksMax = 50_000;
 
-/** Whether the job's queue is paused or no worker can take its tasks. */
+/** Whether the job's queue is paused, a loss holds it back, or no worker can take its tasks. */
 export function isStuck(state: State, job: Job, ailing: UnhealthyWorkers): boolean {
+  if (blockingLoss(state, job)) return true;
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const workers = liveWorkers(state, ailing);
   if (job.gang) return paused || isTooLarge(state, job, roomEver(state, job, workers));

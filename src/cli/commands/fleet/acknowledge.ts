@@ -75,7 +75,9 @@ async function run(asked: number | "all", options: Options, cli: Cli): Promise<v
   else if (retries) cli.say(`${ok} Jobs that had failed before the loss can be retried.`);
   else if (batch === 0) cli.say("No loss is waiting for an acknowledgement.");
   else if (done)
-    cli.say(`${ok} The loss is acknowledged for ${plural(jobs.length, "job")}${where}.`);
+    cli.say(
+      `${ok} The loss is acknowledged, which releases ${plural(jobs.length, "job")}${where}.`,
+    );
   else {
     cli.say(endedJobsNote);
     cli.say(`The loss holds back ${plural(jobs.length, "job")}${where}. Nothing was changed.`);

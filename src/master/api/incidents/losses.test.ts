@@ -28,6 +28,13 @@ test("the jobs that are held back are listed and released by queue, without a ba
   expect(await listed()).toMatchObject({ batch: 7, items: [{ id: mail }, { id: pay }] });
   expect(await listed("?queue=pay")).toMatchObject({ items: [{ queue: "pay", isEarlier: true }] });
   expect(await viewOf(world, pay)).toMatchObject({ loss: 7 });
+  const why = (await world.get(`/v1/jobs/${pay}/tasks/0/why`)).json;
+  expect(why).toMatchObject({
+    reasons: [{ rule: "loss" }],
+    stuck: true,
+    forecast: null,
+    change: [],
+  });
 
   expect(await acknowledge({ queue: "mail" })).toEqual({ batch: 7, done: true });
   expect(await listed()).toMatchObject({ items: [{ id: pay }] });

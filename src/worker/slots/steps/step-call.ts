@@ -65,7 +65,7 @@ export interface Call {
   /** A step inside this one was rejected by an abort, which this one may have caught. */
   hasSeenAbort?: boolean;
   hasRecord?: boolean;
-  /** Set if the leader has withheld its start or stop: the number of records before that request. */
+  /** Set if the leader has withheld its start: the number of records before that request. */
   withheldAfter?: number | undefined;
   isConcurrent?: true;
   /** Set once a step's function has ended. */
