@@ -41,6 +41,7 @@ export class MemoryProducers {
     this.producer = new TaskProducer({
       isRepeat: records.records.length > 0,
       receipts,
+      seedsJobs: false,
       step: () => originOfCode(this.#bursts),
       ...this.#effects,
       delayEnd: (change) => change,

@@ -44,3 +44,6 @@ export const skeinSlot = <Connection = unknown>(): SlotMark<Connection> | undefi
 
 /** The method of `NamedCalls` that sends a call about queues or schedules. It is not public. */
 export const sendNamed: unique symbol = Symbol.for("skein.sendNamed");
+
+/** The option with which a slot passes the `seed` of a job that a task enqueues. It is not public. */
+export const jobSeed: unique symbol = Symbol.for("skein.jobSeed");

@@ -68,7 +68,13 @@ export const enqueuedJobSchema = z
     perSlot: z.int(),
   } satisfies Record<OptionName, z.ZodType>)
   .partial()
-  .extend({ task: name });
+  .extend({
+    task: name,
+    seed: name.optional().meta({
+      description:
+        "Set by workers, and never used for other work. A job with the same task, id and seed has the same step keys.",
+    }),
+  });
 
 const enqueuedSchema = z.object({
   id: z.string(),

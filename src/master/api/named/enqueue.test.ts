@@ -467,6 +467,20 @@ test("a resent cancel or event spares the job that has reused the id", async () 
   expect(await send("/events/paid", "e2")).toEqual({ outcome: "accepted" });
 });
 
+test("a job that is created again with its seed has the same keys, and no other job has", async () => {
+  const seedOf = async (id: string, seed: string) => {
+    const { jobId } = await order(id, { seed, delay: "1h" });
+    const { origin } = world.master.loop.peek(
+      ({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(jobId) ?? 0)?.spec,
+    ) ?? { origin: undefined };
+    await world.call("DELETE", `/v1/jobs/${jobId}`);
+    return origin?.seed ?? jobId;
+  };
+  const first = await seedOf("7", "a");
+  expect(await seedOf("7", "a")).toBe(first);
+  expect([await seedOf("7", "b"), await seedOf("8", "a")]).not.toContain(first);
+});
+
 test("reuseId is refused if it is malformed", async () => {
   const wrong = [{ reuseId: "7" }, { callKey: "a" }, { reuseId: true, callKey: "a b" }];
   const items = await enqueue(...wrong.map((more) => ({ task: "order", id: "7", ...more })));

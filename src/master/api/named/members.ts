@@ -1,5 +1,6 @@
 // Reads the body of an enqueue. Each member is checked by itself, and those with the same policy share its check.
 
+import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { z } from "zod";
 import type { PartInput } from "../../../core/jobs/create.ts";
@@ -47,8 +48,8 @@ export interface Member {
   readonly traceparent: string | undefined;
   /** The receipt of a row of the outbox. */
   readonly key?: RequestKey;
-  /** The random id of that row, which seeds the job's keys. */
-  readonly cause?: string;
+  /** Seeds the job's keys: the random id of that row, or the key of a task's call (Q13). */
+  readonly cause: string | undefined;
   /** When that row was inserted. */
   readonly trigger?: { readonly wall: number };
   /** The rows with its ordered key. None is enqueued after one of them has been refused (I9). */
@@ -71,6 +72,8 @@ const scopes = new Map<string, "kind" | "job">(
   enqueueOptions.filter(({ name }) => name !== "delay").map(({ name, scope }) => [name, scope]),
 );
 const optionsSchema = z.compile(givenSchema);
+/** About 128 bits. */
+const causeChars = 22;
 const noOptions: GivenOptions = {};
 
 /** A longer body is parsed job by job, which is slower for small jobs. */
@@ -207,9 +210,11 @@ function readMember(member: unknown, exact: unknown, { wall, policies, isLong }:
     throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
   }
   const { reusesId, callKey } = reuseOf(member);
+  const id = idOf(exact["id"] ?? undefined);
   return {
     task,
-    id: idOf(exact["id"] ?? undefined),
+    id,
+    cause: causeOf(task, id, member),
     reusesId,
     callKey,
     input: inputOf(exact["input"] ?? null, exact !== member),
@@ -227,6 +232,14 @@ function reuseOf({ reuseId = null, callKey = null }: Fields): Pick<Member, "reus
   if (!reuseId) throw invalid("callKey requires reuseId.", "Without it, the id alone is enough.");
   if (typeof callKey === "string" && namePattern.test(callKey)) return { reusesId: true, callKey };
   throw invalid("callKey is invalid.", "Use up to 128 letters, digits and _ . : @ # -.");
+}
+
+/** The task and the id are part of it, so that no caller can give its job the keys of another. */
+function causeOf(task: string, id: string | undefined, { seed = null }: Fields) {
+  if (seed === null) return undefined;
+  if (id !== undefined && typeof seed === "string" && namePattern.test(seed))
+    return hash("sha256", `${task} ${seed} ${id}`, "base64url").slice(0, causeChars);
+  throw invalid("seed is invalid, or the job has no id.", "Omit it, because only workers need it.");
 }
 
 function idOf(id: unknown): string | undefined {

@@ -10,7 +10,7 @@ import { unlessAborted } from "../../../lib/abort.ts";
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { capture } from "../../../protocol/data/capture.ts";
 import { checkList, toPlain } from "../../../protocol/data/plain-json.ts";
-import { sendNamed } from "../../../protocol/data/slot-mark.ts";
+import { jobSeed, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { outsideSteps, receiptsName } from "../../../protocol/model/steps.ts";
@@ -26,6 +26,8 @@ export interface ProducingAttempt extends EffectPorts {
   /** Whether an earlier attempt, or the job that this one retries, may have left receipts. */
   readonly isRepeat: boolean;
   readonly receipts: Receipts;
+  /** Whether the masters accept a seed for a job's step keys. */
+  readonly seedsJobs: boolean;
   /** Returns the same object for all code that one try of a step has started. */
   readonly step: () => { readonly name: string } | undefined;
   /** Keeps the attempt from succeeding or halting until the change is made. */
@@ -167,7 +169,7 @@ export class TaskProducer {
       const sent = open;
       const take = (answers: readonly (Enqueued | Error | undefined)[]) =>
         sent.filter((one, i) => this.#isReplaced(step, one, answers[i]));
-      open = await send(sent.map(withKey)).then(take, (error: unknown) => {
+      open = await send(sent.map((one) => this.#withKey(one))).then(take, (error: unknown) => {
         const partial = answersOf(error);
         if (!partial) throw error;
         take(partial.answers);
@@ -181,6 +183,19 @@ export class TaskProducer {
       });
     }
     return members.flatMap(({ answer }) => answer ?? []);
+  }
+
+  /** The key also seeds the job's step keys, so that it has the same ones if a restore has lost it (Q13). */
+  #withKey({ job, key: first, replaced }: Member): JobToEnqueue {
+    const key = replaced ? digestOf(`${first}+${replaced.length}`) : first;
+    // A job that replaces a deleted one has the same key, but must not lose its effects to that one.
+    const isSeeded = this.#attempt.seedsJobs && this.#removals.isEmpty;
+    return {
+      ...job,
+      id: job.id === undefined ? key : job.id,
+      ...(job.reuseId && { callKey: job.callKey ?? key }),
+      ...(isSeeded && { [jobSeed]: key }),
+    };
   }
 
   /** The ids still protect the jobs if the attempt is over, or its records are gone. */
@@ -271,12 +286,6 @@ function nameOfCall([first]: readonly JobToEnqueue[], keys: readonly string[]): 
 /** Nothing is known about the job that an earlier release or other code has created for it. */
 function skippedAnswer({ job, key }: Member): Enqueued {
   return { id: job.id ?? key, jobId: "", created: false, state: "waiting" };
-}
-
-function withKey({ job, key: first, replaced }: Member): JobToEnqueue {
-  const key = replaced ? digestOf(`${first}+${replaced.length}`) : first;
-  const id = job.id === undefined ? key : job.id;
-  return job.reuseId ? { ...job, id, callKey: job.callKey ?? key } : { ...job, id };
 }
 
 /** The usual answer needs only the id that Skein has assigned. */

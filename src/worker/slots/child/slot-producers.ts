@@ -17,6 +17,8 @@ type ProducerHost = AttemptHost & { readonly isInSetup: boolean };
  * for longer is a timer or a connection, whose ranks would grow without end.
  */
 const outlastingMs = 600_000;
+/** A master of 0.11.0 rejects a job that has a seed. */
+const seedLevel = 12;
 
 /** Lets producers with their own connections, and warnings about arguments, find the running attempt. Returns a function that stops this. */
 export function serveProducers(host: ProducerHost): () => void {
@@ -66,6 +68,7 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
   return (attempt.producer = new TaskProducer({
     isRepeat: mayHaveRecords(attempt),
     receipts: skein.receipts,
+    seedsJobs: (attempt.job.featureLevel ?? 0) >= seedLevel,
     step: () => originOfCode(attempt.bursts),
     keyOf,
     track,
