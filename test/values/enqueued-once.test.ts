@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { stepKey } from "../../src/lib/step-key.ts";
 import { createProducer, type NamedJob, type Producer } from "../../src/producer/index.ts";
 import { skeinCurrent } from "../../src/protocol/data/slot-mark.ts";
 import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
@@ -19,6 +20,7 @@ let jobs: Producer;
 let cluster: Awaited<ReturnType<typeof startHosted>>;
 
 const mail = defineTask({ name: "mail", run: () => {} });
+const keyed = defineTask({ name: "keyed", run: (_: null, ctx) => ctx.stepKey("pay") });
 const parent = defineTask({
   name: "parent",
   retry: { attempts: 4, backoff: 0, finalErrors: ["RangeError"] },
@@ -30,7 +32,7 @@ const oldParent = { ...parent, name: "old-parent" };
 Reflect.deleteProperty(oldParent, skeinCurrent);
 
 beforeAll(async () => {
-  cluster = await startHosted([parent, oldParent, mail]);
+  cluster = await startHosted([parent, oldParent, mail, keyed]);
   jobs = cluster.worker.jobs as Producer;
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -76,6 +78,19 @@ async function removeMails(): Promise<void> {
   const { items } = await cluster.skein.client.jobs({ filter: `queue:${queue}` });
   for (const { id } of items) await cluster.skein.job(id).delete();
 }
+
+test("the step keys of a task's job do not depend on its jobId, which a restore would change", async () => {
+  const isOfJobId = async ({ id, jobId }: { id: string; jobId: string }) =>
+    (await jobs.job("keyed", id).result()) === stepKey({ seed: jobId, task: 0 }, "pay");
+  const both = async () => [
+    await jobs.enqueue("keyed", null),
+    ...(await jobs.enqueueMany([{ task: "keyed", input: null, id: randomUUID() }])),
+  ];
+  let ofTask: Awaited<ReturnType<typeof both>> = [];
+  await (await start(async () => void (ofTask = await both()))).result();
+  const all = [...ofTask, ...(await both())];
+  expect(await Promise.all(all.map(isOfJobId))).toEqual([false, false, true, true]);
+});
 
 const places: [string, (given: Program) => Program][] = [
   ["a task without steps", (given) => given],
