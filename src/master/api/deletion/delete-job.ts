@@ -70,7 +70,7 @@ export async function deleteWithKin(
 ): Promise<DeletedView> {
   const { master } = context;
   const { job, cleanup, removed } = await checkWithKin(context, asked, filtered);
-  await noteDeletion(master, job);
+  await noteDeletion(context, job);
   const ask = async (step: "cancel" | "remove", kin: readonly Member[]) => {
     const among = new Set(kin.map(({ number }) => number));
     if (kin.length > deletedAtOnce) await checkAll(master, kin, { among, cleanup });

@@ -4,6 +4,7 @@
 import { hash } from "node:crypto";
 import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts";
 import type { State } from "../../../core/state.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { fieldIs, type Term } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -12,6 +13,11 @@ import { propose, toError } from "../../deciding/loop/propose.ts";
 import { pagesOf } from "../../lineage/load.ts";
 import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
 import type { Master } from "../../wiring/parts.ts";
+
+interface Parts {
+  readonly master: Master;
+  readonly clock: Clock;
+}
 
 interface DeletedJob {
   readonly id: string;
@@ -22,8 +28,8 @@ interface DeletedJob {
  * Call this before the deletion, with the lock of the caller's id. It also notes the earlier jobs with that id, because
  * this one may be all that keeps their resends from finding the id free. @throws SkeinError `overloaded`
  */
-export async function noteDeletion(master: Master, job: JobJson): Promise<void> {
-  const { loop, archive, clock } = master;
+export async function noteDeletion({ master, clock }: Parts, job: JobJson): Promise<void> {
+  const { loop, archive } = master;
   const memory = master.memory.masters();
   const isCrowded = loop.peek((state) => areKeysCrowded({ state, memory }));
   const since = clock.wall() - (isCrowded ? limits.receiptMs : limits.clientForgottenMs);
