@@ -34,7 +34,7 @@ export class IdChecker {
   readonly #gone = new Set<number>();
   readonly #retried = new Set<number>();
   readonly #callKeys = new Map<number, string>();
-  /** By its value, the job with a call key that has accepted an event. */
+  /** By its value, the job that has accepted an event with a key. */
   readonly #accepted = new Map<string, number>();
   readonly #calledNew = new Set<string>();
   readonly #changes = new Set<string>();
@@ -161,7 +161,6 @@ export class IdChecker {
   }
 
   accepted(event: string, job: number): void {
-    if (!this.#callKeys.has(job)) return;
     const first = this.#accepted.get(event) ?? job;
     this.#apps.world.check(
       first === job,

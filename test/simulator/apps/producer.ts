@@ -146,7 +146,7 @@ export class SimProducer {
 
   /** The retry of a job whose id was reused has only its own id. */
   send(to: CallerRef | { readonly job: string }, name: string): void {
-    const { checker, reusesIds } = this.#apps;
+    const { world, checker, reusesIds } = this.#apps;
     const value = `${this.#name} ${++this.#n}`;
     const key = reusesIds ? this.#key() : undefined;
     // Both routes have the same handler.
@@ -154,12 +154,15 @@ export class SimProducer {
     const call = { ...callOf("POST", key), params, body: { value } };
     let job = 0;
     const route: Route<void> = async ({ context, asked }) => {
-      const target = () => asked.find((one) => one.kind === "sendEvent")?.job ?? 0;
+      const target = () => {
+        const { pin, job: found = 0 } = asked.find((one) => one.kind === "sendEvent") ?? {};
+        return (pin && world.checker.keys.get(keyText(pin))) ?? found;
+      };
       try {
         // It never sends its response by itself.
         const { outcome } = (await handleSendEvent(context, call)) as { outcome: EventOutcome };
         checker.steps.told(target(), { name, value: JSON.stringify(value) }, outcome);
-        if (outcome === "accepted") checker.ids.accepted(value, target());
+        if (key && outcome === "accepted") checker.ids.accepted(value, target());
       } finally {
         job = target();
       }
