@@ -3,7 +3,6 @@ import { limits } from "../../protocol/limits.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
-import type { Job } from "../state.ts";
 import { isAsleep } from "./families.ts";
 import { sleepersOn } from "./sleep.ts";
 import { attempts, command, FlowCluster, needs } from "./flows.fixture.ts";

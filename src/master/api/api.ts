@@ -114,9 +114,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     reads: new Reads(master, clock),
     hasOwnCertificate: options.hasOwnCertificate ?? false,
   };
-  const outbox = openOutbox(context);
-  master.outbox = outbox?.drain;
-  master.committedJobs = outbox?.committed;
+  openOutbox(context);
   const checkOrigin = createOriginCheck(auth);
   const answerProbe = createProbes(master);
   const download = new PackageDownload({ version: master.version, clock, log: master.log });

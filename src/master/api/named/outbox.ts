@@ -16,22 +16,22 @@ import { readRow } from "./members.ts";
 import { keyFieldsByTask, RowOrder, wantsOrderedKey, type ReadRow } from "./row-order.ts";
 
 /** Only a journal on PostgreSQL has an outbox. */
-export function openOutbox(context: ApiContext) {
+export function openOutbox(context: ApiContext): void {
   const { master, clock, reads } = context;
   const { journal, loop, log } = master;
   const database = databaseOf(journal);
-  if (!database) return undefined;
+  if (!database) return;
   const table = new OutboxTable(database);
   const enqueue = (rows: readonly OutboxRow[], term: number) =>
     enqueueRows(context, table, rows, term);
   const drain = new OutboxDrain({ table, clock, loop, log, enqueue });
-  const committed = new CommittedJobs({
+  master.outbox = drain;
+  master.committedJobs = new CommittedJobs({
     table,
     clock,
     nextRound: () => drain.nextRound(),
     confirmLead: () => reads.ready({ strong: true }),
   });
-  return { drain, committed };
 }
 
 export async function enqueueRows(

@@ -149,7 +149,8 @@ describe("a resent enqueue", () => {
 });
 
 describe.each(["skein:one:", "mine-"])("under a new leader, with the key %s1,", (prefix) => {
-  const remove = async (id: string) => world.call("DELETE", `/v1/jobs/${(await view(id))["id"]}`);
+  const remove = async (id: string) =>
+    world.call("DELETE", `/v1/jobs/${String((await view(id))["id"])}`);
 
   test.each<[string, () => unknown]>([
     ["was deleted", () => {}],
