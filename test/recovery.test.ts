@@ -132,9 +132,8 @@ describe("a recovery", () => {
 
   test("keeps the keys of the tasks that were not undone", async () => {
     const spec = { task: "order", code: { kind: "app" }, concurrency: { key: "k", limit: 1 } };
-    const id = String((await world.post("/v1/jobs", { spec, inputs: [1, 2] })).json["id"]);
-    await running(world, id, 0);
-    await world.post(`/v1/jobs/${id}/tasks/1/cancel`, {});
+    const body = { spec: { ...spec, onFailure: "stop" }, inputs: [1, 2] };
+    const id = String((await world.post("/v1/jobs", body)).json["id"]);
     await fail(world, id, 0);
     await endUndo(succeed);
     const [{ job } = {}] = (await recover({ ids: [id] }, restart)).jobs;
@@ -238,7 +237,7 @@ describe("a recovery", () => {
     const order = await owing({ concurrency });
     await succeed(world, await enqueue("order", { concurrency }));
     const undo = await undoOf(order);
-    const advice = new RegExp(`could now reverse .* skein job retry ${undo.slice(0, 8)}$`);
+    const advice = new RegExp(`could now reverse .* skein job retry ${undo.slice(0, 8)} --force$`);
     for (const job of [order, undo]) {
       const { json } = await world.get(`/v1/jobs/${job}/tasks/0/why`);
       expect(json["reasons"]).toContainEqual(
@@ -281,17 +280,18 @@ describe("a recovery", () => {
     expect((await recover(all, {})).jobs).toEqual([]);
   });
 
-  test("warns that a parent runs its cancelled child again, also in the preview", async () => {
+  test("skips a parent that would only meet the cancel of its child, also in the preview", async () => {
     const parent = await enqueue("mail");
     const child = await invoked(parent, "mail");
     const add = [{ type: "child", name: "ship", value: child, call: { code: "c", after: 0 } }];
     const steps = { after: 0, request: 1, add, version: 2 };
     await world.post("/v1/attempt/steps", steps, await running(world, parent));
     for (const id of [child, parent]) await fail(world, id);
-    const preview = async () => (await planRecovery(ask, { ids: [parent] }, {})).jobs[0]?.warnings;
-    expect(await preview()).toBeUndefined();
+    const preview = async () => (await planRecovery(ask, { ids: [parent] }, {})).jobs[0];
+    expect(await preview()).toMatchObject({ ok: true });
     await world.post(`/v1/jobs/${child}/cancel`, {});
-    expect(await preview()).toEqual([expect.stringMatching(`cancelled.*${child.slice(0, 8)}`)]);
+    const message = expect.stringContaining(`${child.slice(0, 8)} was cancelled`);
+    expect(await preview()).toMatchObject({ ok: false, message });
   });
 
   test("does not revive a cancelled job, even if the selection asks for it", async () => {
@@ -370,7 +370,7 @@ describe("a recovery of jobs with an ordered key", () => {
     expect(await planRecovery(ask, all, restart)).toMatchObject({ jobs });
     expect(await recover(all, restart)).toMatchObject({ jobs });
     await succeed(world, (await unfinished())[0] ?? "");
-    await world.post(`/v1/jobs/${await undoOf(older)}/retry`, {});
+    await world.post(`/v1/jobs/${await undoOf(older)}/retry`, { force: true });
     await endUndo(succeed);
     expect((await recover(all, restart)).note).toContain("at the end of its key's line");
     expect(await retried()).toEqual([older, newer]);
@@ -379,7 +379,7 @@ describe("a recovery of jobs with an ordered key", () => {
   test("retries none of them ahead of one whose undo fails again", async () => {
     const older = await owing(ordered);
     await failed("mail", ordered);
-    await world.post(`/v1/jobs/${await undoOf(older)}/retry`, {});
+    await world.post(`/v1/jobs/${await undoOf(older)}/retry`, { force: true });
     const recovery = runRecovery(ask, await planRecovery(ask, all, restart), {});
     await endUndo(fail);
     expect((await recovery).jobs).toMatchObject([{ id: older, ok: false }, behind(older)]);
@@ -449,7 +449,8 @@ describe("the cancel of a failed job", () => {
     for (const more of [{ dryRun: true }, {}, { fromStart: true }])
       expect((await ask({ ...all, ...more })).items).toMatchObject([{ cancelled: true, message }]);
     expect((await world.post(`/v1/jobs/${id}/retry`, {})).json).toMatchObject({
-      warnings: [message],
+      needsForce: true,
+      detail: message,
     });
   });
 
@@ -507,7 +508,7 @@ test("a failure that a retry has replaced leaves the counts, and the released fi
   await recover(all, restart);
   expect(await counts()).toMatchObject({ states: { failed: 3 }, stillFailed: 0 });
   expect(await jobsThat(world, "replaced:true")).toEqual([child, order, many]);
-  expect(await jobsThat(world, "retried:true")).toEqual([order]);
+  expect(await jobsThat(world, "retried:true")).toEqual([order, many]);
   expect((await world.get("/v1/jobs:errors")).json).toMatchObject({ total: 3 });
   expect((await world.get("/v1/jobs:errors?filter=replaced:false")).json).toMatchObject({
     total: 0,
@@ -661,7 +662,7 @@ describe("a bulk cancel", () => {
 });
 
 /** Records "TYPE NAME" items whose errors all say "503", and fails the job. */
-async function failAfter(id: string, log: string, message: string, isFinal = true): Promise<void> {
+async function failAfter(id: string, log: string, endedBy?: string): Promise<void> {
   const add = log.split(", ").map((item, after) => {
     const [type, name] = item.split(" ");
     const isEmpty = type === "started" || type === "withdrawn";
@@ -670,8 +671,8 @@ async function failAfter(id: string, log: string, message: string, isFinal = tru
   });
   const body = { after: 0, request: 1, add, version: 2 };
   expect((await world.post("/v1/attempt/steps", body, await running(world, id))).status).toBe(200);
-  const { code } = isFinal ? endReasons.finalError : endReasons.error;
-  const value = Buffer.from(JSON.stringify({ name: "Error", message }));
+  const { code } = endReasons.finalError;
+  const value = Buffer.from(JSON.stringify({ name: "Error", message: "503", endedBy }));
   await world.report(w1, id, [{ task: 0, attempt: 1, code, value }]);
 }
 
@@ -680,11 +681,11 @@ describe("a replayed error", () => {
   const wired = "started wire, exhausted wire";
 
   test.each([
-    [refunded, "503", /--from ship --later keep`.*"refund"/],
-    [refunded, "No shipment: 503", /--from ship --later keep`/],
-    [wired, "503", /had no effect.*--from wire`/],
-  ])("of [%s] that failed its job with %j is not recovered", async (log, error, remedy) => {
-    await failAfter(await enqueue("mail"), log, error);
+    [refunded, "ship", /--from ship --later keep`.*"refund"/],
+    [refunded, undefined, /--from ship --later keep`/],
+    [wired, "wire", /had no effect.*--from wire --force`/],
+  ])("of [%s] in a job that was ended by %s is not recovered", async (log, endedBy, remedy) => {
+    await failAfter(await enqueue("mail"), log, endedBy);
     const text: unknown = expect.stringMatching(remedy);
     const refused = { jobs: [{ ok: false, message: text }] };
     expect(await planRecovery(ask, all, {})).toMatchObject(refused);
@@ -693,23 +694,23 @@ describe("a replayed error", () => {
   });
 
   test.each([
-    ["a later step", `${refunded}, exhausted mail`, true],
-    ["a read", refunded, false],
+    ["a later step", `${refunded}, exhausted mail`, "mail"],
+    ["a read", refunded, "."],
   ])(
     "does not keep a job from recovering if %s has met the same outage",
-    async (_, log, isFinal) => {
-      await failAfter(await enqueue("mail"), log, "503", isFinal);
+    async (_, log, endedBy) => {
+      await failAfter(await enqueue("mail"), log, endedBy);
       expect((await recover(all, {})).jobs).toMatchObject([{ ok: true }]);
     },
   );
 
   test("is not one whose start was withdrawn, in a job or in its child", async () => {
     const log = `started wire, failed wire, withdrawn wire, ${wired}, withdrawn wire`;
-    await failAfter(await enqueue("mail"), log, "503");
+    await failAfter(await enqueue("mail"), log, "wire");
     const parent = await enqueue("mail");
     const child = await invoked(parent, "mail");
-    await failAfter(child, log, "503");
-    await failAfter(parent, "value draft", `task ${child}/0 failed`);
+    await failAfter(child, log, "wire");
+    await failAfter(parent, "value draft", "ship");
     const { jobs } = await recover(all, {});
     expect(jobs.map(({ ok, warnings }) => warnings ?? ok)).toEqual([true, true]);
   });
@@ -717,10 +718,10 @@ describe("a replayed error", () => {
   test("is reported with the id of the child or undo that has it", async () => {
     const parent = await enqueue("mail");
     const child = await invoked(parent, "mail");
-    await failAfter(child, refunded, "503");
-    await failAfter(parent, "value draft", `task ${child}/0 failed`);
+    await failAfter(child, refunded, "ship");
+    await failAfter(parent, "value draft", "ship");
     const undo = await undoOf(await failed("order"));
-    await failAfter(undo, wired, "503");
+    await failAfter(undo, wired, "wire");
     const { jobs, undos } = await recover(all, {});
     expect(jobs[0]?.message).toContain(`retry ${child.slice(0, 8)} --from ship`);
     expect(undos[0]?.message).toContain(`retry ${undo.slice(0, 8)} --from wire`);

@@ -149,11 +149,14 @@ const signatures: AnySignatures = {
   results: ["scalar", { ...call, ...names("from", "follow") }],
   retryJob: [
     "scalar",
-    { ...call, ...names("fromStart", "again", "from", "later", "unlessSuperseded", "dryRun") },
+    {
+      ...call,
+      ...names("fromStart", "again", "from", "later", "force", "unlessSuperseded", "dryRun"),
+    },
   ],
   retryJobs: ["json", call],
   retryNamedJob: ["scalar", "scalar", "json", call],
-  retryTask: ["scalar", "scalar", call],
+  retryTask: ["scalar", "scalar", { ...call, ...names("force") }],
   revokeTokens: ["scalar", call],
   runSchedule: ["scalar", "json", call],
   save: ["scalar", "scalar", call],

@@ -18,6 +18,8 @@ export interface Refusal {
   readonly failure?: string;
   /** With `conflict` from a retry from a step: the steps that succeeded after it. */
   readonly laterSteps?: readonly string[];
+  /** With `conflict` from a retry: `force` lifts it. */
+  readonly needsForce?: true;
   /** With `stalled` from a task's submit: the child whose runs the leader must look up first (F2). */
   readonly lookUp?: { readonly first: string; readonly final: string | undefined };
 }

@@ -420,6 +420,8 @@ export interface ErrorDetails {
   readonly partial?: string;
   /** With `conflict` from a retry with `from`: the steps that succeeded later, which `later` must decide about. */
   readonly laterSteps?: readonly string[];
+  /** With `conflict` from a retry: the same request with `force` accepts the risks that the message names. */
+  readonly needsForce?: true;
   /** If a call about a named job got no response: the caller-assigned id, which makes the enqueue safe to retry. */
   readonly id?: string;
   /** If an enqueue with `reuseId` got no response: its `callKey`, which the retry needs too. */
@@ -539,6 +541,7 @@ export interface Problem {
   readonly failure?: string;
   readonly partial?: string;
   readonly laterSteps?: readonly string[];
+  readonly needsForce?: true;
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -565,6 +568,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.failure !== undefined && { failure: error.details.failure }),
     ...(error.details.partial !== undefined && { partial: error.details.partial }),
     ...(error.details.laterSteps && { laterSteps: error.details.laterSteps }),
+    ...(error.details.needsForce && { needsForce: true }),
   };
 }
 
@@ -590,6 +594,7 @@ export function fromProblem(
     ...(typeof problem.failure === "string" && { failure: problem.failure }),
     ...(typeof problem.partial === "string" && { partial: problem.partial }),
     ...(Array.isArray(problem.laterSteps) && { laterSteps: problem.laterSteps }),
+    ...(problem.needsForce === true && { needsForce: true }),
   });
 }
 

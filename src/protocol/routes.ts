@@ -72,11 +72,11 @@ const after = z.int().min(0).optional().meta({
     "Makes limit examine the oldest jobs first. Begin with 0. To continue, pass the response's after, and the same upTo.",
 });
 const unlessSuperseded = z.boolean().optional().meta({
-  description:
-    "Refuses a job that a later one has superseded, or that would repeat a success under new keys, as a retry by filter does.",
+  description: "Refuses a superseded job, as every retry without `force` does.",
 });
 const dryRunOfRetry = z.boolean().optional().meta({
-  description: "Creates no job, and returns this one with the warnings that its retry would have.",
+  description:
+    "Creates no job. It is refused as the retry would be, or returns this job with its warnings.",
 });
 const onlyForPreviousRelease = z.boolean().optional().meta({
   description: "Has no effect. A master of 0.11.0 needs it to make the same checks.",

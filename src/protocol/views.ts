@@ -113,10 +113,12 @@ export const jobSchema = z.object({
       z.object({ versions: z.string(), mayBeNewer: z.literal(true).optional(), results: z.int() }),
     )
     .optional(),
-  /** For a failed or cancelled job: why a retry would be refused, or what it risks. Absent in lists. */
+  /** For a failed or cancelled job: why a plain retry would be refused. Absent in lists. */
   retryWarning: z.string().optional(),
-  /** Set if `retryWarning` rules out a retry for now, even by id. */
+  /** Set if `retryWarning` rules out a retry for now, even with `force`. */
   retryRefused: z.boolean().optional(),
+  /** Set if a retry with `force` accepts what `retryWarning` says. */
+  retryNeedsForce: z.boolean().optional(),
   /** The held tasks, and when they will be marked as failed. `counts` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children or for the store. `counts` includes them under `assigned`. Absent if there are none. */

@@ -28,7 +28,7 @@ export interface ResultsOptions extends WaitOptions {
 
 /** The options of `job.retry()`. `from` needs a job in which exactly one task did not succeed. */
 export interface JobRetryOptions
-  extends WaitOptions, Pick<NamedRetryOptions, "fromStart" | "from" | "later"> {}
+  extends WaitOptions, Pick<NamedRetryOptions, "fromStart" | "from" | "later" | "force"> {}
 
 /** What `job.progress()` yields. */
 export interface JobProgress {

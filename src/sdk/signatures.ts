@@ -70,8 +70,10 @@ export const jobHandleSignatures = {
   cancel: ["scalar", wait],
   delete: [wait],
   // The client applies the last three, although the handle's type lacks them.
-  retry: [names("fromStart", "from", "later", "signal", "again", "unlessSuperseded", "dryRun")],
-  retryTask: ["scalar", wait],
+  retry: [
+    names("fromStart", "from", "later", "force", "signal", "again", "unlessSuperseded", "dryRun"),
+  ],
+  retryTask: ["scalar", names("force", "signal")],
   why: ["scalar", why],
   logs: ["scalar", logs],
   stream: [{ task: true, ...streamNames }],

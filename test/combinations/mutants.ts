@@ -7,10 +7,10 @@ const work = "src/worker/slots/steps/step-work.ts";
 export const combinationMutants: readonly Mutant[] = [
   one("once: the start is not recorded", work, "await this.#recordStart(call);", "void 0;", 106),
   one(
-    "once: a bulk retry releases the claim of the step",
-    "src/master/api/jobs/retrying/plan.ts",
-    'by === "id" ? await releaseOf(',
-    "true ? await releaseOf(",
+    "once: a retry repeats the step without force",
+    "src/master/api/jobs/retrying/checks.ts",
+    "[...risksOfPlan(plan), ...ofChildren,",
+    "[...ofChildren,",
     20,
   ),
   one(

@@ -1,6 +1,7 @@
 // A release runs parents until they have submitted their children, and is killed. Today's version then resumes and
 // retries them. Version 0.1.0 had no children.
 
+import { join } from "node:path";
 import type { Skein } from "skein";
 import { expect, test } from "vitest";
 import { releasesSince, type Release } from "./releases.ts";
@@ -110,6 +111,46 @@ test.for(releasesSince("0.10.0"))(
     expect(await site.ledger()).toEqual(linesOf([input], [...sent, "sue", "draft"]));
   },
 );
+
+test("the retries of 0.11.0 can be continued, and need force only if one job has several", async () => {
+  await using site = await siteOf("0.11.0");
+  const { cluster, folder } = site;
+  await site.startWorker({ isApp: true });
+  const campaign = { folder, id: "chain", isBroken: true };
+  await site.jobs.enqueue("campaign", campaign, { id: "chain" });
+  const named = () => site.jobs.job("campaign", "chain");
+  await expect(named().result()).rejects.toThrow("has failed");
+  await named().retry();
+  await expect(named().result()).rejects.toThrow("has failed");
+  const ended = async ({ id }: { readonly id: string }) => (await site.skein.job(id).wait()).id;
+  const retried = async (id: string) => ended(await site.skein.client.retryJob(id));
+  const spec = {
+    task: "check",
+    code: { kind: "command", argv: ["test", "-e", join(folder, "repaired")] },
+  } as const;
+  const failedCommand = async () => ended(await site.skein.client.submit({ spec, inputs: [null] }));
+  const [first, forked] = [await failedCommand(), await failedCommand()];
+  const [last, branch] = [await retried(first), await retried(forked), await retried(forked)];
+
+  await site.upgrade();
+  await site.startWorker({ isApp: true });
+  await site.repair();
+  const { client } = site.skein;
+  await expect(client.retryJob(first)).rejects.toThrow(`already been retried by job ${last}`);
+  await expect(client.retryJob(branch)).rejects.toMatchObject({ details: { needsForce: true } });
+  for (const { id } of [
+    await client.retryJob(last),
+    await client.retryJob(branch, { force: true }),
+  ])
+    expect(await site.skein.job(id).wait()).toMatchObject({ state: "succeeded" });
+  await named().retry();
+  await expect.poll(() => suspended(site.skein, "reminder"), patient).toHaveLength(1);
+  for (const { id } of await suspended(site.skein, "reminder"))
+    await client.sendEvent(id, "due", { value: true });
+  expect(await named().result({ timeout: "1m" })).toMatchObject({ sent, hasSameKey: true });
+  expect(await site.ledger()).toEqual(linesOf([campaign], [...sent, "sue", "draft"]));
+  expect(cluster.errors).toEqual([]);
+});
 
 test.for(releasesSince("0.6.0"))(
   "a submitted function of %s keeps its children in its next attempt, and when it is retried",

@@ -178,10 +178,14 @@ function defineRetry(retry: Command, cli: Cli): void {
     "Retry a held task within its existing job.\n" +
     "A task is held if its last attempt has failed and its job has --on-failure hold.";
   described(retry, about, ["skein task retry 4f2a/17"]);
-  clusterOptions(jsonOption(oneTaskArgument(retry))).action(
-    async (text: string, options: ClusterOptions) => {
+  oneTaskArgument(retry).option(
+    "--force",
+    "also continue branches that a handled error has left behind",
+  );
+  clusterOptions(jsonOption(retry)).action(
+    async (text: string, options: ClusterOptions & { readonly force?: true }) => {
       const { client, job, task, signal } = await namedTask(await cli.client(options), text, cli);
-      const view = await client.retryTask(job, task, { signal });
+      const view = await client.retryTask(job, task, { signal, force: options.force });
       if (options.json) return cli.json(view);
       const name = `${shortId(view.job)}/${task}`;
       const said = `${cli.err.symbols.ok} Task ${name} will be retried.`;

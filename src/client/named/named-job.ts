@@ -95,8 +95,9 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
       return closable(options, (own) => stream({ task, id, path }, own)) as TaskStream<Value>;
     },
     cancel: async (options) => change("POST", "/cancel", {}, options),
-    retry: ({ fromStart, again, from, later, ...options } = {}) =>
-      refusedOn(line()) ?? change("POST", "/retry", { fromStart, again, from, later }, options),
+    retry: ({ fromStart, again, from, later, force, ...options } = {}) =>
+      refusedOn(line()) ??
+      change("POST", "/retry", { fromStart, again, from, later, force }, options),
     change: async (wanted, options) => {
       const json = { ...wanted, at: timeText(wanted.at) };
       checkPlain(json, "The change");

@@ -58,7 +58,7 @@ export const namedJobSignatures = {
   view: [call],
   result: [{ timeout: true, ...call }],
   cancel: [call],
-  retry: [{ ...names("fromStart", "again", "from", "later"), ...call }],
+  retry: [{ ...names("fromStart", "again", "from", "later", "force"), ...call }],
   change: [ifUnknown("validate", names("at", "priority")), call],
   send: ["scalar", "data", call],
   delete: [call],

@@ -37,7 +37,7 @@ export function planTask(all: readonly StepRecord[], mode: RetryMode): Answer<Ta
   if (undo) {
     const message = `The task was undone by job ${undo.value}, so its finished steps are no longer valid.`;
     const hint =
-      "Retry it with --from-start, which reruns all steps with new keys and waits for new events. That includes steps that have `once`, which --dry-run names.";
+      "Retry it with --from-start, which reruns all steps with new keys and waits for new events. If that would repeat a step that has `once`, it also needs --force.";
     return refuse("conflict", message, { hint });
   }
   if (mode.kind === "from") return rewind(all, mode);

@@ -139,7 +139,7 @@ function checkLater(
     const once = begunIn(all).filter((name) => own.has(name));
     const risk =
       once.length > 0
-        ? ` In any case, the retry would repeat steps that have \`once\`: ${quoted(once)}.`
+        ? ` In any case, the retry needs --force, because it would repeat steps that have \`once\`: ${quoted(once)}.`
         : "";
     return refuse("conflict", `These steps ${how} after ${shown}: ${quoted(names)}.${risk}`, {
       hint: "Add `--later keep` to reuse their values, or `--later repeat` to run them again with new keys.",

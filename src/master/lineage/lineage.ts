@@ -2,7 +2,7 @@
 // that graph and its relations. load.ts reads it from the archive, and verdict.ts decides what may happen to it.
 
 import type { Refusal } from "../../core/refusal.ts";
-import type { ClaimRelease, EndState } from "../../protocol/model.ts";
+import type { EndState } from "../../protocol/model.ts";
 
 export interface Lineage {
   /** The job that the action is about. */
@@ -26,18 +26,17 @@ export interface Member extends Findings {
   readonly isInvoked: boolean;
   /** It is a named job with one task, so its retry takes over its input and its caller's id. */
   readonly isNamed: boolean;
-  /** It has the only retry that it may have. Other jobs may have any number, and are not marked. */
+  /** It has its only retry. Until 0.11.0, most jobs that were submitted with their code got no such mark. */
   readonly isRetried: boolean;
   readonly hasChildren: boolean;
   /** Runs with the same seed have the same step keys. */
   readonly seed: string;
   /** Whether any of its tasks has succeeded. */
   readonly hasSuccess: boolean;
-  /** It was cancelled after it had failed. */
-  readonly isCancelledLate?: boolean;
+  /** It ended before it had all its inputs. Such a retry does not count. */
+  readonly isIncomplete?: boolean;
   /** The caller's id, if this job still holds it. */
   readonly heldId?: string | undefined;
-  readonly releases?: ClaimRelease | undefined;
 }
 
 /** What a job's row does not say. Each is looked up only if the action depends on it. */
@@ -58,39 +57,22 @@ interface Findings {
   isContested?: boolean;
   /** The retry of its parent cannot find it, and may submit it again. */
   isForgotten?: boolean;
-  /** It is a command, and this retry of it is no longer retained. */
+  /** A retry that did its work again, and is no longer retained. */
   lostRetry?: string | undefined;
   /** The records of the lineage's job name this child, whose own parent may be gone. */
   isInherited?: boolean;
-  /** For the first run of a child: the call that created it, and a run of its parent that has recorded that call. */
-  call?: ChildCall & { readonly by: string };
-  /** Its claims on the steps that the action would run. */
-  claims?: Claim[];
-  /** It is in or below a child that the planned retry would create again, by the call with this name. */
-  abandonedBy?: string;
+  /** What a user has done to it, or to one of its tasks. */
+  decision?: Decision | undefined;
+  /** Why no retry of the task in `above` would continue this child. */
+  abandonment?: "handled" | "running" | undefined;
 }
 
-export interface ChildCall {
-  /** Identifies the call in all runs of its task. */
-  readonly key: string;
-  /** The name of the invoke, or of the step that contains the submit. */
-  readonly step: string;
-}
-
-/** The right to call the function of a step with `once` (Q26). */
-export interface Claim {
-  readonly holder: { readonly id: string; readonly number: number; readonly task: string };
-  /** Absent if it may be any step. `doubt` then says why. */
-  readonly step?: string;
-  readonly doubt?: string;
-  /** Equal for a record and the copies that retries have inherited. */
-  readonly key?: string;
-  /** When it was recorded. */
-  readonly batch: number;
-  readonly wall: number;
-  /** The lineage's job has this step or child, and the planned retry does not inherit it. */
-  readonly isDiscarded?: boolean;
-}
+/** Each can follow "was". */
+export type Decision =
+  | "cancelled"
+  | "cancelled after it had failed"
+  | "marked as failed"
+  | "marked as succeeded";
 
 /** The earlier runs that a job retries, newest first. */
 export function originalsOf({ members }: Lineage, { retryOf }: Member): Member[] {
@@ -160,6 +142,11 @@ export function ancestorsOf(lineage: Lineage): Ancestor[] {
     ancestors.push({ job, via, isAboveUndo });
     below = job;
   }
+}
+
+/** The ancestors whose work the job does. An undo is no part of the job that it undoes, so the line ends there. */
+export function parentsOf(lineage: Lineage): Ancestor[] {
+  return ancestorsOf(lineage).filter(({ isAboveUndo }) => !isAboveUndo);
 }
 
 /** The jobs whose effects a retry could repeat: all runs of the job, and everything below them. */

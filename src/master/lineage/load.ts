@@ -2,7 +2,7 @@
 // one child does not grow with their number.
 
 import { fieldIs } from "../../protocol/filter.ts";
-import { endReasons, isEndState } from "../../protocol/model.ts";
+import { isEndState } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
 import type { ArchiveReads, JobRow, JobsQuery } from "../storage/archive/archive.ts";
@@ -101,12 +101,11 @@ export function memberOf(job: JobJson): Member {
     isInvoked: stepLabel in spec.labels,
     isNamed: spec.code.kind === "app" && job.tasks === 1,
     isRetried: retriedBy !== undefined,
-    ...(job.cancelledAfterFailure && { isCancelledLate: true }),
+    ...(job.incomplete && { isIncomplete: true }),
     hasChildren: job.children !== undefined,
     hasSuccess: job.counts.succeeded > 0,
     // A command has no step keys, so it shares none.
     seed: (spec.code.kind !== "command" && spec.origin?.seed) || id,
-    releases: spec.releases,
     successor: idReusedBy,
     heldId: (retriedBy ?? idReusedBy) === undefined ? job.callerId : undefined,
   };
@@ -115,6 +114,14 @@ export function memberOf(job: JobJson): Member {
 export async function jobWithId(archive: Reads, id: string): Promise<JobJson | undefined> {
   const [row] = await archive.job(id);
   return row && decodeJob(row.json);
+}
+
+/** There are several only if all but one are incomplete, or if they are from 0.11.0 or earlier. */
+export async function retriesOf(archive: Reads, id: string): Promise<Member[]> {
+  const retries: Member[] = [];
+  for await (const rows of pagesOf(archive, { terms: [fieldIs("retryOf", id)] }))
+    retries.push(...rows.map(({ json }) => memberOf(decodeJob(json))));
+  return retries;
 }
 
 /** Yields all rows that match, a page at a time, oldest first. Rows may be deleted in between. */
@@ -146,21 +153,4 @@ export async function failedTasks(archive: ArchiveReads, job: number): Promise<U
     after = page.next;
   } while (after);
   return Uint32Array.from(found).sort();
-}
-
-/** Such an outcome has no duration and comes from no worker. */
-export async function hasMarkedSuccess(
-  archive: ArchiveReads,
-  { number, tasks }: Pick<JobJson, "number" | "tasks">,
-): Promise<boolean> {
-  for (let from = 0; from < tasks;) {
-    const count = Math.min(4_096, tasks - from);
-    const { items, next } = await archive.results(number, { from, count, values: false });
-    for (const { task, code, micros } of items) {
-      if (code !== endReasons.succeeded.code || micros > 0) continue;
-      if ((await archive.task(number, task)).outcome?.worker === "") return true;
-    }
-    from = next;
-  }
-  return false;
 }

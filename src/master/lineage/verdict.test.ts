@@ -15,9 +15,8 @@ import { verdict, type Action } from "./verdict.ts";
 
 const jobsMax = Number(process.env["LINEAGE_JOBS"] ?? 4);
 
-const resume = { kind: "retry", startsOver: false, isBulk: false } as const;
+const resume = { kind: "retry", startsOver: false } as const;
 const restart = { ...resume, startsOver: true };
-const inBulk = { ...resume, isBulk: true };
 
 type Check = (history: History, job: Fact, lineage: Lineage) => string | false;
 
@@ -35,6 +34,8 @@ function counterexample(check: Check) {
 }
 
 const allows = (lineage: Lineage, action: Action) => !verdict(lineage, action).refusal;
+const isSafe = (lineage: Lineage, action: Action) =>
+  allows(lineage, action) && verdict(lineage, action).risks.length === 0;
 const isRunning = ({ member }: Fact) => member.state === null;
 const hasSucceeded = ({ member }: Fact) => member.state === "succeeded";
 const mayBeRetried = (job: Fact) =>
@@ -46,6 +47,7 @@ describe("in every small lineage", { timeout: 20_000 * 50 ** (jobsMax - 4) }, ()
       if (!mayBeRetried(job)) return false;
       const isOwed = (one: Fact) => (undoOf(history, one)?.hasSuccess ?? true) === false;
       const obstacle =
+        (history.some(({ past }) => past.includes(job)) && "it has a retry") ||
         (history.some((one) => one.work.startsWith(job.work) && isOwed(one)) &&
           "an undo is owed") ||
         (job.owners.some((owner) => undoOf(history, owner)) && "its owner is undone") ||
@@ -86,7 +88,7 @@ describe("in every small lineage", { timeout: 20_000 * 50 ** (jobsMax - 4) }, ()
     expect(counterexample(check)).toBeUndefined();
   });
 
-  test("a bulk retry repeats no success under new keys, and no retry doubles a running child", () => {
+  test("no retry repeats a success under new keys without force, or doubles a running child", () => {
     const check: Check = (history, job, lineage) => {
       if (job.member.state !== "failed") return false;
       const hasRunAgain = (own: Fact) =>
@@ -110,16 +112,18 @@ describe("in every small lineage", { timeout: 20_000 * 50 ** (jobsMax - 4) }, ()
       const repeats =
         [job, ...job.owners].some(hasRunAgain) ||
         reached.some((one) => isForgotten(one) && hasSucceeded(one));
-      // A forgotten child of a later run is a reason too.
-      const mayRepeat = repeats || history.some((one) => isForgotten(one) && hasSucceeded(one));
-      if (!mayRepeat && allows(lineage, resume) && !allows(lineage, inBulk))
-        return "it is refused without a reason";
-      if (!repeats) return false;
-      if (allows(lineage, inBulk)) return "it repeats a success";
-      if (verdict(lineage, resume).warnings.length === 0) return "a retry by id does not warn";
+      if (repeats) return isSafe(lineage, resume) && "it repeats a success";
+      // Any other run of its work or of an owner's may be a reason, and so may a forgotten child of such a run.
+      const hasOtherRun = (own: Fact) =>
+        history.some((one) => one !== own && one.work === own.work && !own.past.includes(one));
+      const mayRepeat =
+        [job, ...job.owners].some(hasOtherRun) ||
+        history.some((one) => isForgotten(one) && hasSucceeded(one));
       return (
-        allows(lineage, restart) !== allows(lineage, { ...restart, isBulk: true }) &&
-        "it cannot start over"
+        !mayRepeat &&
+        allows(lineage, resume) &&
+        !isSafe(lineage, resume) &&
+        "it needs force without a reason"
       );
     };
     expect(counterexample(check)).toBeUndefined();
@@ -159,23 +163,50 @@ test.each([
     lineageOf({ above: { job: "0", task: 0 }, isInvoked: true }),
     "no longer retained",
   ],
-])("a job that %s is refused in bulk, and only warned about by id", (_, lineage, text) => {
-  const said = expect.stringContaining(text);
-  expect(verdict(lineage, { ...restart, isBulk: true }).refusal?.message).toEqual(said);
-  expect(verdict(lineage, resume)).toMatchObject({ refusal: undefined, warnings: [said] });
+  ["was cancelled", lineageOf({ decision: "cancelled" }), "Job 1 was cancelled"],
+  [
+    "belongs to a cancelled job",
+    lineageOf({ decision: "cancelled" }, { above }),
+    "which was cancelled",
+  ],
+  [
+    "has a parent that has handled it",
+    lineageOf({}, { above, abandonment: "handled" }),
+    "continued without it",
+  ],
+  ["has a running parent", lineageOf({}, { above, abandonment: "running" }), "has not finished"],
+  [
+    "is one of two retries",
+    lineageOf({}, { retryOf: "1" }, { retryOf: "1" }),
+    "has also run as job 2",
+  ],
+  [
+    "is one of two retries of an expired job",
+    lineageOf({ retryOf: "0" }, { retryOf: "0" }),
+    "has also run as job 1",
+  ],
+])("a job that %s needs force, even to start over", (_, lineage, text) => {
+  const risks = [{ what: expect.stringContaining(text) }];
+  for (const action of [resume, restart])
+    expect(verdict(lineage, action)).toMatchObject({ refusal: undefined, risks });
 });
 
 test.each([
-  ["has succeeded", lineageOf({ state: "succeeded" }, { above }), 1],
-  ["has not finished", lineageOf({ state: null }, { above }), 1],
-  ["has failed", lineageOf({ state: "failed" }, { above }), 0],
-])("the retry of a child whose parent %s warns if it may have been handled", (text, lineage, n) => {
-  const warnings = Array.from({ length: n }, () => expect.stringContaining(text));
-  expect(verdict(lineage, inBulk)).toMatchObject({ refusal: undefined, warnings });
+  ["its own cancel", lineageOf({ decision: "cancelled after it had failed" }), true],
+  ["its own mark", lineageOf({ decision: "marked as failed" }), false],
+  ["its parent's cancel", lineageOf({ decision: "cancelled" }, { above }), false],
+])("an explicit option of a job's retry stands for force against %s", (_, lineage, is) => {
+  expect(isSafe(lineage, { ...restart, overridesCancel: true })).toBe(is);
 });
 
-test("a bulk retry runs an undo although its job has a successor that has not started", () => {
-  expect(allows(lineageOf({ successor: "9" }, { above, isUndo: true }), inBulk)).toBe(true);
+test("an incomplete retry is no second line of runs", () => {
+  expect(
+    isSafe(lineageOf({}, { retryOf: "1", isIncomplete: true }, { retryOf: "1" }), resume),
+  ).toBe(true);
+});
+
+test("an undo needs no force although its job has a successor that has not started", () => {
+  expect(isSafe(lineageOf({ successor: "9" }, { above, isUndo: true }), resume)).toBe(true);
 });
 
 test("the running retry of a parent may itself retry a child that it has inherited", () => {

@@ -3,19 +3,18 @@
 //
 // - Nothing reruns beside an effect that is not undone (Q19).
 // - No success loses its caller's id, unless that run itself was selected for removal (A9, A10).
-// - No step with `once` begins twice in the same work, unless a retry by id has asked for that (Q26).
+// - A flow has one line of runs, and no outcome in it is reversed without `force` (Q26).
 
 import { refuse, type Refusal } from "../../core/refusal.ts";
-import { refuseOvertaken } from "../../core/settling/retried-undos.ts";
+import { riskOfOvertaken } from "../../core/settling/retried-undos.ts";
 import { shortId } from "../../protocol/text.ts";
-import { standingClaims, type StandingClaim } from "./claims.ts";
 import {
   ancestorsOf,
   namedOriginalsOf,
   originalsOf,
+  parentsOf,
   resumedChildrenOf,
   runningRetriesOf,
-  runsOf,
   sameWorkOf,
   withDescendants,
   withRetries,
@@ -26,7 +25,8 @@ import {
 interface RetryAction {
   readonly kind: "retry";
   readonly startsOver: boolean;
-  readonly isBulk: boolean;
+  /** The request has an option with which nobody resumes a job by accident, so the job's own cancel is no risk. */
+  readonly overridesCancel?: boolean;
   /** The job whose task has sent the request. */
   readonly askedBy?: number | undefined;
 }
@@ -34,28 +34,28 @@ interface RetryAction {
 export type Action =
   | RetryAction
   | { readonly kind: "delete" }
-  /** The job, or its planned retry, would begin steps with `once`. */
-  | { readonly kind: "claim" }
   /** `isSelected` says whether the filter matches a job, or whether its retention has ended. */
   | { readonly kind: "cleanup" | "expire"; readonly isSelected: (job: number) => boolean };
+
+/** Both are sentences: what a retry would reverse or repeat, and what to check before forcing it. */
+export interface Risk {
+  readonly what: string;
+  readonly check: string;
+}
 
 export interface Verdict {
   /** The code `stalled` means that the obstacle will pass. */
   readonly refusal: Refusal | undefined;
   /** Only an undo that has not succeeded stands in the way of the retry. */
   readonly isOwed?: boolean;
-  /** The risks that a retry by id accepts. A bulk retry is refused for most of them. */
-  readonly warnings: readonly string[];
+  /** A retry needs `force` for any of these. */
+  readonly risks: readonly Risk[];
   /** The jobs that are removed. The lineage's job is the first, and every other follows one that it is linked to. */
   readonly removed: readonly Member[];
-  /** The claims that keep those steps from running. */
-  readonly claims?: readonly StandingClaim[];
 }
 
 export function verdict(lineage: Lineage, action: Action): Verdict {
   if (action.kind === "retry") return verdictOnRetry(lineage, action);
-  if (action.kind === "claim")
-    return { refusal: undefined, warnings: [], removed: [], claims: standingClaims(lineage) };
   // An original that outlived its retry would get the caller's id back, and could be retried a second time.
   const runs = [lineage.job, ...namedOriginalsOf(lineage)];
   // Every other job follows the retention of its own queue.
@@ -64,37 +64,39 @@ export function verdict(lineage: Lineage, action: Action): Verdict {
     action.kind === "delete"
       ? undefined
       : (checkNeeded(lineage) ?? checkSelected(lineage, removed, action.isSelected));
-  return { refusal, warnings: [], removed };
+  return { refusal, risks: [], removed };
 }
 
-function verdictOnRetry(lineage: Lineage, { startsOver, isBulk, askedBy }: RetryAction): Verdict {
-  const cancelled = checkCancelled(lineage);
-  const superseded = checkSuccessors(lineage);
-  const repeated = startsOver ? undefined : checkSuccesses(lineage);
-  const rival = checkParentRetries(lineage, askedBy);
+function verdictOnRetry(lineage: Lineage, action: RetryAction): Verdict {
+  const { startsOver, askedBy } = action;
   const refusal =
+    checkRetried(lineage) ??
     checkReversed(lineage) ??
-    (isBulk ? (cancelled ?? superseded ?? repeated) : undefined) ??
-    rival.refusal ??
+    checkParentRetries(lineage, askedBy) ??
     (startsOver ? undefined : checkChildRetries(lineage));
   const owed = refusal ? undefined : checkOwedUndos(lineage);
-  const warnings = [
-    cancelled?.message,
-    superseded?.message,
-    repeated?.message,
-    rival.warning ?? checkHandled(lineage),
+  const risks = [
+    riskOfDecision(lineage, action),
+    riskOfSuccessor(lineage),
+    riskOfOtherRun(lineage) ?? riskOfParent(lineage, askedBy),
+    startsOver ? undefined : riskOfForgottenChild(lineage),
   ];
   return {
     refusal: refusal ?? owed,
     isOwed: owed !== undefined,
-    warnings: warnings.filter((text) => text !== undefined),
+    risks: risks.filter((risk) => risk !== undefined),
     removed: [],
   };
 }
 
-interface Objection {
-  readonly refusal?: Refusal | undefined;
-  readonly warning?: string | undefined;
+/** A job with the mark of a retry never gets here, because the request returns that retry. */
+function checkRetried(lineage: Lineage): Refusal | undefined {
+  const { job } = lineage;
+  const retry = withRetries(lineage, job).findLast((run) => run !== job && !run.isIncomplete);
+  if (!retry) return undefined;
+  return refuse("conflict", `Job ${job.id} has already been retried by job ${retry.id}.`, {
+    hint: `Continue with that job: \`skein job get ${shortId(retry.id)}\`.`,
+  });
 }
 
 /** A cancelled shipment must not continue after its order was refunded. */
@@ -107,13 +109,23 @@ function checkReversed(lineage: Lineage): Refusal | undefined {
   });
 }
 
-/** Nobody wants the work of a job that was cancelled after it had failed, apart from its undo (I19). */
-function checkCancelled(lineage: Lineage): Refusal | undefined {
-  const { id } = lineage.job;
-  const job = ownersOf(lineage).find(({ isCancelledLate }) => isCancelledLate);
+/** An undo is still owed after a cancel of its job (I19). */
+function riskOfDecision(lineage: Lineage, { overridesCancel }: RetryAction): Risk | undefined {
+  const job = ownersOf(lineage).find(
+    (one) =>
+      one.decision &&
+      !(one === lineage.job && overridesCancel && one.decision.startsWith("cancel")),
+  );
   if (!job) return undefined;
-  const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
-  return refuseInBulk(id, `Job ${id}${what} was cancelled after it had failed.`);
+  return {
+    what: `${subjectOf(lineage, job)} was ${job.decision}.`,
+    check: "Check that its work should run after all.",
+  };
+}
+
+/** Begins a sentence about the lineage's job, or about one whose work it does. */
+function subjectOf({ job }: Lineage, { id }: Member): string {
+  return id === job.id ? `Job ${id}` : `Job ${job.id} belongs to job ${id}, which`;
 }
 
 /**
@@ -121,86 +133,98 @@ function checkCancelled(lineage: Lineage): Refusal | undefined {
  * marks only the latest run, while a child stays with the run that created it.
  */
 function ownersOf(lineage: Lineage): Member[] {
-  const ancestors = ancestorsOf(lineage).filter(({ isAboveUndo }) => !isAboveUndo);
-  return [lineage.job, ...ancestors.flatMap(({ job }) => withRetries(lineage, job))];
+  return [lineage.job, ...parentsOf(lineage).flatMap(({ job }) => withRetries(lineage, job))];
 }
 
 /** Old work must not run after newer work (I14). An undo is still owed, so only a successor that has started counts. */
-function checkSuccessors(lineage: Lineage): Refusal | undefined {
+function riskOfSuccessor(lineage: Lineage): Risk | undefined {
   const { id } = lineage.job;
   const line = [lineage.job, ...ancestorsOf(lineage).map(({ job }) => job)];
   const overtaker = line.find(({ overtakenBy }) => overtakenBy !== undefined)?.overtakenBy;
-  if (overtaker !== undefined) return refuseOvertaken(id, overtaker);
+  if (overtaker !== undefined) return riskOfOvertaken(id, overtaker);
   const job = ownersOf(lineage).find(({ successor }) => successor !== undefined);
+  const check = "Check that no later job has done or replaced its work.";
   if (job) {
-    const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
-    const message = `Job ${id}${what} was superseded by job ${job.successor}, a later job with the same id or unique name.`;
-    return refuseInBulk(id, message);
+    const what = `${subjectOf(lineage, job)} was superseded by job ${job.successor}, a later job with the same id or unique name.`;
+    return { what, check };
   }
   // Retention may remove a parent before its child. Nothing would then use or undo what the child does.
-  if (!line.at(-1)?.isInvoked) return undefined;
-  const message = `Job ${id} is part of a job that is no longer retained, and that may have been undone or superseded.`;
-  return refuseInBulk(id, message);
+  const top = line.at(-1) ?? lineage.job;
+  const isOrphan = [top, ...originalsOf(lineage, top)].some(
+    (run) => run.isInvoked || (run.above && !run.isUndo),
+  );
+  if (!isOrphan) return undefined;
+  const what = `Job ${id} is part of a job that is no longer retained, and that may have been undone or superseded.`;
+  return { what, check };
 }
 
-/** Finds a success that the retry would repeat under other step keys, so that no provider could detect it. */
-function checkSuccesses(lineage: Lineage): Refusal | undefined {
+/** Finds a run that has done the same work without the records and step keys that this retry would have. */
+function riskOfOtherRun(lineage: Lineage): Risk | undefined {
   const { id, lostRetry } = lineage.job;
+  const check = "Check what that job has done, because the retry may repeat it.";
   if (lostRetry !== undefined) {
-    const message = `Job ${id} has already run again as job ${lostRetry}, which is no longer retained. A retry may repeat what succeeded there.`;
-    return refuseInBulk(id, message);
+    const what = `Job ${id} has already run again as job ${lostRetry}, which is no longer retained.`;
+    return { what, check };
   }
-  const ancestors = ancestorsOf(lineage).filter(({ isAboveUndo }) => !isAboveUndo);
-  for (const job of [lineage.job, ...ancestors.map((one) => one.job)]) {
-    const originals = originalsOf(lineage, job);
+  for (const job of [lineage.job, ...parentsOf(lineage).map((one) => one.job)]) {
+    const line = [job, ...originalsOf(lineage, job)];
     const later = withRetries(lineage, job);
-    // Only a later run is certain to have this one's tasks, unless the other has completed them all.
-    const hasDoneIt = (run: Member) =>
-      later.includes(run) ? run.hasSuccess : run.state === "succeeded" && !originals.includes(run);
-    const other = runsOf(lineage, job).find((run) => run.seed !== job.seed && hasDoneIt(run));
-    if (!other) continue;
-    const what = job.id === id ? "" : ` belongs to job ${job.id}, which`;
-    const message = `Job ${id}${what} has already run again as job ${other.id}. A retry repeats what succeeded there, without the same step keys.`;
-    return refuseInBulk(id, message);
+    // Until 0.11.0, a job could have several retries.
+    const isFork = (run: Member) =>
+      run.retryOf !== null &&
+      !line.includes(run) &&
+      line.some((one) => one.retryOf === run.retryOf);
+    const other = [...lineage.members.values()].find(
+      (run) => !run.isIncomplete && (isFork(run) || (later.includes(run) && run.seed !== job.seed)),
+    );
+    if (other)
+      return { what: `${subjectOf(lineage, job)} has also run as job ${other.id}.`, check };
   }
+  return undefined;
+}
+
+/** Only the retry of a flow's root is certain to use a child's outcome. The parent's own code may retry the child. */
+function riskOfParent(lineage: Lineage, askedBy: number | undefined): Risk | undefined {
+  const what = (run: Member, state: string) =>
+    `Job ${lineage.job.id} is part of job ${run.id}, which ${state}.`;
+  for (const { job, via } of parentsOf(lineage)) {
+    const runs = withRetries(lineage, job);
+    if (runs.some(({ number }) => number === askedBy)) return undefined;
+    const later = runs.find((run) => run !== job && (run.state ?? "succeeded") === "succeeded");
+    const why = later ? (later.state ? "handled" : "running") : via.abandonment;
+    if (!why) continue;
+    const state = why === "handled" ? "has continued without it" : "has not finished";
+    return {
+      what: `${what(later ?? job, state)} That job may never use the retry's outcome.`,
+      check: "Check that it has not done something else instead, such as a fallback or a refund.",
+    };
+  }
+  return undefined;
+}
+
+function riskOfForgottenChild(lineage: Lineage): Risk | undefined {
   const forgotten = resumedChildrenOf(lineage).filter(({ isForgotten }) => isForgotten);
   const child = withDescendants(lineage, forgotten, () => false).find((one) => one.hasSuccess);
   if (!child) return undefined;
-  const message = `A retry of job ${id} cannot reuse its child ${child.id}. Unless a recorded step contains the submit, that child repeats its successful tasks with new step keys.`;
-  return refuseInBulk(id, message);
-}
-
-function refuseInBulk(id: string, message: string): Refusal {
-  const hint = `To run it anyway, retry it by its id: \`skein job retry ${shortId(id)}\`.`;
-  return refuse("conflict", message, { hint });
+  return {
+    what: `A retry of job ${lineage.job.id} cannot reuse its child ${child.id}. Unless a recorded step contains the submit, that child repeats its successful tasks with new step keys.`,
+    check: "Check that they may run again.",
+  };
 }
 
 /** A child is continued either by its parent's retry or by its own, and never by both (Q14). */
-function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Objection {
-  let warning: string | undefined;
+function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Refusal | undefined {
   let isInvoked = true;
-  for (const { job, via, isAboveUndo } of ancestorsOf(lineage)) {
+  for (const { job, via } of parentsOf(lineage)) {
     isInvoked &&= via.isInvoked;
     const rival = runningRetriesOf(lineage, job).find(({ number }) => number !== askedBy);
-    if (!rival || isAboveUndo) continue;
+    if (!rival || !(isInvoked || via.isClaimed)) continue;
     const message = `Job ${lineage.job.id} is part of job ${job.id}, whose retry ${rival.id} has not finished.`;
     const hint =
       "That job retries the child when it reaches it. Wait for it to finish, or cancel it first.";
-    if (isInvoked || via.isClaimed) return { refusal: refuse("conflict", message, { hint }) };
-    warning ??= `${message} That retry does not reuse this job, and may submit the same work again.`;
+    return refuse("conflict", message, { hint });
   }
-  return { warning };
-}
-
-/** The parent may have done something else instead. This only warns, because released programs retry such children in bulk. */
-function checkHandled(lineage: Lineage): string | undefined {
-  const [parent] = ancestorsOf(lineage);
-  if (!parent || parent.isAboveUndo) return undefined;
-  const runs = withRetries(lineage, parent.job);
-  const run = runs.find(({ state }) => state === "succeeded" || state === null);
-  if (!run) return undefined;
-  const state = run.state === null ? "has not finished" : "has succeeded";
-  return `Job ${lineage.job.id} is a child of job ${run.id}, which ${state}. If that job has handled the failure, it will not learn of the retry's outcome.`;
+  return undefined;
 }
 
 function checkChildRetries(lineage: Lineage): Refusal | undefined {

@@ -94,7 +94,12 @@ const changeSchema = z
   .refine((body) => (body.at ?? body.priority) !== undefined, "specify at, priority or both");
 
 /** What a retry takes. Only a named job takes `again`. */
+export const force = z.boolean().optional().meta({
+  description:
+    "Accepts the risks of a refusal that has `needsForce`, such as reversing a cancel or repeating a step with `once`.",
+});
 export const namedRetryFields = {
+  force,
   /** The new job repeats the steps that the old one had finished. It still gets the events, unless it was undone. */
   fromStart: z.boolean().optional(),
   /** Also reruns a job that has succeeded, from the beginning. */

@@ -6,6 +6,7 @@ import { jobRef } from "../fields.ts";
 import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { taskSchema } from "../views.ts";
+import { force } from "./enqueue-routes.ts";
 
 export const flowRoutes = {
   waits: {
@@ -32,7 +33,7 @@ export const flowRoutes = {
     only: "A submitter may change only its own jobs.",
     summary: "Retry a held task within its job",
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
-    body: z.strictObject({}).default({}),
+    body: z.strictObject({ force }).default({}),
     answer: taskSchema,
   },
   markTask: {

@@ -86,7 +86,7 @@ export async function invokedResults(
   } catch (cause) {
     if (!(whole && cause instanceof SkeinError && cause.code === "not_found")) throw cause;
     const hint =
-      "Cancel the job. Retry it with --from-start if all of its steps are safe to repeat.";
+      "Cancel the job. Retry it with --from-start --force if all of its steps are safe to repeat.";
     throw new SkeinError("archive_gone", cause.message, { cause, hint });
   }
 }

@@ -108,7 +108,6 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     jobs: (query) => read((archive) => archive.jobs(query)),
     task: (job, task) => read((archive) => archive.task(job, task)),
     steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
-    stepBatch: (job, task, n) => read((archive) => archive.stepBatch(job, task, n)),
     steppedTasks: (job) => read((archive) => archive.steppedTasks(job)),
     endedTasks: (job, query) => read((archive) => archive.endedTasks(job, query)),
     inputs: (job, first, count) => read((archive) => archive.inputs(job, first, count)),

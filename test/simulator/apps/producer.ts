@@ -190,7 +190,7 @@ export class SimProducer {
   }
 
   #retry(params: CallerRef): Promise<unknown> {
-    const body = { fromStart: startsAnew(params), again: startsAnew(params) };
+    const body = { fromStart: startsAnew(params), again: startsAnew(params), force: true };
     const call = { ...callOf("POST", this.#key()), params, query: {}, body };
     const { world, checker } = this.#apps;
     const key = keyText({ kind: "client", client: this.#name, n: this.#n, fingerprint: "" });

@@ -40,8 +40,12 @@ export class SimUndos {
           .map(({ id }) => id)
       : this.checker.undoIds;
     if (ids.length === 0) return;
-    const call = { ...callOf("POST"), params: { job: random.pick(ids) }, body: {} };
-    this.#send(({ context }) => (cancels ? handleCancelJob : handleRetryJob)(context, call));
+    const call = { ...callOf("POST"), params: { job: random.pick(ids) } };
+    this.#send(({ context }) =>
+      cancels
+        ? handleCancelJob(context, { ...call, body: {} })
+        : handleRetryJob(context, { ...call, body: { force: true } }),
+    );
   }
 
   #send(route: Route<unknown>): void {

@@ -245,6 +245,10 @@ const problemSchema: Json = {
       type: "boolean",
       description: "For too_large: an input or an event exceeds its fixed limit",
     },
+    needsForce: {
+      type: "boolean",
+      description: "For conflict in a retry: force accepts the risks that the detail names",
+    },
     laterSteps: {
       type: "array",
       items: { type: "string" },

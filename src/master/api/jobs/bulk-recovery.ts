@@ -9,10 +9,9 @@ import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
 import { shortId } from "../../../protocol/text.ts";
-import { readState, toError } from "../../deciding/loop/propose.ts";
+import { readState } from "../../deciding/loop/propose.ts";
 import { originalsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
 import { failedTasks, jobWithId } from "../../lineage/load.ts";
-import { verdict } from "../../lineage/verdict.ts";
 import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { mayHaveUndos, openUndo, openUndos, undoOfTask } from "../records/undo-views.ts";
@@ -23,7 +22,7 @@ import { seeJob, storedJob } from "./lookup.ts";
 import type { BulkChoices } from "./retry.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { loadForRetry } from "./retrying/findings.ts";
-import { checkOnceAfterUndos } from "./retrying/runs.ts";
+import { checkAfterUndos } from "./retrying/checks.ts";
 
 type Body = Pick<Call<"retryJobs">["body"], "fromStart" | "restartUndone" | "dryRun">;
 type Act = (how: BulkChoices) => Promise<Partial<BulkItem>>;
@@ -48,11 +47,7 @@ export async function withFindings(
     ...(undone && { undone }),
     ...(isCancelled && { cancelled: isCancelled }),
   };
-  const how = {
-    unlessFutile: true,
-    unlessSuperseded: true,
-    restartUndone: restartUndone && undone,
-  };
+  const how = { isBulk: true, restartUndone: restartUndone && undone };
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
   if (ended === null && !undoOf) return { ...(await tried(match, () => act(how))), ...about };
   const stored = await storedJob(context, number);
@@ -67,11 +62,10 @@ export async function withFindings(
     if (fromStart && !undone && !undoOf) await checkNothingRecorded(context, stored);
     const mayResume = !undone || restartUndone;
     if (needed.length === 0 && mayResume) return act(how);
-    const warnings = checkAfterUndos(lineage);
+    await checkAfterUndos(master, stored, lineage, { isUndone: undone });
     if (!mayResume) throw mustStartOver(id);
     if (!dryRun) throw stillOwed(id, needed);
-    await checkOnceAfterUndos(master, stored);
-    return warnings.length > 0 ? { warnings } : {};
+    return {};
   });
   const undos = [...needed, ...own];
   // No bulk retry will take these jobs, so no other job should wait for them.
@@ -156,14 +150,6 @@ async function checkNothingRecorded({ master: { archive } }: ApiContext, job: Jo
   throw new SkeinError("conflict", message, {
     hint: `Resume it instead, or name it: \`skein job retry ${shortId(job.id)} --from-start\`.`,
   });
-}
-
-/** Throws or warns as the retry would once all its undos had succeeded. */
-function checkAfterUndos(lineage: Lineage): string[] {
-  const action = { kind: "retry", startsOver: false, isBulk: true } as const;
-  const { refusal, isOwed, warnings } = verdict(lineage, action);
-  if (refusal && !isOwed) throw toError(refusal);
-  return [...warnings];
 }
 
 function mustStartOver(id: string): SkeinError {

@@ -94,7 +94,7 @@ async function checkAll(
 ): Promise<BulkItem[]> {
   const items = await changeAll(jobs, checksAtOnce, (job) =>
     withFindings(context, job, { ...body, dryRun: true }, async (how) => {
-      const warnings = await checkRetry(context, job.number, how, { isBulk: true });
+      const warnings = await checkRetry(context, job.number, how);
       return warnings.length > 0 ? { warnings } : {};
     }),
   );

@@ -208,7 +208,7 @@ test("a retried child has no parent, and still comes after any end of another jo
   const child = await submitAs(world, pass, withSpec({ after }));
   await fail(world, before);
   await fail(world, child);
-  const { json } = await world.post(`/v1/jobs/${child}/retry`);
+  const { json } = await world.post(`/v1/jobs/${child}/retry`, { force: true });
   expect([json["after"], json["childOf"]]).toEqual([after, undefined]);
   await running(world, String(json["id"]));
 });
@@ -219,7 +219,7 @@ test("a retried run leaves its schedule, but its command still learns the time t
   await world.post("/v1/schedules/nightly/run", {});
   const [run] = await jobsThat(world, "schedule:nightly");
   await world.post(`/v1/jobs/${String(run)}/cancel`);
-  const { json } = await world.post(`/v1/jobs/${String(run)}/retry`);
+  const { json } = await world.post(`/v1/jobs/${String(run)}/retry`, { force: true });
   expect((await viewOf(world, String(json["id"]))).env).toEqual(["SKEIN_SCHEDULED"]);
   expect(await jobsThat(world, "schedule:nightly")).toEqual([run]);
 });
@@ -230,7 +230,7 @@ test("a skipped submit names the earlier job, and a retry does not replace a new
   const newer = await world.submit([1], {}, unique);
   const skip = { ...withSpec({ ...unique, overlap: "skip" }), inputs: [2] };
   expect((await world.post("/v1/jobs", skip)).json).toMatchObject({ id: newer, skipped: true });
-  expect(said(await world.post(`/v1/jobs/${old}/retry`))).toBe(
+  expect(said(await world.post(`/v1/jobs/${old}/retry`, { force: true }))).toBe(
     `409 Job ${newer} has the same unique name, "ci/main", and has not finished.`,
   );
   expect(await jobsThat(world, "unique:ci/main state:unfinished")).toEqual([newer]);

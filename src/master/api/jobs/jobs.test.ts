@@ -179,7 +179,7 @@ describe("a retry", () => {
 
   test("of many inputs is made in parts", async () => {
     const job = await manyCancelled();
-    const { json } = await world.post(`/v1/jobs/${job}/retry`);
+    const { json } = await world.post(`/v1/jobs/${job}/retry`, { force: true });
     expect(json).toMatchObject({ tasks: 150, state: "waiting" });
     const parts = world.master.loop.peek((state) => {
       const found = state.jobs.get(json["number"] as number)?.parts ?? [];
@@ -192,13 +192,13 @@ describe("a retry", () => {
   test("of many inputs is found again by its key, though its job was retired", async () => {
     const job = await manyCancelled();
     const headers = { "idempotency-key": "skein:c:1" };
-    const { json } = await world.post(`/v1/jobs/${job}/retry`, {}, { headers });
+    const { json } = await world.post(`/v1/jobs/${job}/retry`, { force: true }, { headers });
     const id = json["id"] as string;
     await world.post(`/v1/jobs/${id}/cancel`);
     await retire(job);
     await retire(id);
     await world.restartApi();
-    const again = await world.post(`/v1/jobs/${job}/retry`, {}, { headers });
+    const again = await world.post(`/v1/jobs/${job}/retry`, { force: true }, { headers });
     expect(again.json).toMatchObject({ id, retired: true });
   });
 

@@ -80,7 +80,7 @@ test("the retry of a held job responds with that job, also when it is repeated a
   await world.post(`/v1/jobs/${job}/cancel`);
   await world.restartApi();
   expect((await retry("a")).json).toMatchObject({ id: job, state: "cancelled" });
-  expect((await retry("b")).json).toMatchObject({ retryOf: job });
+  expect((await retry("b")).json).toMatchObject({ needsForce: true });
 });
 
 test("more tasks than one slice holds are all retried, though the leader is lost between two slices", async () => {

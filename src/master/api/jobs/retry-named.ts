@@ -1,5 +1,4 @@
-// The retry of a named job is a new job that takes over the caller's id. Such a job has at most one retry, so a second
-// request returns the first's (I3). The same holds for an invoked child, and for a job with unfinished invokes (Q14).
+// A job has at most one retry, so a second request returns the first's (I3). That of a named job takes over the caller's id.
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -11,7 +10,7 @@ import { IdLocks } from "../http/id-locks.ts";
 import { findJob, isNotFound, seeJob, storedJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
-/** Returns the retry that the job has already, if it may have only one. */
+/** Returns the retry that the job has already. */
 export async function onlyRetryOf(
   context: ApiContext,
   { id, retriedBy }: JobJson,
@@ -46,6 +45,6 @@ function findRetry(context: ApiContext, id: string, retriedBy: string): Promise<
   return findJob(context, retriedBy).catch((error: unknown) => {
     if (!isNotFound(error)) throw error;
     const message = `Job ${id} was retried by job ${retriedBy}, which is no longer retained.`;
-    throw new SkeinError("conflict", message, { hint: "Enqueue the work again." });
+    throw new SkeinError("conflict", message, { hint: "Enqueue or submit the work again." });
   });
 }

@@ -268,7 +268,7 @@ test.each([false, true])("a job is retried once, now, by any route (retired: %s)
   await world.post(`/v1/jobs/${old}/cancel`);
   if (gone) retire(old);
   const paths = [`/v1/jobs/${old}/retry`, `${pathOf("7")}/retry`];
-  const retries = await Promise.all([...paths, ...paths].map((path) => world.post(path)));
+  const retries = await Promise.all([...paths, ...paths].map((path) => world.post(path, { force: true })));
   const { id, counts } = await view("7");
   expect(retries.map(({ json }) => json["id"])).toEqual([id, id, id, id]);
   expect([jobCount(), counts]).toMatchObject([2, { assigned: 1 }]);
@@ -322,7 +322,7 @@ const dependents = {
   "a retry": async (job: string) => {
     await order("2", { after: [job] });
     await world.post(`${pathOf("2")}/cancel`, {});
-    return [`${pathOf("2")}/retry`, {}];
+    return [`${pathOf("2")}/retry`, { force: true }];
   },
 } satisfies Record<string, (job: string) => Promise<[string, object]>>;
 
@@ -445,7 +445,7 @@ test.each(places)(
     await fail(first.jobId);
     move(first.jobId);
     const second = await order("7", reuse("a"));
-    const retry = (await world.post(`/v1/jobs/${first.jobId}/retry`)).json;
+    const retry = (await world.post(`/v1/jobs/${first.jobId}/retry`, { force: true })).json;
     expect([retry["retryOf"], retry["callerId"]]).toEqual([first.jobId, undefined]);
     expect((await view("7"))["id"]).toBe(second.jobId);
     await world.call("DELETE", `/v1/jobs/${second.jobId}`);
@@ -537,7 +537,7 @@ test("a longest wait shortens the time of an enqueue, and a retry of that job is
   const { jobId } = await order("1", { unique: "u", delay: "1h", delayMax: "1m" });
   expect(await view("1")).toMatchObject({ delayMs: 60_000, delayMaxMs: 60_000 });
   await world.post(`/v1/jobs/${jobId}/cancel`, {});
-  const retried = await world.post(`${pathOf("1")}/retry`, {});
+  const retried = await world.post(`${pathOf("1")}/retry`, { force: true });
   expect(retried.json).toMatchObject({ retryOf: jobId });
   expect(retried.json).not.toHaveProperty("delayMaxMs");
   const refused = await enqueue({ task: "order", delayMax: "1m" }, { task: "order", delayMax: [] });

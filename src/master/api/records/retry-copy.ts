@@ -17,7 +17,8 @@ import { mayHaveUndos } from "./undo-views.ts";
 /** A reference is about this long, so a shorter value stays inline. */
 const referenceBytes = 128;
 
-export const fromStartHint = "Retry it with --from-start, if all of its steps may run again.";
+export const fromStartHint =
+  "Retry it with --from-start --force, if all of its steps may run again.";
 
 /** @throws SkeinError `archive_gone` if the archive may lack the task's last records */
 export async function checkLastRecords(

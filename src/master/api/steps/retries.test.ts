@@ -111,7 +111,7 @@ test("a retry waits for the cancelled attempt, and gets the value that it record
   const id = await submit();
   const pass = await running(world, id);
   await cancel(id);
-  const retrying = retry(id);
+  const retrying = retry(id, { force: true });
   await world.clock.timerSet(firstPauseMs);
   const body = { after: 0, request: 1, add: [value("charge")], version: 2 };
   await world.post("/v1/attempt/steps", body, pass);
@@ -258,7 +258,10 @@ describe("the child of a retried parent", () => {
     await world.call("DELETE", `/v1/jobs/${child}`);
     await expect.poll(() => world.master.archive.job(child)).toEqual([]);
     expect((await tryRetry(parent)).json["code"]).toBe("archive_gone");
-    const again = await invoke((await retry(parent, { fromStart: true })).id, ["a", "b"]);
+    const again = await invoke((await retry(parent, { fromStart: true, force: true })).id, [
+      "a",
+      "b",
+    ]);
     expect(inputsOf(again)).toHaveLength(2);
     expect(keyOf(again, 0, "charge")).not.toBe(before);
   });

@@ -1,4 +1,4 @@
-// Collects the evidence for an undo's `mayHaveRun` (Q30). It covers every run that shares the task's claims,
+// Collects the evidence for an undo's `mayHaveRun` (Q30). It covers the task's earlier runs too,
 // because a retry inherits neither failed tries nor attempts. Whatever cannot be read counts as a gap.
 
 import { isDeclared } from "../../../core/apps/app.ts";
@@ -14,10 +14,9 @@ import {
   unknownGap,
 } from "../../../protocol/model/step-evidence.ts";
 import { isStart, type StepRecord } from "../../../protocol/model/steps.ts";
-import { EqualRuns } from "../../lineage/equal-runs.ts";
-import type { Member } from "../../lineage/lineage.ts";
-import { jobWithId } from "../../lineage/load.ts";
-import { CachedReads } from "../../lineage/task-calls.ts";
+import { EarlierRuns } from "../../lineage/earlier-runs.ts";
+import { originalsOf } from "../../lineage/lineage.ts";
+import { jobWithId, loadAbove, retriesOf } from "../../lineage/load.ts";
 import type { TaskRecord } from "../../storage/archive/archive.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -71,34 +70,32 @@ export async function evidenceFor(
 /** Leaves out what an earlier undo has reversed. Returns undefined if a run cannot be found or read. */
 async function otherRuns(master: Master, own: JobJson, ownTask: number) {
   if (own.spec.retryOf === null && !own.spec.childOf) return [];
-  const { archive, loop } = master;
-  const term = loop.peek((state) => state.term);
-  const equal = await EqualRuns.above(CachedReads.of(archive, term), own);
-  const place = await equal.placeOf(equal.lineage.job, ownTask);
-  const members = await equal.load();
-  if (equal.gone.size > 0) return undefined;
-  const line = equal.lineOf();
-  const reversed = new Set<Member>();
+  const { archive } = master;
+  if (await mayHaveRunElsewhere(master, own)) return undefined;
+  const earlier = await EarlierRuns.of(archive, own);
   const runs: Run[] = [];
-  for (const member of members.toSorted((a, b) => b.number - a.number)) {
-    if (reversed.has(member)) continue;
-    const job = equal.rowOf(member);
-    const task = await equal.taskAt(member, place);
-    if (task === undefined) continue;
-    const records = job.id === own.id ? [] : await archive.steps(job.number, task, 0);
+  for (const { job, task } of await earlier.tasksBefore(ownTask)) {
+    const records = await archive.steps(job.number, task, 0);
     // A job is retried only once the undos of its earlier runs have succeeded (Q19).
-    const isEarlier = line.includes(member) || (job.ended !== null && job.ended < own.created);
-    if (isEarlier && records.some(({ type }) => type === "undo")) {
-      for (const one of equal.lineOf(member)) reversed.add(one);
-      continue;
-    }
-    if (member.retryOf !== null && !equal.lineage.members.has(member.retryOf)) return undefined;
-    if (job.id === own.id) continue;
+    if (records.some(({ type }) => type === "undo")) return runs;
     const [row] = await archive.job(job.number);
     if (!row || (await mayHaveLivedInGap(master, row))) return undefined;
     runs.push({ job, task, records });
   }
-  return runs;
+  return earlier.oldest.spec.retryOf === null ? runs : undefined;
+}
+
+/** A forced retry of an ancestor may have created the job a second time, and 0.11.0 let a job have several retries. */
+async function mayHaveRunElsewhere({ archive }: Master, own: JobJson): Promise<boolean> {
+  const lineage = await loadAbove(archive, own);
+  const ownRuns = new Set([lineage.job, ...originalsOf(lineage, lineage.job)].map(({ id }) => id));
+  for (const { id, spec } of lineage.rows.values()) {
+    const { releases, retryOf } = spec;
+    if (!ownRuns.has(id) && releases && releases.steps?.length !== 0) return true;
+    const retries = retryOf === null ? [] : await retriesOf(archive, retryOf);
+    if (retries.some((other) => other.id !== id && !other.isIncomplete)) return true;
+  }
+  return false;
 }
 
 /** Only a suspension shows that every step has its record. Even an error can end a step without one. */

@@ -5,18 +5,21 @@ import type { TaskView } from "../../../protocol/views.ts";
 import { retryHeldTasks } from "../jobs/retry-held.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
+import { storedJob } from "../jobs/lookup.ts";
+import { checkHeld } from "../jobs/retrying/checks.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { seeTask } from "./cancel.ts";
 
 export async function handleRetryTask(
   context: ApiContext,
-  { bearer, params, request }: Call<"retryTask">,
+  { bearer, params, body, request }: Call<"retryTask">,
 ): Promise<TaskView> {
   const { task } = params;
   const job = await findOwnJob(context, { bearer, params });
   const { view, over } = await seeTask(context, job, task);
   const content = Buffer.from(`retry ${view.name}`);
   const key = requestKey({ request, own: undefined, scope: "task retry", content });
+  if (!over) await checkHeld(context.master, await storedJob(context, job), { ...body, task });
   if (await retryHeldTasks(context.master, { job, task, key, actor: bearer })) {
     return (await seeTask(context, job, task)).view;
   }

@@ -3,7 +3,7 @@
 import { shortId } from "../../../protocol/text.ts";
 import type { JobView, WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { seeJob, storedJob } from "../jobs/lookup.ts";
 import { replayedBy } from "../jobs/retrying/replays.ts";
 import { retryWarningOf } from "../jobs/retrying/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
@@ -16,7 +16,7 @@ export async function retryRiskText(
 ): Promise<string | undefined> {
   const { retryWarning: warning, retryRefused } = await retryWarningOf(context, job);
   if (warning === undefined || retryRefused || !job.undoOf || job.retriedBy) return warning;
-  return `${warning} If it is safe to run, and the cause of its failure is gone, retry it: skein job retry ${shortId(job.id)}`;
+  return `${warning} If it is safe to run, and the cause of its failure is gone, retry it: skein job retry ${shortId(job.id)} --force`;
 }
 
 export async function withRetryAdvice(
@@ -38,7 +38,9 @@ export async function withRetryAdvice(
   const { id, tasks, counts, gang } = own;
   if (view.state !== "failed" || gang) return view;
   // `why` has already said so if the archive cannot be read.
-  const replayed = await replayedBy(context.master, job, task).catch(() => undefined);
+  const replayed = await storedJob(context, job)
+    .then((stored) => replayedBy(context.master, stored, task))
+    .catch(() => undefined);
   if (!replayed) return view;
   const isOnly = tasks - counts.succeeded === 1;
   const text = `A plain retry ${replayed.what}. ${remedyText(id, replayed, isOnly)}`;

@@ -49,5 +49,6 @@ export function toError(refusal: Refusal): SkeinError {
     ...(refusal.leader === undefined ? {} : { leader: refusal.leader }),
     ...(refusal.failure === undefined ? {} : { failure: refusal.failure }),
     ...(refusal.laterSteps === undefined ? {} : { laterSteps: refusal.laterSteps }),
+    ...(refusal.needsForce && { needsForce: true }),
   });
 }

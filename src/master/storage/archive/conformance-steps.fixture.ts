@@ -50,38 +50,11 @@ export const stepCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "a record knows the batch that has added it",
-    async run({ open }) {
-      await using archive = await open();
-      archive.add(1, 5, [jobEvent(1), stepsEvent(1, 0, 1, "a")]);
-      archive.add(2, 5, [stepsEvent(1, 0, 2, "b")]);
-      deepEqual(await Promise.all([1, 2, 3].map((n) => archive.stepBatch(1, 0, n))), [1, 2, 0]);
-    },
-  },
-  {
     name: "the tasks that have records are listed in order",
     async run({ open }) {
       await using archive = await open();
       archive.add(1, 5, [jobEvent(1), stepsEvent(1, 7, 1, "a", "b"), stepsEvent(1, 2, 1, "a")]);
       deepEqual([await archive.steppedTasks(1), await archive.steppedTasks(2)], [[2, 7], []]);
-    },
-  },
-  {
-    name: "the original of a restart that has released no claims stays as long as that retry does",
-    async run({ open }) {
-      await using archive = await open();
-      const own = { retryOf: jobEvent(1).facts.id, releases: { batch: 0, steps: [] } };
-      const retry = { app: "shop", own };
-      archive.add(1, 5, [jobEvent(1), endEvent(1, "failed"), { kind: "retired", job: 1 }]);
-      archive.add(2, 6, [
-        jobEvent(2, retry),
-        { kind: "retried", job: 1, by: jobEvent(2).facts.id },
-      ]);
-      deepEqual(await archive.neededOriginals([1, 2]), [1]);
-      deepEqual((await archive.prune({ bytesMax: 0 })).jobs, 0);
-      archive.add(3, 20, [endEvent(2, "failed", retry), { kind: "retired", job: 2 }]);
-      deepEqual((await archive.prune({ endedBefore: 10 })).jobs, 0);
-      deepEqual((await archive.prune({ endedBefore: 30 })).jobs, 2);
     },
   },
   {

@@ -7,7 +7,7 @@ export function errorMessage(value: Uint8Array | null): string | undefined {
 
 export function errorField(
   value: Uint8Array | null,
-  field: "name" | "message" | "stack",
+  field: "name" | "message" | "endedBy",
 ): string | undefined {
   if (value === null || value.length === 0) return undefined;
   try {

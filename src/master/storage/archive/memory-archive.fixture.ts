@@ -31,7 +31,6 @@ import { MemoryFacts } from "./memory-facts.fixture.ts";
 import { MemoryOutcomes } from "./memory-outcomes.fixture.ts";
 import { amendRow, copied, markSuperseded, valueOf, type Job } from "./memory-rows.fixture.ts";
 import { MemoryStepRecords } from "./memory-steps.fixture.ts";
-import { isNeededOriginal } from "./needed-originals.ts";
 import { MemoryTimeline, MemoryTimelineDisk } from "./memory-timeline.fixture.ts";
 import { MemoryTasks } from "./named/memory-tasks.fixture.ts";
 import {
@@ -57,10 +56,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   readonly #happened: { queue: string; wall: number; what: "submitted" | EndState }[] = [];
   readonly #steps = new MemoryStepRecords(() => [...this.#jobs.values()].map(({ row }) => row));
   readonly steps = this.#steps.after;
-  readonly stepBatch = this.#steps.batch;
   readonly steppedTasks = this.#steps.tasks;
   readonly neededChildren = this.#steps.needed;
-  readonly neededOriginals = this.#steps.originals;
   readonly #outcomes = new MemoryOutcomes();
   readonly blocks = this.#outcomes.blocks;
   readonly inputs = this.#outcomes.inputs;
@@ -171,7 +168,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       case "measures":
         return this.countMeasures(wall, event.measures);
       case "steps":
-        this.#steps.add(event, index, wall);
+        this.#steps.add(event, wall);
         return this.#grow(event.job, bytesOfRecords(event));
       case "facts": {
         const id = this.#jobs.get(event.job)?.row.id;
@@ -320,7 +317,6 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       const much = this.#bytes() > Math.max(bytesMax, floor);
       if (!old && !much) break;
       if (this.#steps.isNeeded(row.number)) continue;
-      if (isNeededOriginal(this.#steps.row, row.number, much ? Infinity : endedBefore)) continue;
       this.#drop(row.number);
       this.#disk.pruned.add(row.number);
       this.#disk.prunedUntil = Math.max(this.#disk.prunedUntil, row.ended ?? 0);

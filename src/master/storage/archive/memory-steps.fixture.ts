@@ -2,13 +2,11 @@
 
 import type { JobRow } from "./archive.ts";
 import { isNeededChild } from "./needed-children.ts";
-import { isNeededOriginal } from "./needed-originals.ts";
 import type { ArchivedStep, StepReads, StepsRecorded } from "./step-records.ts";
 
 interface Held {
   readonly job: number;
   readonly task: number;
-  readonly index: number;
   readonly record: ArchivedStep;
 }
 
@@ -20,9 +18,9 @@ export class MemoryStepRecords {
     this.#rows = rows;
   }
 
-  add({ job, task, first, records }: StepsRecorded, index: number, wall: number): void {
+  add({ job, task, first, records }: StepsRecorded, wall: number): void {
     for (const [i, one] of records.entries())
-      this.#all.push({ job, task, index, record: { n: first + i, wall, ...one } });
+      this.#all.push({ job, task, record: { n: first + i, wall, ...one } });
   }
 
   drop(job: number): void {
@@ -32,9 +30,6 @@ export class MemoryStepRecords {
   readonly after: StepReads["steps"] = async (job, task, after) =>
     this.#of(job, task).filter(({ n }) => n > after);
 
-  readonly batch: StepReads["stepBatch"] = async (job, task, n) =>
-    this.#all.find((one) => one.job === job && one.task === task && one.record.n === n)?.index ?? 0;
-
   readonly tasks: StepReads["steppedTasks"] = async (job) => {
     const tasks = this.#all.filter((one) => one.job === job).map(({ task }) => task);
     return [...new Set(tasks)].toSorted((a, b) => a - b);
@@ -42,9 +37,6 @@ export class MemoryStepRecords {
 
   readonly needed: StepReads["neededChildren"] = async (jobs, by) =>
     jobs.filter((job) => this.isNeeded(job, by));
-
-  readonly originals: StepReads["neededOriginals"] = async (jobs) =>
-    jobs.filter((job) => isNeededOriginal(this.row, job));
 
   readonly row = (ref: number | string) =>
     this.#rows().find(({ number, id }) => ref === number || ref === id);

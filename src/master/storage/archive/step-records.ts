@@ -6,14 +6,10 @@ import type { StepRecord } from "../../../protocol/model/steps.ts";
 export interface StepReads {
   /** The records of a task's steps whose numbers are above `after`, in order. */
   steps(job: JobNumber, task: TaskNumber, after: number): Promise<readonly ArchivedStep[]>;
-  /** The index of the batch that has added a record, or 0 if the record is missing. */
-  stepBatch(job: JobNumber, task: TaskNumber, n: number): Promise<number>;
   /** The tasks of a job that have records, ascending. */
   steppedTasks(job: JobNumber): Promise<readonly TaskNumber[]>;
   /** Those of these jobs that the retry of a parent may need (needed-children.ts). With `by`, only that job's records count. */
   neededChildren(jobs: readonly JobNumber[], by?: JobNumber): Promise<readonly JobNumber[]>;
-  /** Those of these jobs that may hold claims against their retries (needed-originals.ts). */
-  neededOriginals(jobs: readonly JobNumber[]): Promise<readonly JobNumber[]>;
 }
 
 /** The records first … first + records.length - 1 of a task. */

@@ -62,13 +62,7 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
 /** Returns the jobs that may expire, each after the originals that go with it. */
 async function dueAmong(archive: Archive, rows: readonly JobRow[]): Promise<JobName[]> {
   const selected = new Set(rows.map(({ number }) => number));
-  const unsuccessful = rows
-    .filter(({ state }) => state !== "succeeded")
-    .map(({ number }) => number);
-  const needed = new Set([
-    ...(await archive.neededChildren([...selected])),
-    ...(await archive.neededOriginals(unsuccessful)),
-  ]);
+  const needed = new Set(await archive.neededChildren([...selected]));
   const action = { kind: "expire", isSelected: (job: number) => selected.has(job) } as const;
   const due = new Map<number, JobName>();
   for (const { json } of rows) {

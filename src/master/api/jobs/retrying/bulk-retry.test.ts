@@ -80,7 +80,7 @@ test("retries are created oldest first across pages, even if the oldest is the s
 });
 
 test.each([{ id: "7", reuseId: true }, { unique: "7" }, { unique: "7", uniqueScope: "task" }])(
-  "of the jobs with %j, a bulk retry takes only the last, and a retry by id takes any with a warning",
+  "of the jobs with %j, a bulk retry takes only the last, and only a forced retry takes another",
   async (options) => {
     const [first, last] = [await failed("mail", options), await failed("mail", options)];
     world.retire(first);
@@ -93,10 +93,8 @@ test.each([{ id: "7", reuseId: true }, { unique: "7" }, { unique: "7", uniqueSco
     await succeed(world, items[1]?.job ?? "");
     expect((await bulk("delete", { filter: "state:succeeded" })).done).toBe(1);
     expect(await bulk("retry")).toMatchObject({ matched: 1, done: 0 });
-    expect((await world.post(`/v1/jobs/${first}/retry`, { unlessSuperseded: true })).status).toBe(
-      409,
-    );
-    const forced = await world.post(`/v1/jobs/${first}/retry`, {});
+    expect((await retry(first)).json).toMatchObject({ needsForce: true });
+    const forced = await retry(first, { force: true });
     const warnings = [expect.stringContaining("was superseded by job")];
     expect(forced).toMatchObject({ status: 201, json: { warnings } });
   },
@@ -112,7 +110,8 @@ test("a bulk retry keeps the keys of a failed undo, and skips it once a successo
   await running(world, successor);
   const named = expect.stringContaining(successor);
   expect((await bulk("retry")).items[1]).toMatchObject({ id: again, message: named });
-  expect((await world.post(`/v1/jobs/${again}/retry`, {})).json["warnings"]).toEqual([named]);
+  expect((await retry(again)).json).toMatchObject({ needsForce: true, detail: named });
+  expect((await retry(again, { force: true })).json["warnings"]).toEqual([named]);
 });
 
 test("an undo and its child keep their keys when they are retried from the start", async () => {
@@ -123,6 +122,7 @@ test("an undo and its child keep their keys when they are retried from the start
     const { json } = await world.post(`/v1/jobs/${id}/retry`, { fromStart: true });
     expect(originOf(String(json["id"]))).toEqual({ seed: originOf(id)?.seed });
     expect(json["warnings"]).toEqual([expect.stringContaining("the same keys")]);
+    await fail(world, String(json["id"]));
   }
 });
 
@@ -256,7 +256,7 @@ test("a job that has succeeded runs again once the failed undo of its child is a
   const command = `skein job delete ${child.slice(0, 8)}`;
   expect(await retry(id, { again: true })).toMatchObject(refusalNaming(command));
   await world.call("DELETE", `/v1/jobs/${child}`);
-  expect((await retry(id, { again: true })).status).toBe(201);
+  expect((await retry(id, { again: true, force: true })).status).toBe(201);
 });
 
 test("an undo is retried only when the undo of its child has succeeded", async () => {
@@ -285,7 +285,7 @@ test("the undo of a grandchild's manual retry also prevents the retry of a retry
   expect(await why(second)).toMatchObject({ retry: "none" });
   const retryWarning = expect.stringContaining(undo);
   expect(await viewOf(world, second)).toMatchObject({ retryWarning, retryRefused: true });
-  await succeed(world, await retried(undo));
+  await succeed(world, await retried(undo, { force: true }));
   expect((await retry(second, { fromStart: true })).status).toBe(201);
 });
 
@@ -340,35 +340,15 @@ test("a retry behind a slow undo names it, and a task is not told to keep asking
   expect(await refusalOf({}, named, 2_000)).toMatchObject({ code: "stalled", detail });
 });
 
-test("a job with several retries is not retried while the undo of one of them has failed", async () => {
-  const spec = { task: "order", code: { kind: "app" } };
-  const first = String((await world.post("/v1/jobs", { spec, inputs: [1, 2] })).json["id"]);
-  const failAll = async (id: string) => {
-    for (const task of [0, 1]) await fail(world, id, task);
-    return (await jobsThat(world, `undoOf:${id}`)).map(String);
-  };
-  for (const undo of await failAll(first)) await succeed(world, undo);
-  const second = await retried(first, { fromStart: true });
-  for (const undo of await failAll(second)) await succeed(world, undo);
-  const [undo = "", other = ""] = await failAll(await retried(first, { fromStart: true }));
-  await succeed(world, other);
-  await fail(world, undo);
-  for (const id of [first, second])
-    expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(undo));
-  await succeed(world, await retried(undo));
-  expect((await retry(first, { fromStart: true })).status).toBe(201);
-});
-
 test("a bulk retry does not repeat a command that its retry has completed, even from the start", async () => {
   const id = await world.submit([1], {}, { retry: { attempts: 1, backoffMs: 1, backoffMaxMs: 1 } });
   await fail(world, id);
   const done = await retried(id);
   await succeed(world, done);
-  const said = expect.stringContaining(`already run again as job ${done}`);
   for (const fromStart of [false, true])
     expect((await bulk("retry", { fromStart })).items).toEqual([]);
-  expect((await viewOf(world, id)).retryWarning).toEqual(said);
-  expect((await retry(id)).json["warnings"]).toEqual([said]);
+  expect((await viewOf(world, id)).retryWarning).toContain(`retried by job ${done}`);
+  expect((await retry(id)).json["id"]).toBe(done);
 });
 
 test("a bulk retry skips the failed child of a parent that has started over and succeeded", async () => {
@@ -396,7 +376,7 @@ test("a bulk retry refuses a parent that may submit a successful child again", a
   await fail(world, id);
   const said = expect.stringContaining(`cannot reuse its child ${child}`);
   expect((await bulk("retry")).items).toMatchObject([{ id, code: "conflict", message: said }]);
-  expect((await retry(id)).json["warnings"]).toEqual([said]);
+  expect((await retry(id)).json).toMatchObject({ needsForce: true, detail: said });
 });
 
 test("the manual retry of a submitted child still belongs to its parent", async () => {
@@ -413,7 +393,7 @@ test("the manual retry of a submitted child still belongs to its parent", async 
 
 test.each([
   [{}, { code: "conflict" }],
-  [{ fromStart: true }, { warnings: [expect.stringContaining("does not reuse this job")] }],
+  [{ fromStart: true }, { needsForce: true, detail: expect.stringContaining("has also run as") }],
 ])(
   "while its parent is retried with %j, a submitted child's retry gets %j",
   async (how, outcome) => {

@@ -1,16 +1,22 @@
 // Loads the lineage of a job that may be retried, with what the verdict needs to know besides the jobs' rows.
 
+import { isEnded } from "../../../../core/columns.ts";
+import { isHeld } from "../../../../core/flows/held.ts";
 import { overtakerOf } from "../../../../core/settling/retried-undos.ts";
 import { isFinished } from "../../../../core/steps/append.ts";
-import { knownSubmitsIn } from "../../../../core/steps/copy.ts";
+import { knownSubmitsIn, recordsForRetry } from "../../../../core/steps/copy.ts";
+import { unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
 import { checkRetry, checkUndone } from "../../../../core/undos/retries.ts";
+import { endReasons } from "../../../../protocol/model.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
+import { decisionOn, hasMarkedSuccess } from "../../../lineage/decisions.ts";
 import {
   ancestorsOf,
   originalsOf,
   resumedChildrenOf,
   runningRetriesOf,
   sameWorkOf,
+  withRetries,
   type Lineage,
   type Member,
 } from "../../../lineage/lineage.ts";
@@ -21,6 +27,7 @@ import {
   loadBelow,
   memberOf,
   possibleLinks,
+  retriesOf,
   type Links,
   type LoadedLineage,
 } from "../../../lineage/load.ts";
@@ -28,6 +35,7 @@ import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ArchivedStep } from "../../../storage/archive/step-records.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
+import { leftBranchesOf } from "./branches.ts";
 import { startedSuccessorOf, successorOf } from "./successors.ts";
 
 /** The search below the job stops after about `jobsMax` jobs. */
@@ -38,17 +46,20 @@ export async function loadForRetry(
 ): Promise<Lineage> {
   const lineage = await loadAbove(master.archive, job);
   await findAbove(master, lineage);
-  if (job.spec.code.kind === "command") lineage.job.lostRetry = await lostRetryOf(master, job);
+  if (!lineage.job.isNamed) lineage.job.lostRetry = await lostRetryOf(master, job);
+  const isMarked = job.state === "succeeded" && (await hasMarkedSuccess(master.archive, job));
+  lineage.job.decision = isMarked ? "marked as succeeded" : await decisionOn(master.archive, job);
   // An ended job with a pending undo is always among the predecessors.
   const mayOwe = master.loop.peek((state) => state.failedUndos.size + state.predecessors.size > 0);
   const linksOf = (one: Member): Links =>
     mayOwe
-      ? { ...possibleLinks(one), ...retriesOf(one) }
-      : { parent: one.state !== "succeeded" && possibleLinks(one).parent, ...retriesOf(one) };
+      ? { ...possibleLinks(one), ...linksToRetries(one) }
+      : { parent: one.state !== "succeeded" && possibleLinks(one).parent, ...linksToRetries(one) };
   const runs = [lineage.job, ...originalsOf(lineage, lineage.job)];
-  const inherited =
-    runs.at(-1)?.retryOf === null ? [] : await inheritedChildren(master, job, jobsMax);
-  await loadBelow(master.archive, lineage, [...runs, ...inherited], linksOf, jobsMax);
+  const lost = runs.at(-1)?.retryOf;
+  const inherited = lost ? await inheritedChildren(master, job, jobsMax) : [];
+  const forks = lost && !lineage.job.isNamed ? await retriesOf(master.archive, lost) : [];
+  await loadBelow(master.archive, lineage, [...runs, ...inherited, ...forks], linksOf, jobsMax);
   if (lineage.members.size < jobsMax) await findForgotten(master, lineage);
   await readState(master, (state) => {
     for (const one of sameWorkOf(lineage)) one.owed = checkUndone(state, job.id, one.id);
@@ -59,7 +70,7 @@ export async function loadForRetry(
 }
 
 /** A named job is marked by its retry, so most failed jobs need no search. */
-function retriesOf(one: Member): Links {
+function linksToRetries(one: Member): Links {
   return { retryOf: one.isNamed ? one.isRetried : possibleLinks(one).retryOf };
 }
 
@@ -68,12 +79,19 @@ async function findAbove(master: Master, lineage: LoadedLineage): Promise<void> 
   await loadBelow(
     master.archive,
     lineage,
-    ancestors.map(({ job }) => job),
-    retriesOf,
+    ancestors.flatMap(({ job }) => [job, ...originalsOf(lineage, job)]),
+    linksToRetries,
   );
   for (const { job, via, isAboveUndo } of ancestors) {
     if (isAboveUndo || !via.above) continue;
     via.isReversed = Boolean(await undoOfTask(master, { job: job.number, task: via.above.task }));
+    via.abandonment = await abandonmentOf(master, lineage, via, {
+      job: job.number,
+      task: via.above.task,
+    });
+    const latest = withRetries(lineage, job).at(-1) ?? job;
+    const row = await jobWithId(master.archive, latest.id);
+    latest.decision = row && (await decisionOn(master.archive, row));
     for (const { number } of runningRetriesOf(lineage, job))
       via.isClaimed ||= (await master.archive.neededChildren([via.number], number)).length > 0;
   }
@@ -82,6 +100,28 @@ async function findAbove(master: Master, lineage: LoadedLineage): Promise<void> 
     if (row && isAboveUndo) job.overtakenBy = await startedSuccessorOf(master, row);
     else if (row) job.successor = await successorOf(master, row);
   }
+}
+
+async function abandonmentOf(
+  master: Master,
+  lineage: LoadedLineage,
+  child: Member,
+  parent: { readonly job: number; readonly task: number },
+): Promise<Member["abandonment"]> {
+  const { job, task } = parent;
+  const { outcome } = await master.archive.task(job, task);
+  if (outcome?.code === endReasons.succeeded.code) return "handled";
+  const records = await master.archive.steps(job, task, 0);
+  const ids = [child, ...originalsOf(lineage, child)].map(({ id }) => id);
+  const call = unfinishedInvokes(recordsForRetry(records)).find(({ value }) => ids.includes(value));
+  if (!call) return "handled";
+  const branches = await leftBranchesOf(master, parent, records);
+  if (branches.some(({ name }) => name === call.name)) return "handled";
+  const isRunning = master.loop.peek(({ jobs }) => {
+    const live = jobs.get(job);
+    return live !== undefined && !isEnded(live.tasks, task) && !isHeld(live, task);
+  });
+  return isRunning ? "running" : undefined;
 }
 
 /** Only the archive marks a replaced job. */

@@ -1,24 +1,29 @@
 // Foresees that a retry would replay the failure of its job or of a child, and says how to run that step again (Q15).
 
+import { versionsWith } from "../../../../core/apps/ranks.ts";
 import { isHeld } from "../../../../core/flows/held.ts";
-import { recordsForRetry } from "../../../../core/steps/copy.ts";
-import { unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
+import { recordsForRetry, recordsOfGang } from "../../../../core/steps/copy.ts";
+import { retriedFailures, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
-import { isOfSubmit, type StepRecord } from "../../../../protocol/model/steps.ts";
+import { outsideSteps, type StepRecord } from "../../../../protocol/model/steps.ts";
 import { count, shortId } from "../../../../protocol/text.ts";
+import { decisionOn } from "../../../lineage/decisions.ts";
+import type { Decision } from "../../../lineage/lineage.ts";
 import { failedTasks } from "../../../lineage/load.ts";
 import type { Master } from "../../../wiring/parts.ts";
-import { failureOf, remedyText, replayedIn } from "../../records/replay-advice.ts";
-import type { Failure, Replayed } from "../../records/replay-advice.ts";
+import { failureOf, remedyText, replayedIn, type Replayed } from "../../records/replay-advice.ts";
+import { lastRunOf, type Run } from "./chain.ts";
 import type { Source } from "./plan.ts";
-import { runsOf, type Run } from "./runs.ts";
 
-/** Each costs a read of the archive, and a parent usually fails with the first. */
-const quotedErrorsMax = 10;
+const sentencesMax = 5;
+
+type ReplayedOutcome =
+  | { readonly job: string; readonly replayed: Replayed; readonly isOnlyTask: boolean }
+  | { readonly job: string; readonly decision: Decision };
 
 export interface Replay {
-  /** The steps to run again, those of children first. */
-  readonly steps: readonly { job: string; replayed: Replayed; isOnlyTask: boolean }[];
+  /** Those of children come first. */
+  readonly outcomes: readonly ReplayedOutcome[];
   /** With unchanged code, every retried task fails again. */
   readonly isFutile: boolean;
   /** Set if only some of the tasks are affected, such as "2 of 5". */
@@ -31,7 +36,6 @@ export async function replayOf(
   job: Source,
   tasks: Uint32Array,
 ): Promise<Replay | undefined> {
-  if (job.spec.gang) return undefined;
   const stepped = new Set(await master.archive.steppedTasks(job.number));
   const found: Replay[] = [];
   for (const task of tasks) {
@@ -42,93 +46,88 @@ export async function replayOf(
   if (!first) return undefined;
   const isFutile = found.filter((one) => one.isFutile).length === tasks.length;
   const share = `${count(found.length)} of ${count(tasks.length)}`;
-  return { steps: first.steps, isFutile, ...(found.length < tasks.length && { share }) };
+  return { outcomes: first.outcomes, isFutile, ...(found.length < tasks.length && { share }) };
 }
 
-/** The same for the held tasks of an unfinished job. */
-export async function replayOfHeld(master: Master, job: Source): Promise<Replay | undefined> {
-  const tasks = master.loop.peek(({ jobs }) => {
+/** All held tasks of a job that has any records. */
+export function heldTasksWithSteps(master: Master, job: Source): Uint32Array {
+  return master.loop.peek(({ jobs }) => {
     const live = jobs.get(job.number);
     const all = Uint32Array.from({ length: live?.steps ? live.tasks.count : 0 }, (_, task) => task);
     return all.filter((task) => live && isHeld(live, task));
   });
-  const replay = await replayOf(master, job, tasks);
-  return replay && { ...replay, isHeld: true };
-}
-
-async function replayOfTask(
-  master: Master,
-  { id, number }: Source,
-  task: number,
-  isOnlyTask: boolean,
-): Promise<Replay | undefined> {
-  const { archive } = master;
-  const records = await archive.steps(number, task, 0);
-  // An undone task starts over.
-  if (records.some(({ type }) => type === "undo")) return undefined;
-  const failure = await tracedFailure(master, number, task, records);
-  const replayed = replayedIn(records, failure);
-  const steps = replayed ? [{ job: id, replayed, isOnlyTask }] : [];
-  const isFutile = replayed?.isCause === true;
-  for (const record of failure ? recordsForRetry(records) : []) {
-    if (record.type !== "invoked") continue;
-    const runs = await runsOf(master, record).catch(unlessGone);
-    const last = runs.at(-1);
-    // The error of a child names its job.
-    if (last?.state !== "failed" || !runs.some((run) => failure?.text.includes(run.id))) continue;
-    const below = await replayOf(master, last, await failedTasks(archive, last.number));
-    if (below) return { steps: [...below.steps, ...steps], isFutile: isFutile || below.isFutile };
-  }
-  return replayed && { steps, isFutile };
 }
 
 /** What a plain retry of this task would replay, leaving aside its children's steps. */
 export async function replayedBy(
   master: Master,
-  job: number,
+  job: Source,
   task: number,
 ): Promise<Replayed | undefined> {
-  const records = await master.archive.steps(job, task, 0);
-  return replayedIn(records, await tracedFailure(master, job, task, records));
+  const own = (await replayOfTask(master, job, task, true))?.outcomes.at(-1);
+  return own?.job === job.id && "replayed" in own ? own.replayed : undefined;
 }
 
-async function tracedFailure(
+async function replayOfTask(
   master: Master,
-  job: number,
+  job: Source,
   task: number,
-  records: readonly StepRecord[],
-): Promise<Failure | undefined> {
-  const failure = await failureOf(master.archive, job, task);
-  // Only a recorded error could be blamed in place of a child.
-  if (!failure || !records.some(({ type }) => type === "error")) return failure;
-  for (const record of unfinishedInvokes(records).filter(isOfSubmit)) {
-    for (const run of await runsOf(master, record).catch(unlessGone))
-      if (await stemsFrom(master, failure, run)) return { ...failure, isOfChild: true };
+  isOnlyTask: boolean,
+): Promise<Replay | undefined> {
+  const { archive } = master;
+  const all = await archive.steps(job.number, task, 0);
+  // An undone task starts over.
+  if (all.some(({ type }) => type === "undo")) return undefined;
+  // A gang repeats all steps but those with `once`.
+  const records = job.spec.gang ? recordsOfGang(all) : all;
+  const failure = await failureOf(archive, job.number, task);
+  const children = new Map<string, Replay | undefined>();
+  const invoked = unfinishedInvokes(recordsForRetry(records));
+  for (const record of invoked) {
+    const last = await lastRunOf(master, record);
+    // A manual retry may have completed the child with which the task has failed.
+    const isNew = last?.state !== "succeeded" || !last.spec.childOf;
+    if (isNew) children.set(record.name, last && (await replayOfChild(master, last)));
   }
-  return failure;
+  const isStuck =
+    [...children.values()].every((below) => below?.isFutile) &&
+    retriedFailures(records).every(({ name }) => invoked.some((one) => one.name === name));
+  const endedBy = failure?.endedBy;
+  // An error of the function's own follows from the outcomes, unless it has awaited other work or was fixed since.
+  const isSame = failure && endedBy === undefined && isStuck && !hasNewerCode(master, job, records);
+  const below = [...children.values()].flatMap((one) => one?.outcomes ?? []);
+  const isOfChild = children.get(endedBy ?? outsideSteps)?.isFutile ?? (isSame && below.length > 0);
+  const replayed = replayedIn(records, { failure, isStuck, isCertain: isSame && !isOfChild });
+  const outcomes = [...below, ...(replayed ? [{ job: job.id, replayed, isOnlyTask }] : [])];
+  const isFutile = isOfChild === true || replayed?.isCause === true;
+  return outcomes.length > 0 ? { outcomes, isFutile } : undefined;
 }
 
-/** Whether the error names this run of a child, or quotes one of its first errors. */
-async function stemsFrom({ archive }: Master, { text }: Failure, run: Run): Promise<boolean> {
-  if (run.state !== "failed") return false;
-  if (text.includes(run.id)) return true;
-  for (const task of (await failedTasks(archive, run.number)).subarray(0, quotedErrorsMax)) {
-    const own = await failureOf(archive, run.number, task);
-    if (own?.message && text.includes(own.message)) return true;
-  }
-  return false;
+async function replayOfChild(master: Master, last: Run): Promise<Replay | undefined> {
+  if (last.ended === null) return undefined;
+  const decision = await decisionOn(master.archive, last);
+  if (decision) return { outcomes: [{ job: last.id, decision }], isFutile: true };
+  return replayOf(master, last, await failedTasks(master.archive, last.number));
 }
 
-/** The plan refuses a retry that needs such a child. */
-function unlessGone(error: unknown): never[] {
-  if (error instanceof SkeinError && error.code === "archive_gone") return [];
-  throw error;
+function hasNewerCode(master: Master, { spec }: Source, records: readonly StepRecord[]): boolean {
+  const own = records.reduce((most, { call }) => Math.max(most, call?.versionRank ?? 0), 0);
+  return (
+    own > 0 &&
+    master.loop.peek((state) => versionsWith(state, spec.task).some(({ rank }) => rank > own))
+  );
 }
 
 /** `retry` is the id of the job that has taken the place of `source`, if there is one yet. */
 export function replayWarning(replay: Replay, source: string, retry = source): string {
-  const { steps, isFutile, share } = replay;
-  const sentences = steps.map(({ job, replayed, isOnlyTask }) => {
+  const { outcomes, isFutile, share } = replay;
+  const sentences = outcomes.slice(-sentencesMax).map((outcome) => {
+    const child = shortId(outcome.job);
+    if ("decision" in outcome) {
+      const remedy = `To reverse that, use \`skein job retry ${child} --force\`, and then retry the parent.`;
+      return `Its child ${child} was ${outcome.decision}, and does not run again. ${remedy}`;
+    }
+    const { job, replayed, isOnlyTask } = outcome;
     if (job === source) {
       const cancel = ` The job is held, so that requires \`skein job cancel ${shortId(job)}\` first.`;
       const remedy = remedyText(retry, replayed, isOnlyTask);
@@ -139,15 +138,18 @@ export function replayWarning(replay: Replay, source: string, retry = source): s
       retry === source
         ? `${remedyText(job, replayed, isOnlyTask)} Then retry the parent.`
         : `Once it has failed, \`skein job retry ${shortId(retry)} --dry-run\` shows how to run that step again.`;
-    return `Its child ${shortId(job)} ${replayed.what}. ${remedy}`;
+    return `Its child ${child} ${replayed.what}. ${remedy}`;
   });
   if (isFutile)
     sentences.unshift("Unless its code has changed, the retry is expected to fail again.");
+  if (outcomes.length > sentencesMax)
+    sentences.push(
+      `It replays ${count(outcomes.length - sentencesMax)} more failures of children.`,
+    );
   if (share) sentences.push(`This affects ${share} tasks.`);
   return sentences.join(" ");
 }
 
-/** A recovery creates no such retry, which could also run other branches after a compensation. */
 export function refuseFutile(replay: Replay, { id }: Source): SkeinError {
   const anyway = `To replay it anyway, use \`skein job retry ${shortId(id)}\`.`;
   return new SkeinError("conflict", `${replayWarning(replay, id)} ${anyway}`);

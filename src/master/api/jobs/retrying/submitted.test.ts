@@ -250,7 +250,7 @@ describe.each(Object.entries(ways))("%s", (_name, again) => {
   test("keeps what a manual retry of the child has achieved", async () => {
     const first = await parent();
     const child = await partlyFailed(first);
-    await world.work(w1, String((await retry(child))["id"]));
+    await world.work(w1, String((await retry(child, { force: true }))["id"]));
     const run = await (await again(first)).submit(["a", "b", "c"]);
     expect(await viewOf(world, run)).toMatchObject({ state: "succeeded", attempts: 0 });
     expect(await resultsOf(run)).toEqual(["r0", "b", "r2"]);
@@ -296,7 +296,7 @@ describe.each(Object.entries(ways))("%s", (_name, again) => {
 
   test("gets the manual retry of a gang that has succeeded", async () => {
     const first = await parent();
-    const manual = String((await retry(await failedGang(first)))["id"]);
+    const manual = String((await retry(await failedGang(first), { force: true }))["id"]);
     await running(world, manual, 1);
     await world.work(w1, manual);
     expect(await (await again(first)).submit(["a", "b"], asGang)).toBe(manual);
@@ -512,7 +512,7 @@ describe("a manual retry", () => {
     await succeed(world, child);
     await first.record(value("bill"));
     await world.report(w1, first.id, [{ code: endReasons.finalError.code }]);
-    const { id, warnings } = await retry(first.id);
+    const { id, warnings } = await retry(first.id, { force: true });
     expect(warnings).toEqual([expect.stringContaining(child)]);
     expect(await (await Attempt.of(String(id))).submit(["a"])).not.toBe(child);
   });
@@ -558,7 +558,7 @@ describe("a manual retry", () => {
     await attempt.post("/v1/attempt/steps", { after: 0, request, add, version: 2 });
     const end = { attempt: attempt.number, code: endReasons.finalError.code };
     await world.report(w1, attempt.id, [end]);
-    return (await retry(attempt.id))["warnings"] ?? [];
+    return (await retry(attempt.id, { force: true }))["warnings"] ?? [];
   }
 
   test("of a job that is being deleted is refused as not found, although its child is gone", async () => {

@@ -17,6 +17,7 @@ import { childName } from "../../../../protocol/model/steps.ts";
 import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { propose, readState } from "../../../deciding/loop/propose.ts";
+import { decisionOn } from "../../../lineage/decisions.ts";
 import { failedTasks, jobWithId } from "../../../lineage/load.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { ApiContext } from "../../http/handler.ts";
@@ -27,9 +28,8 @@ import { withFiles } from "../input-lines.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { outcomeReason, storedOf } from "../outcome-json.ts";
 import { locksOfLine } from "../retry-named.ts";
-import { RepeatsOnceStep } from "./once-steps.ts";
+import { runsOf, type Run } from "./chain.ts";
 import { plannedSpec, planRetry, type RetryPlan } from "./plan.ts";
-import { runsOf, type Run } from "./runs.ts";
 import { StillStopping, whenStopped } from "./stopping.ts";
 
 type Decision = Parameters<typeof requestSubmit>[1];
@@ -65,7 +65,7 @@ export function submitWithRuns(
 
 async function earlierRuns(
   master: Master,
-  { spec }: Decision,
+  { spec, parent }: Decision,
   { first, final }: NonNullable<Refusal["lookUp"]>,
 ): Promise<EarlierRuns> {
   // This waits for the current batch, so the archive has all runs.
@@ -79,14 +79,13 @@ async function earlierRuns(
   // A run that was stopped while it was open has done nothing, and may lack progress.
   const last = retries.findLast((run) => !(run.incomplete && run.spec.childOf)) ?? original;
   if (last.ended === null) throw stillRunning(last);
-  let plan: RetryPlan;
-  try {
-    ({ plan } = await planRun(master, last.id));
-  } catch (error) {
-    // The child cannot run again, so its failure stands (Q25).
-    if (error instanceof RepeatsOnceStep) return { first, term, run: last.number };
-    throw error;
-  }
+  // Only a forced retry runs such a child again, so its failure stands (Q26).
+  if (await decisionOn(master.archive, last)) return { first, term, run: last.number };
+  const { plan } = await planRun(master, last.id);
+  // The retry that has inherited a child was checked for its branches, but a next attempt was not.
+  const isUnchecked = last.number > (parent?.job ?? 0);
+  const hasOpenBranch = isUnchecked && plan.branches.some(({ finalError }) => !finalError);
+  if (plan.repeats.length > 0 || hasOpenBranch) return { first, term, run: last.number };
   // A command has no keys, but the core holds back only a child with an origin.
   const origin = plan.origin ?? { seed: first };
   const all = [original, ...retries].map(({ number }) => number);

@@ -1,24 +1,25 @@
-// Says why the retry of an ended job would be refused, or what it risks. Whatever suggests a retry asks here first.
+// Says why the retry of an ended job would be refused. Whatever suggests a retry asks here first.
 
 import { asError } from "../../../../lib/as-error.ts";
 import { incompleteJob } from "../../../../protocol/errors.ts";
 import { shortId } from "../../../../protocol/text.ts";
 import type { JobView } from "../../../../protocol/views.ts";
-import { verdict } from "../../../lineage/verdict.ts";
+import type { Risk } from "../../../lineage/verdict.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { undosOfJob } from "../../records/undo-views.ts";
 import { storedJob } from "../lookup.ts";
+import { judgeRetry } from "./checks.ts";
 import { loadForRetry } from "./findings.ts";
-import { lostRetryWarning } from "./lost-retries.ts";
-import { onceStepsIn, stepsText } from "./once-steps.ts";
+import { Repeats } from "./repeats.ts";
 
 /** The dashboard polls a job, so the rest of a large lineage is left to the retry itself. */
 const jobsReadMax = 100;
 
-type RetryWarning = Pick<JobView, "retryWarning" | "retryRefused">;
+type RetryWarning = Pick<JobView, "retryWarning" | "retryRefused" | "retryNeedsForce">;
 
 export async function retryWarningOf(context: ApiContext, job: JobView): Promise<RetryWarning> {
+  const { master } = context;
   const { number, id, state, retriedBy } = job;
   if (state !== "failed" && state !== "cancelled") return {};
   if (retriedBy !== undefined)
@@ -27,18 +28,17 @@ export async function retryWarningOf(context: ApiContext, job: JobView): Promise
     return { retryWarning: incompleteJob("conflict", job).message, retryRefused: true };
   try {
     const stored = await storedJob(context, number);
-    const lineage = await loadForRetry(context.master, stored, jobsReadMax);
-    const { refusal, warnings } = verdict(lineage, {
-      kind: "retry",
-      startsOver: false,
-      isBulk: false,
-    });
-    if (refusal)
-      return { retryWarning: [refusal.message, ...warnings].join(" "), retryRefused: true };
-    const risks = [...warnings, ...(await restartWarnings(context, job, stored))];
-    const lost = context.master.loop.peek((now) => lostRetryWarning(now, stored));
-    if (lost) risks.push(lost);
-    return risks.length > 0 ? { retryWarning: risks.join(" ") } : {};
+    const lineage = await loadForRetry(master, stored, jobsReadMax);
+    const { refusal, risks } = judgeRetry(master, stored, lineage, { mode: { kind: "resume" } });
+    const said = risks.map(({ what }) => what);
+    if (refusal) return { retryWarning: [refusal.message, ...said].join(" "), retryRefused: true };
+    const restart = await risksOfRestart(context, job, stored);
+    if (restart.length > 0) {
+      const command = `skein job retry ${shortId(id)} --from-start --force`;
+      said.push("It was undone, so a retry starts over.", ...restart.map(({ what }) => what));
+      said.push(`If that is safe, use \`${command}\`.`);
+    }
+    return said.length > 0 ? { retryWarning: said.join(" "), retryNeedsForce: true } : {};
   } catch (error) {
     // The job is worth showing even if the archive is in trouble.
     return {
@@ -47,18 +47,15 @@ export async function retryWarningOf(context: ApiContext, job: JobView): Promise
   }
 }
 
-/** The only retry of an undone task starts over, so it must not be suggested if it would repeat a step with `once` (Q25). */
-async function restartWarnings(
+/** The only retry of an undone task starts over, so it must not be suggested if that would need `force` (Q25). */
+async function risksOfRestart(
   { master }: ApiContext,
   job: JobView,
   stored: JobJson,
-): Promise<string[]> {
-  if (master.loop.peek(({ onceTasks }) => onceTasks.size === 0)) return [];
+): Promise<Risk[]> {
   const { undos } = await undosOfJob(master, job);
-  const steps = await onceStepsIn(master, stored, undos?.items.map(({ task }) => task) ?? []);
-  if (steps.length === 0) return [];
-  return [
-    `It was undone, so a retry starts over. It repeats steps that have \`once\`: ${stepsText(steps)}.`,
-    `If you have verified that they had no effect, use \`skein job retry ${shortId(job.id)} --from-start\`.`,
-  ];
+  const repeats = new Repeats(master, stored, jobsReadMax);
+  for (const { task } of undos?.items ?? [])
+    await repeats.addTask(task, await master.archive.steps(job.number, task, 0), []);
+  return repeats.risks;
 }

@@ -9,7 +9,6 @@
 // - Reads see the open transaction, so only snapshots and trims wait for a commit.
 
 import { isNeededChild } from "../needed-children.ts";
-import { isNeededOriginal } from "../needed-originals.ts";
 import type { Pruning } from "./job-table.ts";
 import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
 import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/thread-calls.ts";
@@ -111,15 +110,10 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   task: (job, task) => readable().reads.task(job, task),
   steps: (job, task, after) => readable().store.steps.after(job, task, after),
-  stepBatch: (job, task, n) => readable().store.steps.batch(job, task, n),
   steppedTasks: (job) => readable().store.steps.tasks(job),
   neededChildren(jobs, by) {
     const { store } = withJobsWritten();
     return jobs.filter((job) => isNeeded(store, job, by));
-  },
-  neededOriginals(jobs) {
-    const { store } = withJobsWritten();
-    return jobs.filter((job) => isNeededOriginal(rowsOf(store), job));
   },
   facts: (job, task, count) => readable().store.facts.of(job, task, count),
   use: (jobs) => readUse(readable().store.connection, jobs),
@@ -396,7 +390,6 @@ async function prune(query: PruneQuery): Promise<Pruned> {
       after,
       count: sliceJobs,
       isNeeded: (job) => isNeeded(store, job),
-      isNeededOriginal: (job, dueBefore) => isNeededOriginal(rowsOf(store), job, dueBefore),
     };
     const { gone, last } = jobs.prune(query, slice);
     after = last ?? after;

@@ -9,13 +9,12 @@ import { columnCount } from "./job-row.ts";
 // oxfmt-ignore
 export type ExpiredJobRow = [
   number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
-  spilled: number, retired: number, mayBeChild?: number, mayBeRetried?: number,
+  spilled: number, retired: number, mayBeChild?: number,
 ];
 
 export function prepareAll({ db }: ArchiveConnection) {
   const doomed = (where: string) => {
-    const mayBeRetried = `instr(own, '"retriedBy"') OR instr(own, '"replacedBy"')`;
-    const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"flow"'), ${mayBeRetried}`;
+    const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"flow"')`;
     const statement = db.prepare(`SELECT ${columns} FROM job_rows WHERE ${where}`);
     statement.setReturnArrays(true);
     return statement;

@@ -53,7 +53,6 @@ export interface Pruning {
   readonly after: readonly [ended: number, number: number];
   readonly count: number;
   readonly isNeeded: (child: number) => boolean;
-  readonly isNeededOriginal: (job: number, dueBefore: number) => boolean;
 }
 
 /** A first part or block of up to this size is stored in the job's row. Larger ones would slow down scans. */
@@ -421,18 +420,17 @@ export class JobTable implements JobsKnown {
   // ── deleting ─────────────────────────────────────────────────────────────────────────────
 
   /** Deletes up to `count` of the flushed retired jobs that ended first, and returns their numbers. `last` is absent at the end. */
-  prune(query: PruneQuery, { after, count, isNeeded, isNeededOriginal }: Pruning) {
+  prune(query: PruneQuery, { after, count, isNeeded }: Pruning) {
     const { endedBefore = 0, retiredBytesMin = 0 } = query;
     const bytesMax = Math.max(query.bytesMax ?? Infinity, this.unretiredBytes + retiredBytesMin);
     const before = this.bytes > bytesMax ? Number.MAX_SAFE_INTEGER : endedBefore;
     const gone: number[] = [];
     let last: Pruning["after"] | undefined;
     for (const job of this.#statements.oldest.all(before, ...after, count) as ExpiredJobRow[]) {
-      const [number, , , , ended, , , , mayBeChild, mayBeRetried] = job;
+      const [number, , , , ended, , , , mayBeChild] = job;
       if (ended >= endedBefore && this.bytes <= bytesMax) break;
       last = [ended, number];
       if (mayBeChild && isNeeded(number)) continue;
-      if (mayBeRetried && isNeededOriginal(number, before)) continue;
       if (gone.length === 0) begin(this.#connection);
       gone.push(this.#release(job));
       this.prunedUntil = Math.max(this.prunedUntil, ended);

@@ -234,7 +234,7 @@ test("a spec travels to the thread once, and again after many others", () => {
 });
 
 function sliceOf(count: number) {
-  return { after: [0, 0], count, isNeeded: () => false, isNeededOriginal: () => false } as const;
+  return { after: [0, 0], count, isNeeded: () => false } as const;
 }
 
 test("jobs are found by their app, also in the groups that 0.7.0 stored without it", async () => {

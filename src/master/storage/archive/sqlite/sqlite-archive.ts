@@ -89,10 +89,8 @@ class SqliteArchive implements ArchiveFile {
   readonly use = this.#remote("use");
   readonly cached = this.#remote("cached");
   readonly steps = this.#remote("steps");
-  readonly stepBatch = this.#remote("stepBatch");
   readonly steppedTasks = this.#remote("steppedTasks");
   readonly neededChildren = this.#remote("neededChildren");
-  readonly neededOriginals = this.#remote("neededOriginals");
   readonly inputs = this.#remote("inputs");
   readonly endedTasks = this.#remote("endedTasks");
   readonly endedInOrder = this.#remote("endedInOrder");

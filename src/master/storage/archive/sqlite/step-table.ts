@@ -24,10 +24,6 @@ export class StepTable {
     return rows.map(stepOf);
   }
 
-  batch(job: number, task: number, n: number): number {
-    return Number(this.#statements.batch.get(job, task, n)?.["batch"] ?? 0);
-  }
-
   tasks(job: number): number[] {
     return (this.#statements.tasks.all(job) as { task: number }[]).map(({ task }) => task);
   }
@@ -61,7 +57,6 @@ function prepareAll({ db }: ArchiveConnection) {
       "SELECT n, wall, type, name, value, call FROM step_records " +
         "WHERE job = ? AND task = ? AND n > ? ORDER BY n",
     ),
-    batch: db.prepare("SELECT batch FROM step_records WHERE job = ? AND task = ? AND n = ?"),
     tasks: db.prepare("SELECT DISTINCT task FROM step_records WHERE job = ? ORDER BY task"),
     invokers: db.prepare(
       "SELECT job FROM step_records AS own WHERE type = 'invoked' AND value = ? AND NOT EXISTS " +
