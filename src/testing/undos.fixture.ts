@@ -30,6 +30,7 @@ export const trip = defineTask({
   name: "trip",
   input: tripSchema,
   retry: { attempts: 2, backoff: 1 },
+  undoRetry: { attempts: 2, backoff: 1 },
   setup: () => ++setups,
   async run(input, ctx) {
     if (input.next === "work") note(input, "start");

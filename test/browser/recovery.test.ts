@@ -19,6 +19,7 @@ function shop() {
       await ctx.step("capture", () => call(ctx.stepKey("capture"), `capture ${id}`));
     },
     undo: (id, ctx) => ctx.step("refund", () => call(ctx.stepKey("refund"), `refund ${id}`)),
+    undoRetry: { attempts: 1 },
   });
   const mail = defineTask({
     name: "mail",
