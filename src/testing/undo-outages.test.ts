@@ -117,7 +117,11 @@ describe("an undo fails as its policy says", () => {
     [
       "that a step has compensated for",
       2,
-      (ctx) => ctx.step("a", refund).finally(() => ctx.step("voucher", service("voucher"))),
+      (ctx) =>
+        ctx.step("a", refund).catch(async (error: unknown) => {
+          await ctx.step("voucher", service("voucher"));
+          throw error;
+        }),
     ],
     [
       "of an invoked child",
