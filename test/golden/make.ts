@@ -52,12 +52,6 @@ const jsonFile = new URL(`${manifest.version}.json`, folder);
 writeFileSync(jsonFile, `${JSON.stringify(outcome, null, 2)}\n`);
 console.log(`${outcome.batches} batches, ${outcome.entries} entries, ${packed.length} bytes`);
 
-function otherThan({ jobs }: State, job: number): number {
-  return (
-    [...jobs.values()].find(({ number, ended }) => number !== job && ended === "")?.number ?? 0
-  );
-}
-
 /** Adds one batch for each entry that the story cannot produce: those about masters, and those not yet in use. */
 function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const last = before.at(-1);
@@ -80,8 +74,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m2", incarnation: "1", addresses });
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
-  add(term, { kind: "renewed", v: 1 });
-  for (const entry of laterTokens()) add(term, entry);
+  for (const entry of [{ kind: "renewed", v: 1 } as const, ...laterTokens()]) add(term, entry);
   for (const key of ["stripe", "mail"])
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
@@ -92,24 +85,16 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
   const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
-  for (const follows of [true, false])
-    add(term, {
-      kind: "jobFollows",
-      v: 1,
-      job: moved.job,
-      earlier: otherThan(state, moved.job),
-      follows,
-    });
-  for (const entry of marksOfEnded(state, delayed?.id ?? "")) add(term, entry);
+  for (const entry of [...followsOf(state, moved.job), ...marksOfEnded(state, delayed?.id ?? "")])
+    add(term, entry);
   add(term, { kind: "jobClosed", v: 2, job: moved.job });
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };
   add(term, { kind: "swept", v: 2, ...marked, error: Buffer.from("null") });
-  add(term, reusedOutcome(state));
+  for (const entry of [reusedOutcome(state), hookOnTroubles()]) add(term, entry);
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
-  add(term, hookOnTroubles());
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, about: "m4", until: null });
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: state.wall });
@@ -137,6 +122,12 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };
   add(term + 1, { kind: "elected", v: 1, ...elected, digest: digestOf(state) });
   return made;
+}
+
+function followsOf({ jobs }: State, job: number): Entry[] {
+  const other = [...jobs.values()].find(({ number, ended }) => number !== job && ended === "");
+  const earlier = other?.number ?? 0;
+  return [true, false].map((follows) => ({ kind: "jobFollows", v: 1, job, earlier, follows }));
 }
 
 function marksOfEnded(state: State, by: string): Entry[] {
