@@ -59,7 +59,7 @@ export const filterFields = {
     schedule: text,
     /** Any of the job's ids, its tenant, or the value of any label. */
     search: text,
-    /** The group of a failed job's first failure, as `GET /v1/jobs:errors` names it. */
+    /** The group of a failed job's errors, as `GET /v1/jobs:errors` names it. */
     error: text,
   },
   tasks: { state: words(...taskStateWords), worker: text, reason: text, asks: flag },

@@ -276,24 +276,42 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await client.enqueue({ jobs: [{ task: "trip", id: "t2", input: { isPaid: true } }] });
     const { id } = await client.namedJob("trip", "t2", { waitMs: 60_000 });
     const page = await pageAt(`/jobs/${id}`);
-    await button(page, "Retry").click();
-    await inDialog(page, 'repeats steps that have `once`: "pay"');
+    await button(page, "Retry 1 task from the start").click();
+    await inDialog(page, 'repeats steps that have once: "pay"');
     expect((await client.job(id)).retriedBy).toBeUndefined();
 
     await button(page, "Retry anyway").click();
     await expect.poll(async () => (await client.job(id)).retriedBy).toBeDefined();
+    await expectErrorResponses("409");
   });
 
-  test("the retry of a superseded job shows its warning", async () => {
+  test("a retry from a step is forced only after its risk was accepted", async () => {
+    const { client } = dashboard;
+    await client.enqueue({ jobs: [{ task: "trip", id: "t3", input: { isPaid: true } }] });
+    const { id } = await client.namedJob("trip", "t3", { waitMs: 60_000 });
+    const page = await pageAt(`/jobs/${id}`);
+    await button(page, "Retry from a step").click();
+    await inDialog(page, "This job was undone");
+    await submit(page).click();
+    await inDialog(page, 'repeats steps that have once: "pay"');
+    expect(await submit(page).getAttribute("aria-disabled")).toBe("true");
+
+    await page.getByLabel("Retry anyway").check();
+    await submit(page).click();
+    await inDialog(page, "runs from the start");
+    await expectErrorResponses("409");
+  });
+
+  test("the retry of a superseded job asks first", async () => {
     const job = await failedJob("ship", "s2");
     const later = { task: "ship", id: "s2", input: { parcel: 2 }, reuseId: true };
     await dashboard.client.enqueue({ jobs: [later] });
     const page = await pageAt(`/jobs/${job}`);
-    await page.getByRole("button", { name: "Retry", exact: true }).click();
+    await button(page, "Retry 1 task").click();
     await inDialog(page, "was superseded by job");
     await button(page, "Retry anyway").click();
-    await page.getByRole("link", { name: "Open the job" }).click();
     await page.getByText("Retry of").waitFor();
+    await expectErrorResponses("409");
   });
 
   test("a viewer sees no button for an action, and a submitter sends an event to any named job", async () => {

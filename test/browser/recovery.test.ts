@@ -101,3 +101,40 @@ test.skipIf(chromiumFound === undefined)(
   },
   120_000,
 );
+
+test.skipIf(chromiumFound === undefined)(
+  "retrying the errors of an outage repeats no declined payment (skipped without Chromium)",
+  async () => {
+    await using dashboard = await Dashboard.open({ workers: 0 });
+    const { cluster, client } = dashboard;
+    const calls: number[] = [];
+    const pay = defineTask({
+      name: "pay",
+      run(order: number) {
+        calls.push(order);
+        throw new Error(`Order ${order} failed with status code ${order < 3 ? 402 : 503}`);
+      },
+    });
+    const { url, token } = cluster;
+    await using worker = createWorker({ app: "shop", url, token, callTimeout: "30s" }).handle(pay);
+    await worker.start();
+    for (const order of [1, 2, 3, 4, 5]) await worker.jobs.enqueue("pay", order);
+    const failed = async () => (await client.jobCounts({})).states.failed;
+    await expect.poll(failed).toBe(5);
+
+    const page = await dashboard.page();
+    await page.goto(`${url}/jobs`);
+    await page.getByText("5 jobs failed, with 2 kinds of error").waitFor();
+    await page.getByText("2 other messages").click();
+    await page.getByRole("button", { name: /^Retry the jobs with .* 503$/ }).click();
+    const shown = page.getByLabel("Errors of these jobs").locator("code");
+    await expect
+      .poll(async () => (await shown.allTextContents()).sort())
+      .toEqual([3, 4, 5].map((order) => `Order ${order} failed with status code 503`));
+    expect(await violations(page)).toEqual([]);
+    await page.getByRole("button", { name: "Retry 3 jobs" }).click();
+    await expect.poll(failed).toBe(8);
+    expect(calls.slice(5).sort((a, b) => a - b)).toEqual([3, 4, 5]);
+  },
+  120_000,
+);

@@ -112,14 +112,15 @@ function Acknowledge({ batch }: { readonly batch: number }) {
 
 const shownMax = 10;
 
-function HeldBack({ loss: { batch, items, next } }: { readonly loss: LossView }) {
+function HeldBack({ loss: { items, next } }: { readonly loss: LossView }) {
   if (items.length === 0) return <p>It holds back no jobs.</p>;
   return (
     <>
       <p>
         It releases {next === null ? "" : "at least "}
-        {plural(items.length, "job")}. A <code>once</code> step that ran in that span would run
-        again, so first mark its task as succeeded.
+        {plural(items.length, "job")}. A job that ran in that span would run again, so first mark
+        its task as succeeded. To release only one queue, run{" "}
+        <code>skein journal acknowledge --queue NAME</code>.
       </p>
       <table aria-label="Jobs that are held back">
         <tbody>
@@ -138,7 +139,7 @@ function HeldBack({ loss: { batch, items, next } }: { readonly loss: LossView })
       </table>
       {items.length > shownMax ? (
         <p>
-          To list them all, run <code>skein journal acknowledge {batch} --dry-run</code>.
+          To list them all, run <code>skein journal acknowledge --dry-run</code>.
         </p>
       ) : null}
     </>

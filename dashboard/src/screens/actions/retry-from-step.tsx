@@ -9,11 +9,12 @@ import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { useSteps, useTasks } from "../../api/queries.ts";
-import { Name } from "../../ui/parts.tsx";
+import { messageOf, Name } from "../../ui/parts.tsx";
 import { ActionButton } from "./action-dialog.tsx";
 import { ActionForm, Outcome } from "./action-form.tsx";
 import { commandOf } from "./commands.ts";
 import { useJobForAction } from "./job-for-action.ts";
+import { needsForce, RiskChoice } from "./retry-button.tsx";
 import { forgetKey, keyFor, useSending } from "./sending.ts";
 
 const title = "Retry from a step";
@@ -64,7 +65,8 @@ function StepsOfTask({ job, task }: { readonly job: JobView; readonly task: numb
 }
 
 type Later = "keep" | "repeat";
-type Mode = { readonly fromStart: true } | { readonly from: string; readonly later?: Later };
+type Start = { readonly fromStart: true } | { readonly from: string; readonly later?: Later };
+type Mode = Start & { readonly force?: true };
 
 function RetryForm(props: {
   readonly job: JobView;
@@ -79,34 +81,45 @@ function RetryForm(props: {
     readonly steps: readonly string[];
     readonly later?: Later;
   }>();
+  const [risk, setRisk] = useState<{ readonly text: string; readonly isAccepted: boolean }>();
   const sending = useSending<Retried>();
   if (sending.outcome) return <RetryOutcome {...sending.outcome} />;
   const undo = job.undos?.items[0];
-  const mode: Mode = undo
+  const start: Start = undo
     ? { fromStart: true }
     : { from, ...(asked?.later && { later: asked.later }) };
+  const mode: Mode = { ...start, ...(risk?.isAccepted && { force: true }) };
   const send = () =>
     retry(job, mode).catch((error: unknown) => {
       const later = laterStepsIn(error);
       if (later) setAsked({ steps: later });
+      if (needsForce(error)) setRisk({ text: messageOf(error), isAccepted: false });
       throw error;
     });
   const request = {
-    command: commandOf("job retry", [job.id], optionsOf(mode)),
+    command: commandOf(
+      "job retry",
+      [job.id],
+      [...optionsOf(mode), ...(mode.force ? ["--force"] : [])],
+    ),
     send: () => sending.send(send),
   };
-  const isUndecided = asked !== undefined && asked.later === undefined;
-  const isComplete = undo ? undo.state === "succeeded" : !isUndecided;
+  const isUndecided = (asked !== undefined && !asked.later) || risk?.isAccepted === false;
+  const isComplete = (!undo || undo.state === "succeeded") && !isUndecided;
   // Another choice would create a second retry beside the one that may exist.
   const isFixed = sending.isBusy || (sending.isInDoubt && !isUndecided);
   return (
     <ActionForm
       verb={undo ? "Retry from the start" : "Retry"}
       request={isComplete && (!job.retryRefused || sending.isInDoubt) ? request : undefined}
-      sending={laterStepsIn(sending.error) ? { ...sending, error: undefined } : sending}
+      sending={
+        laterStepsIn(sending.error) || needsForce(sending.error)
+          ? { ...sending, error: undefined }
+          : sending
+      }
       doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >
-      {job.retryWarning ? <p className="tone-warn">{job.retryWarning}</p> : null}
+      {job.retryRefused ? <p className="tone-warn">{job.retryWarning}</p> : null}
       {undo?.state === "succeeded" ? <Undone /> : null}
       <fieldset hidden={undo !== undefined} disabled={isFixed}>
         <StepChoice
@@ -115,12 +128,26 @@ function RetryForm(props: {
           onChoose={(step) => {
             setFrom(step);
             setAsked(undefined);
+            setRisk(undefined);
           }}
         />
         {asked ? (
-          <LaterChoice {...asked} onChoose={(later) => setAsked({ ...asked, later })} />
+          <LaterChoice
+            {...asked}
+            onChoose={(later) => {
+              setAsked({ ...asked, later });
+              setRisk(undefined);
+            }}
+          />
         ) : null}
       </fieldset>
+      {risk ? (
+        <RiskChoice
+          {...risk}
+          isFixed={isFixed}
+          onChange={(isAccepted) => setRisk({ ...risk, isAccepted })}
+        />
+      ) : null}
     </ActionForm>
   );
 }

@@ -16,7 +16,7 @@ export function Incidents() {
   useCli([
     { does: "This list", command: "skein incident list" },
     { does: "A report on the last hour", command: "skein incident --since 1h" },
-    { does: "Acknowledge lost batches", command: "skein journal acknowledge BATCH" },
+    { does: "Acknowledge lost batches", command: "skein journal acknowledge" },
   ]);
   return (
     <div className="page">

@@ -11,6 +11,7 @@ import { messageOf } from "../../ui/parts.tsx";
 import { useActionDialog } from "../actions/action-dialog.tsx";
 import { Outcome } from "../actions/action-form.tsx";
 import { EnqueueAgain } from "../actions/enqueue-task.tsx";
+import { RetryButton } from "../actions/retry-button.tsx";
 import { RetryFromAnyStep } from "../actions/retry-from-step.tsx";
 
 export function Actions({ job, now }: { readonly job: JobView; readonly now: number }) {
@@ -26,10 +27,13 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   const isBarred =
     job.retriedBy ?? job.incomplete ?? job.retryRefused ?? (undo && undo.state !== "succeeded");
   const retried = job.ended === null ? (job.asks?.tasks ?? 0) : isBarred ? 0 : again;
-  const retry = async () => {
-    const next = await client.retryJob(job.id, { ...untilDone, ...(undo && { fromStart: true }) });
-    if (next.warnings) show({ title: "Retry", form: <RetryWarnings retry={next} /> });
-    if (next.warnings || next.id === job.id) await refresh();
+  const retry = async (force = false) => {
+    const how = { ...(undo && { fromStart: true }), ...(force && { force }) };
+    const next = await client.retryJob(job.id, { ...untilDone, ...how });
+    // The dialog of a forced retry has already shown its risks.
+    const hasNews = next.warnings && !force;
+    if (hasNews) show({ title: "Retry", form: <RetryWarnings retry={next} /> });
+    if (hasNews || next.id === job.id) await refresh();
     else await navigate({ to: "/jobs/$job", params: { job: next.id } });
   };
   const runNow = () => client.changeJob(job.id, { at: "now" }).then(refresh);
@@ -51,15 +55,11 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
           Run now
         </button>
       ) : null}
-      {retried > 0 && job.retryWarning ? (
-        <Confirmed verb="Retry" what="anyway" act={retry}>
-          {job.retryWarning}
-        </Confirmed>
-      ) : retried > 0 ? (
-        <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(retry)}>
+      {retried > 0 ? (
+        <RetryButton retry={retry}>
           Retry {plural(retried, "task")}
           {undo ? " from the start" : ""}
-        </button>
+        </RetryButton>
       ) : null}
       {job.parked ? <Release job={job.id} refresh={refresh} /> : null}
       <RetryFromAnyStep job={job} />

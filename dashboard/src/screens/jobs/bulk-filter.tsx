@@ -61,7 +61,7 @@ export function CancelMatching(props: {
 }
 
 export function cancelQuestion(jobs: number): string {
-  return `Cancel ${plural(jobs, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs. A failed job is left out of bulk retries.`;
+  return `Cancel ${plural(jobs, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs, and no undo is cancelled. A failed job is left out of bulk retries.`;
 }
 
 export function Outcome({ outcome }: { readonly outcome: BulkView }) {

@@ -27,7 +27,7 @@ const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
     ended === null ? asks !== undefined : counts.failed + counts.cancelled > 0,
   release: ({ parked }) => parked !== undefined,
   cancel: ({ ended, state, undoOf, retriedBy, cancelledAfterFailure }) =>
-    ended === null || (state === "failed" && !(undoOf ?? retriedBy ?? cancelledAfterFailure)),
+    !undoOf && (ended === null || (state === "failed" && !(retriedBy ?? cancelledAfterFailure))),
 };
 
 /** A snapshot of the selection, which later changes to the list do not affect. */
@@ -178,18 +178,27 @@ function CancelChosen(props: Request & Closable) {
 /** Cancels the oldest job first, and collects each outcome. */
 async function cancelAll(jobs: readonly JobView[]): Promise<Remark[]> {
   const outcomes: Remark[] = [];
-  const waiting = jobs.toSorted((a, b) => a.number - b.number).map(({ id }) => id);
+  const waiting = jobs.toSorted((a, b) => a.number - b.number);
   const work = async () => {
-    for (let id = waiting.shift(); id !== undefined; id = waiting.shift()) {
-      const outcome = await client.cancelJob(id, { reason }).then(
+    for (let job = waiting.shift(); job; job = waiting.shift()) {
+      const outcome = await cancelUnlessUndo(job).then(
         ({ warnings }) => ({ warnings }),
         (error: unknown) => ({ message: messageOf(error) }),
       );
-      outcomes.push({ id, ...outcome });
+      outcomes.push({ id: job.id, ...outcome });
     }
   };
   await Promise.all(Array.from({ length: 4 }, work));
   return outcomes;
+}
+
+/** The master takes a cancel by id for a decision about that one job, so it would stop a part of an undo. */
+async function cancelUnlessUndo(job: JobView) {
+  for (let above = job; above.childOf && above.ended === null;) {
+    above = await client.job(above.childOf.job);
+    if (above.undoOf) throw new Error("It is part of an undo, so cancel it on its own page.");
+  }
+  return client.cancelJob(job.id, { reason });
 }
 
 function summed(jobs: readonly JobView[]): ShownCounts {

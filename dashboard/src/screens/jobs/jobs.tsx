@@ -155,11 +155,7 @@ function cliOf(filter: string, scope: string) {
     { does: "This list as JSON", command: `skein job list${flag} --json` },
     { does: "Their errors, grouped", command: `skein job errors${filterOption(scope)}` },
     {
-      does: "Retry their failed tasks",
-      command: `skein job retry${filterOption(filter || everything.retry)}`,
-    },
-    {
-      does: "Recover them, undos first",
+      does: "Retry them, undos first",
       command: `skein job recover${filterOption(filter || everything.retry)} --dry-run`,
     },
     {

@@ -3,7 +3,7 @@
 import { keepPreviousData, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { recoverySummary } from "../../../../src/client/recovery-text.ts";
-import { planRecovery, runRecovery } from "../../../../src/client/recovery.ts";
+import { offersRestart, planRecovery, runRecovery } from "../../../../src/client/recovery.ts";
 import type { Recovery, RecoveryChoices, Selection } from "../../../../src/client/recovery.ts";
 import { plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
@@ -41,10 +41,9 @@ export function RetryDialog(props: {
         </p>
       )}
       {"filter" in selection && !outcome ? <ErrorsToRetry filter={selection.filter} /> : null}
-      {plan && !outcome ? (
-        <Choices
-          plan={plan}
-          choices={choices}
+      {plan && !outcome && ("restartUndone" in choices || offersRestart(plan, choices)) ? (
+        <RestartChoice
+          isChosen={choices.restartUndone ?? false}
           onChange={setChoices}
           isFixed={doing !== undefined}
         />
@@ -117,33 +116,22 @@ function actionOf({ undos, jobs }: Recovery): string {
     .join(" and ");
 }
 
-function Choices(props: {
-  readonly plan: Recovery;
-  readonly choices: RecoveryChoices;
+function RestartChoice(props: {
+  readonly isChosen: boolean;
   readonly isFixed: boolean;
   readonly onChange: (choices: RecoveryChoices) => void;
 }) {
-  const { plan, choices, isFixed, onChange } = props;
-  const offers = [
-    {
-      name: "restartUndone",
-      applies: plan.jobs.some(({ undone, cancelled }) => undone && !cancelled),
-      text: "Start the undone jobs over. All their steps run again, with new keys.",
-    },
-  ] as const;
-  return offers
-    .filter(({ name, applies }) => applies || name in choices)
-    .map(({ name, text }) => (
-      <label key={name} className="check">
-        <input
-          type="checkbox"
-          checked={choices[name] ?? false}
-          disabled={isFixed}
-          onChange={({ target }) => onChange({ ...choices, [name]: target.checked })}
-        />
-        {text}
-      </label>
-    ));
+  return (
+    <label className="check">
+      <input
+        type="checkbox"
+        checked={props.isChosen}
+        disabled={props.isFixed}
+        onChange={({ target }) => props.onChange({ restartUndone: target.checked })}
+      />
+      Start the undone jobs over. All their steps run again, with new keys.
+    </label>
+  );
 }
 
 function remarksOf({ dryRun, undos, jobs }: Recovery): Remark[] {
