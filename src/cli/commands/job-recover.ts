@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { RecoveredUndo, Recovery, RecoveryChoices } from "../../client/recovery.ts";
 import type { Client, JobView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { hasTerm } from "../../protocol/filter-fields.ts";
+import { hasTerm, unreplaced } from "../../protocol/filter-fields.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
@@ -59,6 +59,8 @@ export async function retryInBulk(
   const { dryRun, undos, jobs, note } = await run(words, options, client, cli);
   const recovery = { dryRun, undos, jobs, note };
   if (!dryRun) cli.exitCode = exitCodeOf(recovery, options);
+  if (dryRun && !options.json && options.filter !== undefined && jobs.some(({ ok }) => ok))
+    await showErrors(options.filter, client, cli);
   if (!options.json) return show(recovery, options, cli);
   if (list === "jobs") return cli.json(recovery);
   const done = dryRun ? 0 : jobs.filter(({ ok }) => ok).length;
@@ -116,6 +118,13 @@ function exitCodeOf({ undos, jobs }: Recovery, { filter }: RecoverOptions): numb
   ];
   if (!results.includes(false)) return exitCodes.ok;
   return results.includes(true) ? exitCodes.partly : exitCodes.failed;
+}
+
+/** The preview shows what the jobs have failed with, because a filter shows at most a group's id. */
+async function showErrors(filter: string, client: Client, cli: Cli): Promise<void> {
+  const { errorTable } = await import("../text/job-table.ts");
+  const view = await client.jobErrors({ filter: unreplaced(filter) }, { signal: cli.io.signal });
+  if (view.groups.length > 0) cli.say(errorTable(view, cli.err, cli.now()).trimEnd());
 }
 
 /** Stdout gets the ids of the new jobs. A dry run prints its plan there. */

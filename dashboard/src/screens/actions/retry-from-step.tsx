@@ -68,42 +68,46 @@ type Later = "keep" | "repeat";
 type Start = { readonly fromStart: true } | { readonly from: string; readonly later?: Later };
 type Mode = Start & { readonly force?: true };
 
+/** The choices so far. A refusal may add a question, and a changed choice drops the answers that came after it. */
+interface Choices {
+  readonly from: string;
+  readonly asked?: { readonly steps: readonly string[]; readonly later?: Later } | undefined;
+  readonly risk?: { readonly text: string; readonly isAccepted: boolean };
+}
+
+function modeOf({ from, asked, risk }: Choices, isUndone: boolean): Mode {
+  const force = risk?.isAccepted && { force: true as const };
+  if (isUndone) return { fromStart: true, ...force };
+  return { from, ...(asked?.later && { later: asked.later }), ...force };
+}
+
 function RetryForm(props: {
   readonly job: JobView;
   readonly steps: readonly string[];
   readonly first: string;
 }) {
-  const { steps, first } = props;
   // An undo may finish while the dialog is open.
   const job = useJobForAction(props.job.id, true) ?? props.job;
-  const [from, setFrom] = useState(first);
-  const [asked, setAsked] = useState<{
-    readonly steps: readonly string[];
-    readonly later?: Later;
-  }>();
-  const [risk, setRisk] = useState<{ readonly text: string; readonly isAccepted: boolean }>();
+  const [choices, choose] = useState<Choices>({ from: props.first });
+  const { from, asked, risk } = choices;
   const sending = useSending<Retried>();
   if (sending.outcome) return <RetryOutcome {...sending.outcome} />;
   const undo = job.undos?.items[0];
-  const start: Start = undo
-    ? { fromStart: true }
-    : { from, ...(asked?.later && { later: asked.later }) };
-  const mode: Mode = { ...start, ...(risk?.isAccepted && { force: true }) };
+  const mode = modeOf(choices, undo !== undefined);
   const send = () =>
     retry(job, mode).catch((error: unknown) => {
-      const later = laterStepsIn(error);
-      if (later) setAsked({ steps: later });
-      if (needsForce(error)) setRisk({ text: messageOf(error), isAccepted: false });
+      const steps = laterStepsIn(error);
+      if (steps) choose({ from, asked: { steps } });
+      if (needsForce(error))
+        choose({ from, asked, risk: { text: messageOf(error), isAccepted: false } });
       throw error;
     });
+  const words = [...optionsOf(mode), ...(mode.force ? ["--force"] : [])];
   const request = {
-    command: commandOf(
-      "job retry",
-      [job.id],
-      [...optionsOf(mode), ...(mode.force ? ["--force"] : [])],
-    ),
+    command: commandOf("job retry", [job.id], words),
     send: () => sending.send(send),
   };
+  const isQuestion = laterStepsIn(sending.error) ?? needsForce(sending.error);
   const isUndecided = (asked !== undefined && !asked.later) || risk?.isAccepted === false;
   const isComplete = (!undo || undo.state === "succeeded") && !isUndecided;
   // Another choice would create a second retry beside the one that may exist.
@@ -112,32 +116,17 @@ function RetryForm(props: {
     <ActionForm
       verb={undo ? "Retry from the start" : "Retry"}
       request={isComplete && (!job.retryRefused || sending.isInDoubt) ? request : undefined}
-      sending={
-        laterStepsIn(sending.error) || needsForce(sending.error)
-          ? { ...sending, error: undefined }
-          : sending
-      }
+      sending={isQuestion ? { ...sending, error: undefined } : sending}
       doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >
       {job.retryRefused ? <p className="tone-warn">{job.retryWarning}</p> : null}
       {undo?.state === "succeeded" ? <Undone /> : null}
       <fieldset hidden={undo !== undefined} disabled={isFixed}>
-        <StepChoice
-          steps={steps}
-          from={from}
-          onChoose={(step) => {
-            setFrom(step);
-            setAsked(undefined);
-            setRisk(undefined);
-          }}
-        />
+        <StepChoice steps={props.steps} from={from} onChoose={(step) => choose({ from: step })} />
         {asked ? (
           <LaterChoice
             {...asked}
-            onChoose={(later) => {
-              setAsked({ ...asked, later });
-              setRisk(undefined);
-            }}
+            onChoose={(later) => choose({ from, asked: { ...asked, later } })}
           />
         ) : null}
       </fieldset>
@@ -145,7 +134,7 @@ function RetryForm(props: {
         <RiskChoice
           {...risk}
           isFixed={isFixed}
-          onChange={(isAccepted) => setRisk({ ...risk, isAccepted })}
+          onChange={(isAccepted) => choose({ ...choices, risk: { ...risk, isAccepted } })}
         />
       ) : null}
     </ActionForm>
