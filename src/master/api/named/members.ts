@@ -49,7 +49,7 @@ export interface Member {
   /** The receipt of a row of the outbox. */
   readonly key?: RequestKey;
   /** Seeds the job's keys: the random id of that row, or the key of a task's call (Q13). */
-  readonly cause: string | undefined;
+  readonly cause?: string;
   /** When that row was inserted. */
   readonly trigger?: { readonly wall: number };
   /** The rows with its ordered key. None is enqueued after one of them has been refused (I9). */
@@ -211,10 +211,10 @@ function readMember(member: unknown, exact: unknown, { wall, policies, isLong }:
   }
   const { reusesId, callKey } = reuseOf(member);
   const id = idOf(exact["id"] ?? undefined);
-  return {
+  const cause = causeOf(task, id, member);
+  const read: Member = {
     task,
     id,
-    cause: causeOf(task, id, member),
     reusesId,
     callKey,
     input: inputOf(exact["input"] ?? null, exact !== member),
@@ -223,6 +223,7 @@ function readMember(member: unknown, exact: unknown, { wall, policies, isLong }:
     own: own && ownOf(own),
     traceparent: typeof traceparent === "string" ? traceparent : undefined,
   };
+  return cause === undefined ? read : { ...read, cause };
 }
 
 function reuseOf({ reuseId = null, callKey = null }: Fields): Pick<Member, "reusesId" | "callKey"> {
