@@ -49,7 +49,7 @@ test("neither a replay nor a retry runs the tasks of an invokeAllSettled again",
   const waitsOf = async () => (await skein.client.job(jobId)).suspended?.waits;
   await expect.poll(waitsOf, { timeout: 20_000 }).toMatchObject([{ name: "checked" }]);
   await skein.client.cancelJob(jobId);
-  const retry = await skein.job(jobId).retry();
+  const retry = await skein.job(jobId).retry({ force: true });
   await skein.client.sendEvent(retry.id, "checked");
   const outcomes = [
     { state: "succeeded", value: 2 },

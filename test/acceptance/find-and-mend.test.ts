@@ -80,10 +80,10 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       await page.goto(`${dashboard.cluster.url}/jobs/${film}`);
       await page.getByRole("button", { name: "Retry 10 tasks" }).click();
       await page.getByText("Retry of").waitFor();
-      expect((await cli(`job retry ${film}`)).stderr).toMatch(/retries 10 tasks/);
+      expect((await cli(`job retry ${film}`)).stderr).toContain("has already been retried");
       const { items } = await dashboard.client.jobs();
       const retries = items.filter(({ retryOf }) => retryOf === film);
-      expect(retries.map(({ tasks }) => tasks)).toEqual([10, 10]);
+      expect(retries.map(({ tasks }) => tasks)).toEqual([10]);
     });
 
     test("a flood is cancelled at once, although its count has changed", async () => {

@@ -109,7 +109,7 @@ describe("a once step in which 0.10.0 was killed", () => {
     expect(await effectsOf("caught")).toEqual(["wired"]);
   });
 
-  test("runs again only in a retry by id that starts over", async () => {
+  test("runs again only in a forced retry that starts over", async () => {
     const job = site.jobs.job("wire", "retried");
     await expect(job.result(patient)).rejects.toThrow(unknown);
     expect(await site.jobs.where({ task: "wire" }).retry({ fromStart: true })).toMatchObject({
@@ -119,7 +119,7 @@ describe("a once step in which 0.10.0 was killed", () => {
     await job.retry();
     await expect(job.result(patient)).rejects.toThrow(unknown);
     expect(await effectsOf("retried")).toEqual(["wired"]);
-    await job.retry({ fromStart: true });
+    await job.retry({ fromStart: true, force: true });
     await job.result(patient);
     expect(await effectsOf("retried")).toEqual(["wired", "wired"]);
   });

@@ -329,7 +329,7 @@ export class JobWriter {
     if ("incomplete" in job)
       return new SkeinError("conflict", message, { hint: incompleteJob("conflict", job).hint });
     return new SkeinError("conflict", message, {
-      hint: `\`skein job retry ${id}\`, or \`skein.job("${id}").retry()\`, reruns the tasks that did not succeed, and \`results({ whole: true })\` on the new job returns all results. Use a new key to submit everything again.`,
+      hint: `\`skein job retry ${id} --force\`, or \`skein.job("${id}").retry({ force: true })\`, reruns the tasks that did not succeed, and \`results({ whole: true })\` on the new job returns all results. Use a new key to submit everything again.`,
     });
   }
 

@@ -214,7 +214,7 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
     await job.cancel();
     await expect.poll(ledger).toContain("aborted");
     await touch("charged");
-    await job.retry();
+    await job.retry({ force: true });
     await job.result();
     expect(await ledger()).toEqual(["charge", "aborted", "ship"]);
   });

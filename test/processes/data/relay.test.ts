@@ -184,7 +184,9 @@ describe("on several machines", () => {
     await client.job(cancelled.id, { waitMs: 60_000 });
     await client.freeResults(cancelled.id);
     await expect.poll(() => client.payload(small.hash).catch(() => "gone"), patient).toBe("gone");
-    await expect(client.retryJob(cancelled.id)).rejects.toThrow(/small.fq of job \w+ is no longer/);
+    await expect(client.retryJob(cancelled.id, { force: true })).rejects.toThrow(
+      /small.fq of job \w+ is no longer/,
+    );
   });
 
   test("a download is exact although bits have flipped on one disk", async () => {

@@ -164,7 +164,7 @@ function stillOwed(id: string, [first]: readonly OwedUndoView[]): SkeinError {
   );
 }
 
-/** A job that was submitted with its code may have any number of retries, but a bulk retry must be safe to repeat. */
+/** Until 0.11.0, the retry of a job that was submitted with its code did not mark that job. */
 export async function hasRetry({ master }: ApiContext, { id }: Match): Promise<boolean> {
   const terms = [fieldIs("retryOf", id)];
   const [newest] = (await master.archive.jobs({ terms, order: "newest", limit: 1 })).items;

@@ -60,10 +60,11 @@ test("the same key in another trace is the same job", async () => {
 
 test("a retry is of the trace of its own request", async () => {
   const worker = await world.register();
-  const job = await submitted({ traceparent });
-  await world.work(worker, job, () => ({ code: 1, text: "{}" }));
-  const retry = (headers: Record<string, string>) =>
-    world.post(`/v1/jobs/${job}/retry`, {}, { headers });
+  const retry = async (headers: Record<string, string>) => {
+    const job = await submitted({ traceparent });
+    await world.work(worker, job, () => ({ code: 1, text: "{}" }));
+    return world.post(`/v1/jobs/${job}/retry`, {}, { headers });
+  };
   expect(told((await retry({})).json["id"] as string)?.traceparent).toBe(undefined);
   const traced = await retry({ traceparent: other });
   expect(told(traced.json["id"] as string)?.traceparent).toBe(other);

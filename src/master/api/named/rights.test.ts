@@ -30,7 +30,7 @@ async function tryAll(who: Holder, path: string, job = id): Promise<string[]> {
   const answers = [
     await world.call("PATCH", path, { ...who, body: '{"priority": 1}' }),
     await world.post(`${path}/cancel`, {}, who),
-    await world.post(`${path}/retry`, {}, who),
+    await world.post(`${path}/retry`, { force: true }, who),
     await world.call("DELETE", `/v1/jobs/${job}`, who),
   ];
   return answers.map(({ status, json }) => (status < 300 ? "done" : String(json["code"])));

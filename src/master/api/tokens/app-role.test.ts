@@ -254,7 +254,7 @@ describe("a session", () => {
     );
     await world.post(`/v1/jobs/${waiting}/cancel`);
     expect(await register()).toBeUndefined();
-    const retried = await world.post(`/v1/jobs/${waiting}/retry`, {}, shop.bank);
+    const retried = await world.post(`/v1/jobs/${waiting}/retry`, { force: true }, shop.bank);
     expect(said(retried)).toMatch(/^403 .* no longer belongs to app bank/);
     expect(said(await world.post("/v1/schedules/wages/run", {}))).toMatch(
       /no longer belongs to app bank/,

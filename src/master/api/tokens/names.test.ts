@@ -74,10 +74,12 @@ describe("a person", () => {
   });
 
   test("still owns a retired job, but not an operator's retry of it", async () => {
-    const job = await submitAs(world, ana);
-    await world.post(`/v1/jobs/${job}/cancel`, {}, ana);
-    world.retire(job);
-    const retry = (who: Holder) => world.post(`/v1/jobs/${job.slice(0, 8)}/retry`, {}, who);
+    const retry = async (who: Holder) => {
+      const job = await submitAs(world, ana);
+      await world.post(`/v1/jobs/${job}/cancel`, {}, ana);
+      world.retire(job);
+      return world.post(`/v1/jobs/${job.slice(0, 8)}/retry`, { force: true }, who);
+    };
     expect((await retry(ci)).status).toBe(403);
     expect((await retry(ana)).json["by"]).toBe("ana");
     expect((await retry(olga)).json["by"]).toBe("olga");

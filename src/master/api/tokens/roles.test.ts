@@ -324,6 +324,8 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/jobs:cancel": json({ filter: "by:sam" }),
     "POST /v1/jobs:delete": json({ filter: "by:sam" }),
     "POST /v1/jobs:release": json({ filter: "by:sam" }),
+    "POST /v1/jobs/:job/retry": json({ force: true }),
+    "POST /v1/tasks/:task/jobs/:id/retry": json({ force: true }),
     "POST /v1/jobs:retry": json({ filter: "by:sam" }),
     "PATCH /v1/queues/:queue": json({ weight: 7 }),
     "PATCH /v1/services/:service": json({ concurrency: 7 }),

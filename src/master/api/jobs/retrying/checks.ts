@@ -60,7 +60,9 @@ export async function planAndCheck(
   const tasks = await tasksToRetry(master, source, request);
   const lineage = await loadForRetry(master, source);
   const isOfUndo = ancestorsOf(lineage).some(({ isAboveUndo }) => isAboveUndo);
-  const mode = isOfUndo ? modeOfUndo(request) : request.mode;
+  // With new keys, an undo or its child would refund twice.
+  const keepsKeys = isOfUndo && request.mode.kind === "fromStart";
+  const mode: RetryMode = keepsKeys ? { kind: "fromStart", keepsKeys } : request.mode;
   // The job that a repeat resumes has passed these checks, and may have begun to retry the children.
   if (request.isRepeat)
     return { plan: await planRetry(master, source, tasks, mode), mode, risks: [] };
@@ -137,11 +139,11 @@ export function judgeRetry(
   lineage: Lineage,
   request: RetryChecks,
 ) {
-  const { mode, isBulk, actor } = request;
+  const { mode, actor } = request;
   const { refusal, isOwed, risks } = verdict(lineage, {
     kind: "retry",
     startsOver: mode.kind === "fromStart",
-    overridesCancel: !isBulk && (mode.kind === "fromStart" || mode.kind === "from"),
+    overridesCancel: mode.kind === "fromStart" || mode.kind === "from",
     askedBy: actor?.pass?.job,
   });
   const lost = master.loop.peek((state) => lostRetryWarning(state, source));
@@ -177,13 +179,6 @@ function commandOf(
   if (mode.kind === "resume") return command;
   if (mode.kind !== "from") return `${command} ${again ? "--again" : "--from-start"}`;
   return `${command} --from ${shellWord(mode.from)}${mode.later ? ` --later ${mode.later}` : ""}`;
-}
-
-/** With new keys, an undo or its child would refund twice. */
-function modeOfUndo({ mode, isBulk }: RetryChecks): RetryMode {
-  if (mode.kind !== "fromStart") return mode;
-  // In a bulk retry, the flag is meant for the undone jobs that the same filter matches.
-  return isBulk ? { kind: "resume" } : { ...mode, keepsKeys: true };
 }
 
 /** The only task of a named job may run again however it ended. */

@@ -208,7 +208,7 @@ describe("after a handled error", () => {
     expect(await recordsOf((await retry(id)).id)).toBe("exhausted log, error log, value a");
   });
 
-  test("a held task that would run a sibling is retried only with force", async () => {
+  test("the retry of a held task needs force to run a sibling", async () => {
     const id = await trip("mail", [mail, made("exhausted", "hotel", "")], { onFailure: "ask" });
     const retryTask = async (body: object) =>
       (await world.post(`/v1/jobs/${id}/tasks/0/retry`, body)).json;
