@@ -69,11 +69,11 @@ export const enqueuedJobSchema = z
   } satisfies Record<OptionName, z.ZodType>)
   .partial()
   .extend({
-    task: name,
     seed: name.optional().meta({
       description:
         "Set by workers, and never used for other work. A job with the same task, id and seed has the same step keys.",
     }),
+    task: name,
   });
 
 const enqueuedSchema = z.object({
