@@ -110,6 +110,8 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
     steppedTasks: (job) => read((archive) => archive.steppedTasks(job)),
     endedTasks: (job, query) => read((archive) => archive.endedTasks(job, query)),
+    endedInOrder: (job, query) => read((archive) => archive.endedInOrder(job, query)),
+    results: (job, query) => read((archive) => archive.results(job, query)),
     inputs: (job, first, count) => read((archive) => archive.inputs(job, first, count)),
     timelineAfter: (after, limit) => now().timelineAfter(after, limit),
     async callerJobs(callers) {
