@@ -1,7 +1,7 @@
 // Decides which errors are of one kind. People retry a kind as a whole, so a declined payment must never share one
 // with an outage. Only what identifies a job's subject is ignored, and text that could be a code is kept.
 
-import { endReason, type TaskError } from "../../../protocol/model.ts";
+import { causePrefix, endReason, type TaskError } from "../../../protocol/model.ts";
 import { storedBit } from "../../../protocol/outcome-block.ts";
 import { firstLine } from "./error-message.ts";
 
@@ -27,7 +27,7 @@ export function describeError(code: number, value: Uint8Array | null): Described
   const name = error.name?.slice(0, nameCharsMax) ?? null;
   const whole = oneLine(error.message ?? text);
   const codes = Object.entries(error.fields ?? {}).filter(([field]) => codeField.test(field));
-  const causes = Array.from(error.stack?.matchAll(causeLine) ?? [], ([line]) => line);
+  const causes = error.stack?.split("\n").filter((line) => line.startsWith(causePrefix)) ?? [];
   const lastLine = error.tail?.trimEnd().split("\n").at(-1);
   const context = [...causes, ...(lastLine ? [lastLine] : [])].map(oneLine);
   const newCodes = codes.filter(([, one]) => !whole.includes(String(one)));
@@ -43,8 +43,6 @@ export function describeError(code: number, value: Uint8Array | null): Described
 }
 
 const codeField = /(?:code|status|state|type|errno)$/i;
-/** A worker appends the causes to the stack. */
-const causeLine = /^caused by: .*/gm;
 
 function parse(value: Uint8Array | null): Partial<TaskError> {
   try {

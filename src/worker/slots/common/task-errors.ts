@@ -5,16 +5,13 @@ import { inspect } from "node:util";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
 import { redact, redactField } from "../../../protocol/data/redact.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { TaskError } from "../../../protocol/model.ts";
+import { causePrefix, type TaskError } from "../../../protocol/model.ts";
 import { processMask } from "./process-secrets.ts";
 
 const hintCharsMax = 1_000;
 const inspectOptions = { depth: 2, breakLength: Infinity };
 /** Such a text is truncated later anyway, and a much longer one could not even be converted to JSON. */
 const textCharsMax = 4 * limits.errorBytesMax;
-
-/** Begins the line of each cause in a stack. */
-export const causePrefix = "caused by: ";
 
 export function errorJson(given: TaskError): string {
   // Skein's own messages may quote user code, such as a schema's issues.
