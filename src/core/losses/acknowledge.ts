@@ -57,9 +57,11 @@ export function findLosses(
   const { known } = state.losses;
   // A trouble that began below level 11 has no loss.
   const troubles = [...state.troubles.values()].filter(({ name }) => name === lossTrouble);
+  // A statement about retries often follows the acknowledgement, but says nothing about the spans of past losses.
+  const latest = retries ? known.at(-1) : undefined;
   const batches = new Set([
     ...known.flatMap((loss) =>
-      batch !== "all" || retries || !loss.isAcknowledged ? loss.batch : [],
+      batch !== "all" || loss === latest || !loss.isAcknowledged ? loss.batch : [],
     ),
     ...troubles.map(({ about }) => Number(about)),
   ]);

@@ -192,13 +192,23 @@ describe("an earlier job", () => {
       [before, during, after].map((job) => !!lossHidingRetry(cluster.state, job, job.endedWall));
     cluster.cancel(before);
     cluster.loseAt().cancel(during);
-    expect(isHidden().slice(0, 2)).toEqual([false, false]);
+    expect(isHidden().slice(0, 2)).toEqual([true, true]);
     cluster.acknowledge({ queue: "q" });
     cluster.wait(10);
     cluster.cancel(after);
     expect(isHidden()).toEqual([true, true, false]);
     cluster.acknowledge({ retries: true });
     expect([isHidden(), cluster.state.troubles.size]).toEqual([[false, true, false], 1]);
+  });
+
+  test("stays refused for a past loss when the retries of a later one are ruled out", () => {
+    const cluster = new LossCluster();
+    const job = cluster.submit();
+    cluster.cancel(job);
+    cluster.loseAt().acknowledge();
+    cluster.loseAt(9).acknowledge();
+    cluster.acknowledge({ retries: true });
+    expect(lossHidingRetry(cluster.state, job, job.endedWall)?.batch).toBe(7);
   });
 });
 

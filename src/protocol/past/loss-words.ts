@@ -2,6 +2,9 @@
 
 import type { LossView } from "./incident-routes.ts";
 
+/** A hint may be pasted unread, and the acknowledgement itself would repeat the work of the lost span. */
+export const lossHint = "skein journal acknowledge --dry-run";
+
 /** What a suspended task waits for if it has no open waits. */
 export const lossWait = "the acknowledgement of a loss";
 
@@ -20,4 +23,4 @@ export function partOfText({ partOf }: LossView["items"][number]): string {
 }
 
 export const endedJobsNote =
-  "Failed and cancelled jobs are not listed, but may have been retried in the lost span. After the acknowledgement, their retries are refused until you have ruled that out.";
+  "Failed and cancelled jobs are not listed, but may have been retried in the lost span. Their retries are refused until you have ruled that out.";

@@ -79,6 +79,10 @@ async function run(asked: number | "all", options: Options, cli: Cli): Promise<v
       `${ok} The loss is acknowledged, which releases ${plural(jobs.length, "job")}${where}.`,
     );
   else {
+    if (jobs.length > 0)
+      cli.say(
+        "End the jobs that ran in the lost span with `skein task mark JOB succeeded`, because a cancel would run their undos. Then repeat this command without --dry-run.",
+      );
     cli.say(endedJobsNote);
     cli.say(`The loss holds back ${plural(jobs.length, "job")}${where}. Nothing was changed.`);
   }

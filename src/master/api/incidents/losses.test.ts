@@ -3,6 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { lossAt } from "../../../core/losses/losses.fixture.ts";
 import { propose } from "../../deciding/loop/propose.ts";
+import { ofLosses } from "../../health/troubles/of-losses.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { fail, viewOf } from "../jobs/flow-world.fixture.ts";
 
@@ -45,15 +46,23 @@ test("the jobs that are held back are listed and released by queue, without a ba
   expect(await listed()).toEqual({ batch: 0, items: [], next: null });
 });
 
-test("a job that the acknowledgement did not list is not retried until lost retries are ruled out", async () => {
+test("a job that a loss does not list is not retried until lost retries are ruled out", async () => {
   await world.register("w1");
   const id = await world.submit([1]);
   await fail(world, id);
   await lose();
-  await acknowledge();
   const retry = async () => (await world.post("/v1/jobs:retry", { ids: [id] })).json["items"];
   const message = expect.stringContaining("acknowledge 7 --retries");
   expect(await retry()).toMatchObject([{ ok: false, message }]);
+  await acknowledge();
+  expect(await retry()).toMatchObject([{ ok: false, message }]);
   await acknowledge({ retries: true });
   expect(await retry()).toMatchObject([{ ok: true }]);
+});
+
+test("the status suggests listing the jobs, because releasing them unchecked repeats their work", async () => {
+  await lose();
+  expect(world.master.loop.peek(ofLosses)).toMatchObject([
+    { hint: "skein journal acknowledge --dry-run" },
+  ]);
 });

@@ -6,6 +6,7 @@ import type { Election, State } from "../../../core/state.ts";
 import { lossTrouble, type Trouble } from "../../../core/troubles/trouble.ts";
 import type { StorageIdentity } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { lossHint } from "../../../protocol/past/loss-words.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
 
 const copied = "the data directory was copied, restored or moved to another disk";
@@ -64,6 +65,6 @@ function troubleAt(
   const end = sentenceTime(Math.ceil(untilWall / 1_000) * 1_000);
   const span =
     fromWall === undefined ? `before ${end}` : `between ${sentenceTime(fromWall)} and ${end}`;
-  const [text, hint] = [`Changes made ${span} ${verdict}.`, "skein journal acknowledge"];
+  const [text, hint] = [`Changes made ${span} ${verdict}.`, lossHint];
   return { name: lossTrouble, about: String(batch), level: "bad", text, hint, facts, since };
 }

@@ -19,6 +19,7 @@ import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { count, lasting, plural, shortId } from "../../../protocol/text.ts";
+import { lossHint } from "../../../protocol/past/loss-words.ts";
 import type { StallLevel } from "../progress/line-clocks.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./of-owners.ts";
@@ -77,7 +78,7 @@ const byRestore: Stop = {
 const byLoss: Stop = {
   kind: "loss",
   what: "does not run until a loss of batches is acknowledged.",
-  hint: "skein journal acknowledge",
+  hint: lossHint,
 };
 
 /** Returns a function that says why a schedule has stopped, if it has. */

@@ -41,6 +41,7 @@ import { forgetStore } from "../../../core/store/change.ts";
 import { addLoss } from "../../../core/losses/apply.ts";
 import { lossTrouble, type Trouble } from "../../../core/troubles/trouble.ts";
 import { systemClock } from "../../../lib/clock.ts";
+import { lossHint } from "../../../protocol/past/loss-words.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 
 export interface RestoreOptions {
@@ -155,9 +156,8 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
 function troubleOfRestore({ index, wall: fromWall }: State, untilWall: number): Trouble {
   const about = String(index + 1);
   const text = `Changes made after ${sentenceTime(fromWall)} were lost: the cluster was restored from a backup.`;
-  const hint = "skein journal acknowledge";
   const facts = { witness: "skein restore", leader: "", fromWall, untilWall };
-  return { name: lossTrouble, about, level: "bad", text, hint, facts, since: untilWall };
+  return { name: lossTrouble, about, level: "bad", text, hint: lossHint, facts, since: untilWall };
 }
 
 function ownersOf({ jobs, schedules, hooks }: State): string[] {

@@ -9,7 +9,7 @@ export function lostRetryWarning(
 ): string | undefined {
   const loss = job.ended !== null && lossHidingRetry(state, job, Date.parse(job.ended));
   if (!loss) return undefined;
-  const unlisted = `The acknowledgement of the loss at batch ${loss.batch} did not list this job, which had ended. If it ran or was retried in the lost span, a retry repeats that work, including steps with \`once\`.`;
+  const unlisted = `This job has ended, so it is not listed for the loss at batch ${loss.batch}. If it ran or was retried in the lost span, a retry repeats that work, including steps with \`once\`.`;
   if (Date.parse(job.ended ?? "") > loss.untilWall) return unlisted;
   return `${unlisted} If no job was retried there, say so with \`skein journal acknowledge ${loss.batch} --retries\`.`;
 }

@@ -429,7 +429,7 @@ describe("in generated histories", () => {
   const moves = fc.constantFrom("submit", "fail", "lose", "acknowledge");
 
   test.for(fc.sample(fc.array(moves, { minLength: 8, maxLength: 14 }), 20).map((all) => ({ all })))(
-    "a bulk retry refuses exactly the jobs that an acknowledgement did not list: %j",
+    "a bulk retry refuses exactly the jobs that a loss has not listed: %j",
     async ({ all }) => {
       const [unfinished, ended, unlisted] = [[] as string[], [] as string[], new Set<string>()];
       /** By batch, the jobs that existed at each loss that awaits its acknowledgement. */
@@ -448,6 +448,7 @@ describe("in generated histories", () => {
           for (const id of exposed) if (ended.includes(id)) unlisted.add(id);
         }
       }
+      for (const id of [...losses.values()].flat()) unlisted.add(id);
       for (const id of ended)
         expect((await retryInBulk(id, { dryRun: true }))?.ok, id).toBe(!unlisted.has(id));
     },
