@@ -305,6 +305,13 @@ describe("a recovery", () => {
       expect((await ask(selection)).items).toMatchObject([{ id, ok: false, hint }]);
   });
 
+  test("leaves a job that was marked as failed, as it does a cancelled one", async () => {
+    const id = await enqueue("mail", { delay: "1h" });
+    await world.post(`/v1/jobs/${id}/tasks/0/mark`, { state: "failed" });
+    const hint = expect.stringContaining("--force");
+    expect((await ask(all)).items).toMatchObject([{ id, ok: false, cancelled: true, hint }]);
+  });
+
   test("does not revive a held job that is cancelled after the preview", async () => {
     const id = await world.submit([1], {}, { onFailure: "ask" });
     await fail(world, id);

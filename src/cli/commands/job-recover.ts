@@ -146,7 +146,7 @@ async function show(recovery: Recovery, options: RecoverOptions, cli: Cli): Prom
   }
   if (countsCancelled)
     cli.say(
-      `${cli.err.symbols.warn} ${count(cancelled)} jobs were cancelled. To run them anyway, pipe their ids into \`skein job retry - --force\`.`,
+      `${cli.err.symbols.warn} ${count(cancelled)} jobs were cancelled or marked. To run them anyway, pipe their ids into \`skein job retry - --force\`.`,
     );
   if (note !== undefined) cli.say(note);
   const isClean =

@@ -11,11 +11,6 @@ export function stoppedText({ reason, said }: Stopped): string {
   return said === undefined ? text : `${text}: ${said}`;
 }
 
-/** The archive stores only this text, and a cancelled job ends as failed if any of its tasks has failed. */
-export function saysCancelled(stopped: string | null): boolean {
-  return stopped?.startsWith(textOf(endReasons.cancelled.code)) === true;
-}
-
 function textOf(reason: number): string {
   const { name, text } = endReason(reason);
   if (name === "cancelled") return "it was cancelled by a user";

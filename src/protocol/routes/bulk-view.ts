@@ -44,7 +44,7 @@ export const bulkSchema = lazyObject(() => ({
       warnings: z.array(z.string()).optional(),
       /** For a retry: a task of the job has an undo, so that task can only start over. */
       undone: z.literal(true).optional(),
-      /** For a retry: it is skipped because a person has cancelled the job. */
+      /** For a retry: it is skipped because a person has cancelled or marked the job. */
       cancelled: z.literal(true).optional(),
       /** For a retry: the undos that must succeed before the job is retried. For an undo, they include its own latest run. */
       undos: z.array(owedUndoSchema).optional(),

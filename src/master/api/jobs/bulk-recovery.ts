@@ -1,7 +1,6 @@
 // Decides whether a bulk retry may take one job, and reports what the client of a recovery needs to know about it (I21).
 // A bulk retry never forces, so whatever the lineage's verdict refuses is left too.
 
-import { saysCancelled } from "../../../core/explain/stopped.ts";
 import { orderedKeyOf } from "../../../core/settling/ordered-keys.ts";
 import { undoBackoffMs } from "../../../core/undos/wake.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -38,15 +37,7 @@ export async function withFindings(
   const job = await seeJob(context, match.number, jobView, viewOfRow);
   const { id, number, callerId, tenant, ended, undoOf } = job;
   const undone = ended !== null && (await hasUndo(master, number));
-  const isCancelled =
-    ended !== null && Boolean(job.cancelledAfterFailure ?? saysCancelled(job.reason));
-  const about = {
-    number,
-    callerId,
-    tenant,
-    ...(undone && { undone }),
-    ...(isCancelled && { cancelled: isCancelled }),
-  };
+  const about = { number, callerId, tenant, ...(undone && { undone }) };
   const how = { isBulk: true, restartUndone: restartUndone && undone };
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
   if (ended === null && !undoOf) return { ...(await tried(match, () => act(how))), ...about };
@@ -56,8 +47,6 @@ export async function withFindings(
   const parent = parentOf(lineage);
   const item = await tried(match, async () => {
     if (parent !== undefined) throw isChild(id, parent);
-    if (isCancelled && !stored.incomplete)
-      throw wasCancelled(id, job.cancelledAfterFailure !== undefined);
     await checkUpstream(context, stored);
     if (fromStart && !undone && !undoOf) await checkNothingRecorded(context, stored);
     const mayResume = !undone || restartUndone;
@@ -71,9 +60,12 @@ export async function withFindings(
   // No bulk retry will take these jobs, so no other job should wait for them.
   const isInLine = !undoOf && parent === undefined && lineage.job.successor === undefined;
   const heldKey = isInLine ? orderedKeyOf(stored.spec) : undefined;
+  // A decision about one of several tasks does not mean that nobody wants the others.
+  const isOfAll = job.tasks === 1 || job.reason !== null || job.cancelledAfterFailure;
   return {
     ...item,
     ...about,
+    ...(!item.ok && lineage.job.decision && isOfAll && { cancelled: true }),
     ...(parent !== undefined && { parent }),
     ...(heldKey !== undefined && { heldKey }),
     ...(undos.length > 0 && { undos }),
@@ -122,13 +114,6 @@ function isChild(id: string, parent: string): SkeinError {
   });
 }
 
-function wasCancelled(id: string, isLate: boolean): SkeinError {
-  const message = `Job ${id} was cancelled${isLate ? " after it had failed" : ""}.`;
-  return new SkeinError("conflict", message, {
-    hint: `To run it anyway, use \`skein job retry ${shortId(id)} --force\`.`,
-  });
-}
-
 /** A retry depends on the same jobs as its original, even if those have been retried. */
 async function checkUpstream(context: ApiContext, { id, spec }: JobJson): Promise<void> {
   const needed = spec.after.filter(({ mode, on }) => mode === "all" && on !== "ended");
@@ -164,7 +149,7 @@ function stillOwed(id: string, [first]: readonly OwedUndoView[]): SkeinError {
   );
 }
 
-/** Until 0.11.0, the retry of a job that was submitted with its code did not mark that job. */
+/** Until 0.11.0, the retry of a job that was submitted with its code did not set `retriedBy`. */
 export async function hasRetry({ master }: ApiContext, { id }: Match): Promise<boolean> {
   const terms = [fieldIs("retryOf", id)];
   const [newest] = (await master.archive.jobs({ terms, order: "newest", limit: 1 })).items;
