@@ -2,6 +2,7 @@ import { expect, test, vi } from "vitest";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import { undoneFor } from "./old-bundles.ts";
 import { undoneTask } from "./undone-task.ts";
+import type { StepRecord } from "../../../protocol/model/steps.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 const reader = {
@@ -59,4 +60,21 @@ test.each([
   const { mayHaveRun } = await undoneTask(work, reader);
   expect(mayHaveRun("wire")).toBe(expected);
   expect(() => mayHaveRun(undefined as never)).toThrow(SkeinError);
+});
+
+test("a step that could not have run stays so after a deploy, although the task's attempt has left no record of its code", async () => {
+  const end = { state: "cancelled", error: { name: "cancelled", message: "" } } as const;
+  const work = { origin: { seed: "a", task: 0 }, ...end, records: [] };
+  const records: StepRecord[] = [];
+  const noteQuestion = (name: string) => records.push({ type: "skipped", name, value: "asked" });
+  const own = { records, noteQuestion };
+  const first = await undoneTask(
+    { ...work, evidence: { steps: [], gaps: [] } },
+    { ...reader, own },
+  );
+  expect(first.mayHaveRun("wire")).toBe(false);
+
+  const evidence = { steps: [], gaps: [{ code: "", once: [] }] };
+  const replay = await undoneTask({ ...work, evidence }, { ...reader, code: "newer.a.a", own });
+  expect([replay.mayHaveRun("wire"), replay.mayHaveRun("mail")]).toEqual([false, true]);
 });

@@ -59,42 +59,43 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
   const renames = new Renames(reader.changes, records);
   const byCurrentName = <Value>(entries: Iterable<[string, Value]>) =>
     Object.fromEntries(Array.from(entries, ([name, value]) => [renames.currentName(name), value]));
-  const askerOf = askers(reader);
+  const mayHaveRun = answers(reader, evidence);
   const undone = {
     state,
     error,
     values: byCurrentName(values),
     children: byCurrentName(children),
-    mayHaveRun: (name: string) => mayHaveRun(renames.recordedName(name), evidence, askerOf),
+    mayHaveRun: (name: string) => mayHaveRun(renames.recordedName(name)),
     keyOf: (name: string) => checkedKey(origin, renames.recordedName(name)),
   };
   return Object.defineProperties(checkMethods(undone, undoneSignatures), removedMembers("undone"));
 }
 
-/** Returns the code that first asked about a step. A replay after a deploy must get the same answer, or it would diverge. */
-function askers({ code, own }: Reader): (step: string) => string {
+/** Builds `mayHaveRun`. A replay after a deploy must get the same answer, or it would diverge. */
+function answers({ code, own }: Reader, evidence: StepEvidence | undefined) {
   const notes = own?.records.filter(({ type, value }) => type === "skipped" && value === "asked");
   const known = new Map(notes?.map(({ name, call }) => [name, call?.code]));
-  return (step) => {
-    const name = `skein.asked/${step}`.slice(0, limits.stepNameCharsMax);
+  /** Returns the code that first made this note. */
+  const note = (name: string) => {
     if (!known.has(name)) {
       known.set(name, code);
       own?.noteQuestion(name);
     }
     return known.get(name) ?? code;
   };
-}
-
-/** The step has `once` in the undo's own code, so an attempt of that code cannot have run it without a record (Q30). */
-function mayHaveRun(
-  name: string,
-  evidence: StepEvidence | undefined,
-  askerOf: (step: string) => string,
-): boolean {
-  checkStepName(name);
-  if (!evidence || evidence.steps.includes(name)) return true;
-  const own = evidence.gaps.length > 0 ? askerOf(name) : "";
-  return evidence.gaps.some(({ code, once }) => !isSameCode(code, own) && !once.includes(name));
+  return (step: string): boolean => {
+    checkStepName(step);
+    if (!evidence || evidence.steps.includes(step)) return true;
+    const nameOf = (kind: string) => `skein.${kind}/${step}`.slice(0, limits.stepNameCharsMax);
+    // An attempt without records counts as the undo's own code only until another version asks.
+    if (known.has(nameOf("cleared"))) return false;
+    // The step has `once` in the undo's own code, so an attempt of that code cannot have run it without a record (Q30).
+    const mayHaveRun = evidence.gaps.some(
+      (gap) => !isSameCode(gap.code, note(nameOf("asked"))) && !gap.once.includes(step),
+    );
+    if (!mayHaveRun) note(nameOf("cleared"));
+    return mayHaveRun;
+  };
 }
 
 /** A deletion is permanent, so failing here would also prevent the rest of the undo. */
