@@ -366,7 +366,7 @@ function describeRest(state: State): string {
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
     ...[...state.apps.values()].map(describeApp),
     ...state.removedUndos,
-    ...state.onceTasks,
+    ...state.oldOnceTasks,
     ...[...state.hooks.values()].map(describeHook),
     ...[...state.troubles].map(([key, { since }]) => [key, since]),
   ]);

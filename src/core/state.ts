@@ -21,7 +21,7 @@ import type { KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
-import type { JobSteps, OnceUse, TaskSteps } from "./steps/steps.ts";
+import type { JobSteps, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
 import type { Losses } from "./losses/loss.ts";
@@ -86,8 +86,8 @@ export interface State {
   readonly apps: Map<string, App>;
   /** By task name: the last wall-clock time at which a dropped version with its undo had a worker. */
   readonly removedUndos: Map<string, number>;
-  /** The tasks whose jobs have ever begun a step with `once`. It outlasts their records (Q25). */
-  readonly onceTasks: Map<string, OnceUse>;
+  /** Empty from level 12 on (see masters/old-once-tasks.ts). */
+  readonly oldOnceTasks: Map<string, "own" | "below">;
   readonly services: Map<string, Service>;
   readonly schedules: Map<string, Schedule>;
   readonly hooks: Map<string, Hook>;
@@ -827,7 +827,7 @@ export function createState(journalId: string): State {
     names: new Map(),
     apps: new Map(),
     removedUndos: new Map(),
-    onceTasks: new Map(),
+    oldOnceTasks: new Map(),
     services: new Map(),
     schedules: new Map(),
     hooks: new Map(),

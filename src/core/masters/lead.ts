@@ -21,6 +21,7 @@ import { emit, type Turn } from "../turn.ts";
 import { levelRaise } from "./feature-level.ts";
 import { carryHoldersOver } from "../data/holders.ts";
 import { slotsMaxOf } from "../workers/register.ts";
+import { forgetsOnceTasks } from "./old-rules.ts";
 
 type LeadingEntry =
   | Elected
@@ -44,6 +45,7 @@ export function applyLeading(state: State, entry: LeadingEntry, effects: Effect[
     case "featureLevel":
       carryHoldersOver(state, entry.level);
       state.featureLevel = entry.level;
+      if (forgetsOnceTasks(state)) state.oldOnceTasks.clear();
       for (const worker of state.workers.values()) worker.slotsMax = slotsMaxOf(state, worker.info);
       return;
     case "snapshotTaken":

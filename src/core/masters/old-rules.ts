@@ -111,5 +111,10 @@ export const mutesTaskDownOfHooks = from(11);
 /** A schedule's run that has timed out is not progress. */
 export const countsRunTimeouts = from(11);
 
-/** A loss of batches holds back the steps with `once` of earlier jobs. */
+/** The state records a loss of batches, which holds back earlier jobs. Before, it was only a trouble. */
 export const holdsBackAfterLoss = from(11);
+
+// ── level 12 ─────────────────────────────────────────────────────────────────────────────
+
+/** The state no longer lists the tasks that use `once`. */
+export const forgetsOnceTasks = from(12);

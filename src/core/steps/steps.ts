@@ -57,9 +57,6 @@ export interface ManySteps {
   readonly undos: Record<UndoStatus["kind"], number>;
 }
 
-/** Where the jobs of a task have begun steps with `once`: only in their own functions, or also in their descendants. */
-export type OnceUse = "own" | "below";
-
 /** Appends records to those of a task. */
 export interface StepsAdded {
   readonly kind: "stepsAdded";
