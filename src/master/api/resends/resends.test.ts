@@ -227,6 +227,16 @@ describe("without room for keys", () => {
     ]);
   });
 
+  test("deletions leave room for new jobs, and a job that is five minutes old needs none", async () => {
+    const path = `/v1/jobs/${(await enqueue([a])())[0]?.jobId}`;
+    fill(0.8);
+    expect(await request("DELETE", path)()).toMatchObject(overloaded);
+    expect(await enqueue([{}])()).toMatchObject([{ created: true }]);
+    const later = world.clock.wall() + limits.receiptMs + 1_000;
+    vi.spyOn(world.clock, "wall").mockReturnValue(later);
+    expect(await request("DELETE", path)()).toMatchObject({ jobs: 1 });
+  });
+
   test("a change to a job is refused later than a new job, and before it has an effect", async () => {
     const jobId = (await enqueue([a])())[0]?.jobId;
     fill(1.05);

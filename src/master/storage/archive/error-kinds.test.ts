@@ -72,6 +72,10 @@ test("the detailed text shows what tells two equal messages apart", () => {
   ]);
 });
 
+test("a field that has no text is ignored", () => {
+  expect(described(declined({ code: { toString: 1 } })).detailed).toBe("Your card was declined.");
+});
+
 test.each([null, "", "null", "\u0001hash", '{"message":7,"stack":[]}'])(
   "the value %j is described by its end reason",
   (value) => {
