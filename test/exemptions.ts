@@ -59,6 +59,8 @@ export const exemptions = {
     "reference/apps.md",
     "This discards the call, its nested steps and children, and everything that followed its outcome except events.",
   ],
+  forced: ["reference/apps.md", "TODO"],
+  "decided by a person": ["reference/apps.md", "TODO"],
   "caught error": [
     "reference/apps.md",
     "A retry replays the final errors, and the waits that timed out.",
@@ -75,17 +77,9 @@ export const exemptions = {
     "reference/backups.md",
     "If their task is known to use `once`, bulk retries and recoveries refuse them from then on.",
   ],
-  "once repeated by id": [
-    "reference/apps.md",
-    "Once such a step has begun, only a retry by id with `--from`, `--from-start` or `--again` runs it again.",
-  ],
   "once refused in bulk": [
     "reference/apps.md",
     "A bulk retry or a recovery that would start the job over | It refuses the job.",
-  ],
-  "superseded job retried by id": [
-    "reference/jobs.md",
-    "A bulk retry also skips the following jobs. A retry by id runs them, with a warning.",
   ],
   "retry joins the line": [
     "reference/jobs.md",
@@ -121,10 +115,6 @@ export const exemptions = {
   "begun is incomplete": [
     "reference/steps.md",
     "`begun` lists only the recorded starts that were not withdrawn, so a name's absence there proves nothing.",
-  ],
-  "unreported loss": [
-    "reference/events.md",
-    "There is no witness if all processes were stopped before the loss",
   ],
 
   // The cluster

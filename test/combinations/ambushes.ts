@@ -3,8 +3,9 @@
 
 import { restart, rollOut } from "./cluster-operations.ts";
 import { has } from "./customers.ts";
-import { isUnfinished, type Desk, type World } from "./desk.ts";
-import { choicesFor, operate } from "./job-operations.ts";
+import { isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
+import { choicesFor, operate, recoverAs, retryInBulk, retryTransfer } from "./job-operations.ts";
+import type { Choice } from "./job-operations.ts";
 import type { Source } from "./providers.ts";
 import { pause } from "./virtual-time.ts";
 
@@ -35,13 +36,94 @@ export async function ambush(world: World, desk: Desk): Promise<boolean> {
   return true;
 }
 
+const retries: readonly Choice[] = [
+  ...(["queue", "selection", "filter", "ids", "fromStart"] as const).map((way): Choice => [
+    "bulkRetry",
+    retryInBulk(way),
+  ]),
+  ["bulkRetry", retryInBulk("filter", "child:true")],
+  recoverAs(false),
+  recoverAs(true),
+  recoverAs(true),
+];
+
+/**
+ * A transfer fails, or a person cancels or marks it. Its order usually fails afterward, and the staff then retry in
+ * bulk. Returns whether it has made this move.
+ */
+export async function decide(world: World, desk: Desk): Promise<boolean> {
+  const { staff, providers, without } = world;
+  if (without.includes("decide") || !desk.customer.payout || !staff.chance(0.12)) return false;
+  const decision = staff.pick(["cancel", "failed", "succeeded", "none"] as const);
+  providers.outages = staff.chance(0.8) ? ["transfer", "charge"] : ["transfer"];
+  await desk.placeOrder();
+  const source = await nextCall(world, ["verify"], 1);
+  if (!source) return true;
+  providers.stalled = source;
+  if (decision !== "none") await endTransfer(world, desk, source, decision);
+  providers.stalled = undefined;
+  await pause(staff.pick([2_000, 8_000]));
+  providers.outages = [];
+  const jobs = (await desk.list()).filter(
+    (job) => isRetriable(job) && !job.undoOf && desk.orderOf(job).id === source.order.id,
+  );
+  if (jobs.length === 0) return true;
+  const job = staff.pick(jobs);
+  const isById = job.task === "transfer" && staff.chance(0.3);
+  await operate(world, desk, job, isById ? retryTransfer : staff.pick(retries));
+  return true;
+}
+
+async function endTransfer(
+  world: World,
+  desk: Desk,
+  { job: id, order }: Source,
+  state: "cancel" | "failed" | "succeeded",
+): Promise<void> {
+  const { client } = world.cluster;
+  const job = (await desk.list()).find((one) => one.id === id);
+  if (!job || !isUnfinished(job)) return;
+  const act = async () => {
+    const at = Date.now();
+    if (state === "cancel") await client.cancelJob(id);
+    else await client.markTask(id, 0, state === "failed" ? { state } : { state, result: null });
+    desk.note(order, state === "succeeded" ? "paid manually" : "transfer stopped", at);
+    world.report.say(`its outcome is now "${state}"`);
+    return true;
+  };
+  await operate(world, desk, job, ["decide", act]);
+}
+
+/** Cancels everything in the queue while an undo runs into an outage. Returns whether it has made this move. */
+export async function cancelUndos(world: World, desk: Desk): Promise<boolean> {
+  const { staff, cluster, providers, without } = world;
+  if (without.includes("cancelUndos") || !has(desk.customer, "undo", "childUndo")) return false;
+  if (!staff.chance(0.04)) return false;
+  const filter = `queue:${desk.customer.name}`;
+  await desk.placeOrder();
+  if (!(await nextCall(world, ["hold", "gift"], 1))) return true;
+  providers.outages = ["refund", "release"];
+  await cluster.client.cancelJobs({ filter });
+  const source = await nextCall(world, ["recall", "refund"], 1);
+  await pause(staff.pick([0, 0, 100, 3_000]));
+  const undo = (await desk.list()).find(({ id }) => id === source?.job);
+  if (!undo || !isUnfinished(undo)) return true;
+  const selection = staff.pick([{ filter }, { filter: `task:${undo.task}` }]);
+  const act = () => cluster.client.cancelJobs(selection).then(() => true);
+  await operate(world, desk, undo, ["cancelUndos", act]);
+  await pause(staff.pick([0, 5_000]));
+  providers.outages = [];
+  return true;
+}
+
 function nextCall(
   { providers, ambushes }: World,
   kinds: readonly string[] | undefined,
+  chance = 0.6,
 ): Promise<Source | undefined> {
   const called = new Promise<Source>((resolve) => {
     providers.watcher = (source, kind) => {
-      if (kinds ? kinds.includes(kind) && ambushes.chance(0.6) : true) resolve(source);
+      if (kinds ? kinds.includes(kind) && ambushes.chance(chance) : true) resolve(source);
     };
   });
   const late = pause(waitMsMax).then(() => undefined);

@@ -2,20 +2,16 @@
 
 import { exempt } from "../exemptions.ts";
 import { has, type Order } from "./customers.ts";
-import type { Desk, Findings, Loss } from "./desk.ts";
+import type { Desk, Findings } from "./desk.ts";
 import { entriesOf, type Entry, type EntryOf } from "./providers.ts";
 
 type Post = EntryOf<"post">;
-
-/** The leader knows within this time that a job has reached its post. */
-const listedMs = 500;
 
 export function* checkPosts(desk: Desk, ledger: readonly Entry[]): Findings {
   for (const post of entriesOf("post", ledger)) {
     yield* checkRepeat(desk, post, ledger);
     yield* checkUndo(desk, post, ledger);
   }
-  for (const loss of desk.losses) yield* checkHold(desk, loss, ledger);
   for (const { what, key, order } of entriesOf("mark", ledger)) {
     // `mayHaveRun` promises only that its "no" is true.
     if (what === "told" && !desk.customer.posting?.asks && !markOf("reached", key, ledger))
@@ -44,14 +40,16 @@ function* checkRepeat(desk: Desk, post: Post, ledger: readonly Entry[]): Finding
     if (!next.isOnce || !success) return;
     if (exempt("cut off", desk.mayBeUnrecorded(success, success.at))) return;
   }
-  if (exempt("once repeated by id", desk.wasWarned(post, i, posts.indexOf(next)))) return;
-  const loss = desk.lossOf(post);
-  if (loss && next.at >= loss.restoredAt) {
-    if (exempt("unreported loss", !loss.acknowledged)) return;
-    if (exempt("acknowledged loss", next.at >= (loss.acknowledged?.at ?? Infinity))) return;
-    // Code without `once` asks nobody.
-    if (exempt("lost work", !next.isOnce)) return;
-  }
+  const reruns = desk.reruns.filter(
+    (one) => one.order.id === order.id && one.until > i && one.from <= posts.indexOf(next),
+  );
+  if (exempt("started over", !isOnce && reruns.length > 0)) return;
+  // Whoever forces a retry must have been told what it repeats.
+  const names = [step, post.job.slice(0, 8)];
+  const isForced = reruns.some(({ overruled }) => names.some((name) => overruled.includes(name)));
+  if (exempt("forced", isForced)) return;
+  const acknowledgedAt = desk.lossOf(post)?.acknowledgedAt?.orders ?? Infinity;
+  if (exempt("acknowledged loss", next.at >= acknowledgedAt)) return;
   const text = `${step} by ${post.job} and ${next.job}`;
   yield ["posted twice", order, isOnce ? text : `${text}, which added once`];
 }
@@ -63,30 +61,9 @@ function* checkUndo(desk: Desk, post: Post, ledger: readonly Entry[]): Findings 
   if (!desk.areLostTogether(post, denial)) {
     if (exempt("lost work", desk.isLost(denial) && denial.at < post.at)) return;
     const loss = desk.lossOf(post);
-    if (loss && exempt("unreported loss", !loss.acknowledged)) return;
     if (loss && exempt("begun is incomplete", !order.customer.posting?.asks)) return;
   }
   yield ["undo not told", order, `${step} by ${job}${isOnce ? "" : ", before it had once"}`];
-}
-
-/** Until a loss is acknowledged, no earlier order posts, and no undo of a task that has posted runs. */
-function* checkHold(desk: Desk, loss: Loss, ledger: readonly Entry[]): Findings {
-  const { backupAt, restoredAt, acknowledged } = loss;
-  if (!acknowledged) return;
-  const posts = entriesOf("post", ledger).filter(({ isOnce }) => isOnce);
-  const known = posts.filter((post) => post.at < backupAt && !desk.isLost(post));
-  for (const entry of ledger) {
-    const { at, order, job, task } = entry;
-    if (at <= restoredAt || at >= acknowledged.at || order.placedAt > restoredAt) continue;
-    if (entry.kind === "post" && entry.isOnce) yield ["loss ignored", order, `${job} has posted`];
-    if (known.some((post) => task === `${post.task}/undo`))
-      yield ["loss ignored", order, `the undo ${job} has run`];
-    const isWaiting =
-      entry.kind === "mark" && entry.what === "reached" && at < acknowledged.at - listedMs;
-    const isReleased = posts.some((post) => post.job === job && post.at >= acknowledged.at);
-    if (isWaiting && isReleased && !acknowledged.jobs.includes(job))
-      yield ["loss ignored", order, `${job} was released without being listed`];
-  }
 }
 
 /** Whether a retry in bulk may have to start a post over, and must then be refused. */

@@ -3,16 +3,20 @@
 
 import { exempt } from "../exemptions.ts";
 import { checkGift, checkReceipts } from "./audit-gifts.ts";
+import { checkHolds } from "./audit-losses.ts";
+import { checkPayouts } from "./audit-payouts.ts";
 import { checkPosts } from "./audit-posts.ts";
 import { checkRaces } from "./audit-races.ts";
 import { checkBonds, checkRecovery } from "./audit-recovery.ts";
 import { checkTries } from "./audit-tries.ts";
+import { checkUndos } from "./audit-undos.ts";
 import { has, keyOf, supersedes, taskOf } from "./customers.ts";
 import type { Desk, Findings } from "./desk.ts";
-import { isStanding, reversalOf, standing, wholeTicket, type Entry } from "./providers.ts";
+import { isStanding, reversalOf, standing, wholeTicket } from "./providers.ts";
+import type { Entry, Providers } from "./providers.ts";
 import { drawingOf } from "./schemas.ts";
 
-export function* audit(desk: Desk, ledger: readonly Entry[]): Findings {
+export function* audit(desk: Desk, { ledger, calls }: Providers): Findings {
   const { customer } = desk;
   for (const [i, entry] of ledger.entries()) yield* checkEntry(desk, entry, ledger.slice(0, i));
   yield* checkSuccesses(desk, ledger);
@@ -31,8 +35,11 @@ export function* audit(desk: Desk, ledger: readonly Entry[]): Findings {
   if (customer.posting) yield* checkPosts(desk, ledger);
   if (customer.screening) yield* checkTries(desk, customer.screening, ledger);
   if (customer.race) yield* checkRaces(desk, customer.race, ledger);
-  if (customer.batch) yield* checkBonds(desk, ledger);
-  yield* checkRecovery(desk);
+  if (customer.batch) yield* checkBonds(desk, ledger, calls);
+  if (customer.payout) yield* checkPayouts(desk, ledger);
+  yield* checkRecovery(desk, calls);
+  yield* checkUndos(desk, calls);
+  yield* checkHolds(desk, calls);
 }
 
 function* checkEntry(desk: Desk, entry: Entry, before: readonly Entry[]): Findings {
@@ -145,7 +152,7 @@ function* checkSeat(desk: Desk, ledger: readonly Entry[]): Findings {
 function isOutOfTurn(desk: Desk, entry: Entry, at: number): boolean {
   const { order } = entry;
   return (
-    exempt("superseded job retried by id", desk.wasBefore({ order, at }, "revived")) ||
+    exempt("forced", desk.wasBefore({ order, at }, "revived")) ||
     exempt("deleted", desk.wasBefore({ order, at }, "erased")) ||
     exempt("lost work", desk.isLost(entry))
   );

@@ -106,8 +106,9 @@ export class Cluster {
   }
 
   backUp(): MemoryStore {
-    const { journalId, batches, head, bytes } = this.#now.store;
-    return Object.assign(new MemoryStore(journalId), { batches: [...batches], head, bytes });
+    const { journalId, batches, head, bytes, identity } = this.#now.store;
+    const contents = { batches: [...batches], head, bytes, identity };
+    return Object.assign(new MemoryStore(journalId), contents);
   }
 
   /** Every process dies. Nothing that the workers still do reaches a master or a provider. */
@@ -118,27 +119,11 @@ export class Cluster {
     for (const host of this.hosts.splice(0)) host.close(0);
   }
 
-  /** With `lostSince`, the loss is reported before a worker connects, as by a witness. Returns the first lost batch. */
-  async restore(backup: MemoryStore, lostSince?: number): Promise<number> {
-    const batch = backup.head.index + 1;
+  /** No process survives as a witness. Without `isNoticed`, the backup is like a snapshot of the disk, which keeps the identity. */
+  async restore(backup: MemoryStore, isNoticed: boolean): Promise<void> {
+    if (isNoticed) backup.identity = `restored at ${Date.now()}`;
     this.#now = await lead(backup, this.#report);
-    if (lostSince !== undefined) {
-      const since = Date.now();
-      const facts = { witness: "w1", leader: "m1", fromWall: lostSince, untilWall: since };
-      const words = {
-        name: "BatchesLost",
-        level: "bad",
-        text: "Batches were lost.",
-        hint: "",
-      } as const;
-      const trouble = { ...words, about: String(batch), facts, since };
-      const { loop } = this.#now.master.parts;
-      await new Promise((done) =>
-        loop.request({ kind: "setTrouble", trouble, until: null }, 0, done),
-      );
-    }
     await this.addHost();
-    return batch;
   }
 
   /** Runs the retention of queues as if `ms` had passed. */

@@ -20,6 +20,9 @@ export interface Customer {
   readonly posting?: Posting;
   readonly batch?: Batch;
   readonly race?: Race;
+  readonly payout?: Payout;
+  /** Whether the undos have the default policy. Otherwise they give up as early as their tasks. */
+  readonly hasLastingUndos?: boolean;
   /** With "inputKeys", the concurrency key comes from this. Each order sends it as a number or as a string. */
   readonly account?: number | string;
   readonly drawing?: DrawingName;
@@ -76,6 +79,16 @@ export interface Batch {
   readonly concurrency: number;
   /** A `catch` is around each seller's fee, or around the entire batch. */
   readonly compensates: "nothing" | "each" | "all";
+  /** Whether the `catch` ends with an error of its own, which does not mention the one that it has caught. */
+  readonly throwsAnother?: boolean;
+  /** Whether an outage of the fees may also fail the compensation. */
+  readonly mayFailToCompensate?: boolean;
+}
+
+export interface Payout {
+  readonly by: "invoke" | "run";
+  /** Whether the order writes a cheque if the transfer does not succeed. */
+  readonly hasFallback: boolean;
 }
 
 export interface Race extends Pick<Screening, "attempts" | "delaysMs"> {
@@ -124,9 +137,10 @@ export function drawCustomer(name: string, random: Random, without: readonly str
       ? withGifts(drawing, random.fork("gifts"), without)
       : drawing;
   const withAll = withOptions(giving, random.fork("options"), without);
-  return has(customer, "steps")
+  const recovering = has(customer, "steps")
     ? withRecoveries(withAll, random.fork("recoveries"), without)
     : withAll;
+  return withOutcomes(recovering, random.fork("outcomes"), without);
 }
 
 function withDrawing(customer: Customer, random: Random): Customer {
@@ -248,6 +262,24 @@ function withRecoveries(customer: Customer, random: Random, without: readonly st
   };
 }
 
+/** Adds the failures that the code handles, and the policy of the undos. */
+function withOutcomes(customer: Customer, random: Random, without: readonly string[]): Customer {
+  const draws = (part: Part, chance: number) => random.chance(chance) && !without.includes(part);
+  const batch = customer.batch && {
+    ...customer.batch,
+    ...(draws("brokenCompensations", 0.5) && { throwsAnother: true }),
+    ...(draws("brokenCompensations", 0.5) && { mayFailToCompensate: true }),
+  };
+  const result = {
+    ...customer,
+    ...(batch && { batch }),
+    ...(draws("lastingUndos", 0.5) && { hasLastingUndos: true }),
+  };
+  if (!has(customer, "steps") || !draws("payouts", 0.45)) return result;
+  const payout = { by: random.pick(["invoke", "run"] as const), hasFallback: random.chance(0.7) };
+  return { ...result, features: [...customer.features, "payouts"], payout };
+}
+
 function drawBatch(random: Random): Batch {
   return {
     sellers: random.between(3, 5),
@@ -287,14 +319,24 @@ export function taskOf(customer: Customer): string {
 
 /** `givesKey` passes the concurrency key even if the task takes it from the input. */
 export function optionsOf(customer: Customer, givesKey = false): NamedJobOptions {
-  const { name, overlap, attempts } = customer;
+  const { name, overlap } = customer;
   return {
     queue: name,
-    retry: { attempts, backoff: has(customer, "backoffList") ? jobDelaysMs : "300ms" },
+    retry: retryOf(customer),
     ...(has(customer, "unique") && { unique: name, overlap }),
     ...(has(customer, "reuseId") && { id: name, reuseId: true }),
     ...((givesKey || !has(customer, "inputKeys")) && concurrencyOf(customer, keyOf(customer))),
   };
+}
+
+/** The policy of an order's undo, or with `attempts` of a child's. */
+export function undoRetryOf(customer: Customer, attempts = customer.attempts) {
+  return customer.hasLastingUndos ? undefined : { undoRetry: retryOf({ ...customer, attempts }) };
+}
+
+function retryOf(customer: Customer) {
+  const backoff = has(customer, "backoffList") ? jobDelaysMs : jobBackoffMs;
+  return { attempts: customer.attempts, backoff };
 }
 
 export function keyOf(customer: Customer): string {

@@ -9,13 +9,15 @@ import type { Cluster } from "./cluster.ts";
 import { account, has, optionsOf, orderOf, taskOf } from "./customers.ts";
 import type { Customer, Order } from "./customers.ts";
 import { checkDebounce, debounce } from "./debounce.ts";
-import type { Entry, EntryOf, Providers } from "./providers.ts";
+import type { Entry, Providers } from "./providers.ts";
 import type { FaultKind, Report } from "./report.ts";
 import { pause } from "./virtual-time.ts";
 
 export interface World {
   readonly random: Random;
   readonly ambushes: Random;
+  /** The draws of the parts in `addedAfter0110`, which shift no other move. */
+  readonly staff: Random;
   readonly report: Report;
   readonly providers: Providers;
   readonly cluster: Cluster;
@@ -35,8 +37,14 @@ export type Intervention =
   | "child restarted"
   /** It was retried from a step that precedes or contains a submit. */
   | "discarded"
-  /** It or its undo was retried by id, although a later order existed. */
+  /** A retry that runs its transfer or discards its steps was refused, and then forced. */
+  | "forced"
+  /** It or its undo was forced, although a later order existed. */
   | "revived"
+  /** Its transfer was cancelled or marked as failed. */
+  | "transfer stopped"
+  /** Its transfer was marked as succeeded. */
+  | "paid manually"
   /** It was deleted by id, or while it was unfinished. */
   | "erased";
 
@@ -46,17 +54,20 @@ export interface Loss {
   readonly restoredAt: number;
   /** What the providers did in between. */
   readonly entries: ReadonlySet<Entry>;
-  /** Only a loss that was reported has this, with the jobs that were listed just before. */
-  acknowledged?: { readonly at: number; readonly jobs: readonly string[] };
+  /** For the customer's queue and that of the receipts. Only seeds without "everyLoss" have losses that Skein cannot see. */
+  acknowledgedAt?: { orders: number; mail: number };
+  /** Whether the staff have also confirmed that nothing was retried in between. */
+  hadNoRetries?: boolean;
 }
 
 /** On an undisturbed cluster, an outcome is recorded within this time. */
 const recordMs = 500;
 
-/** A retry by id, with the number of posts before its request and after its response. */
-interface RetryWarning {
+/** A retry by id that discards steps, with the number of posts before its request and after its response. */
+interface Rerun {
   readonly order: Order;
-  readonly text: string;
+  /** The refusal that was forced, or else the empty string. */
+  readonly overruled: string;
   readonly from: number;
   readonly until: number;
 }
@@ -71,12 +82,13 @@ export class Desk {
   withdrawn = new Set<string>();
   /** The jobs that a bulk retry or a recovery has created. */
   readonly bulkRetries = new Set<string>();
-  readonly warnings: RetryWarning[] = [];
+  readonly reruns: Rerun[] = [];
+  /** A restore can revive these, so `seen` may have a later view. */
+  readonly endedUndos = new Map<string, JobView>();
   readonly losses: Loss[] = [];
   /** By job: when it accepted the event that ends its race. It is undefined until then. */
   readonly closings = new Map<string, number | undefined>();
-  /** The recovery after the outages, with the jobs that preceded it. */
-  lastRecovery: { readonly known: ReadonlySet<string>; readonly response: string } | undefined;
+  outagesEndedAt = Infinity;
   #depositsInFlight = 0;
   readonly #world: World;
   readonly #runSeconds = new Set<number>();
@@ -199,6 +211,7 @@ export class Desk {
       if (this.seen.get(job.id)?.state !== job.state)
         this.#world.report.say(`  ${this.describe(job)}`);
       this.seen.set(job.id, job);
+      if (job.undoOf && !isUnfinished(job)) this.endedUndos.set(job.id, job);
     }
     return jobs;
   }
@@ -210,6 +223,7 @@ export class Desk {
   orderOf(job: JobView): Order {
     if (job.task.startsWith(taskOf(this.customer)) || isGift(job))
       return orderOf(this.customer, job.labels);
+    if (job.task === "transfer") return Object(job.values?.input).order;
     // The input of any other child is its order.
     return job.values?.input as Order;
   }
@@ -256,23 +270,12 @@ export class Desk {
 
   /** Whether an outcome of that time may have died with its process, or may be missing from a restored backup. */
   mayBeUnrecorded({ caller }: Entry, at: number): boolean {
-    if (this.losses.some((loss) => loss.backupAt < at + recordMs && at <= loss.restoredAt))
-      return true;
+    if (this.mayBeLost(at)) return true;
     return caller?.leftAt !== Infinity && this.wasDisrupted(at, at + recordMs);
   }
 
-  /** Whether a retry by id has named the step, or its deleted job, between the posts with these indexes. */
-  wasWarned(post: EntryOf<"post">, first: number, second: number): boolean {
-    const { step, job } = post;
-    const names = [step, `job ${job.slice(0, 8)}, which is no longer retained`];
-    return this.warnings.some(
-      ({ order, text, from, until }) =>
-        order.id === post.order.id &&
-        // The leader cannot know that a deploy has given the step `once`.
-        (!post.isOnce || names.some((name) => text.includes(name))) &&
-        until > first &&
-        from <= second,
-    );
+  mayBeLost(at: number): boolean {
+    return this.losses.some((loss) => loss.backupAt < at + recordMs && at <= loss.restoredAt);
   }
 }
 

@@ -3,7 +3,7 @@
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { Outcome } from "../../src/sdk/results/outcomes.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
-import { has, type Order, type Round } from "./customers.ts";
+import { has, undoRetryOf, type Customer, type Order, type Round } from "./customers.ts";
 import type { Connect, PackingList, ProviderClient, Receipt } from "./providers.ts";
 
 interface Gift {
@@ -25,7 +25,7 @@ export interface Sender {
 /** Waits for the outcomes of a round, unless they are known already. */
 type Collect = () => Promise<Receipt[]>;
 
-export function giftTasks(connect: Connect) {
+export function giftTasks(connect: Connect, customer: Customer) {
   const run = ({ order, friend }: Gift, ctx: TaskContext<undefined>) =>
     ctx.step("send", () => connect(order, ctx).gift(ctx.stepKey("send"), friend));
   return {
@@ -33,6 +33,7 @@ export function giftTasks(connect: Connect) {
     gift: defineTask({
       name: "gift",
       run,
+      ...undoRetryOf(customer, 1),
       undo: ({ order }, ctx, { keyOf }) =>
         ctx.step("refund", () => connect(order, ctx).refund(ctx.stepKey("refund"), keyOf("send"))),
     }),

@@ -4,17 +4,15 @@ import type { QueueRecovery } from "../../src/client/named/queue-types.ts";
 import type { NamedRetryOptions } from "../../src/client/named/types.ts";
 import { SkeinError } from "../../src/protocol/errors.ts";
 import type { JobView } from "../../src/protocol/views.ts";
-import { exempt } from "../exemptions.ts";
-import { mayRepeatPost } from "./audit-posts.ts";
-import { wasCompensated } from "./audit-recovery.ts";
-import { has, supersedes, taskOf, type Customer } from "./customers.ts";
+import { mayStayBehind } from "./audit-recovery.ts";
+import { has, taskOf, type Customer } from "./customers.ts";
 import { isGift, isNotice, isRetriable, isUnfinished, type Desk, type World } from "./desk.ts";
 import type { Operation } from "./pairs.ts";
-import { entriesOf, postRefused } from "./providers.ts";
+import { entriesOf } from "./providers.ts";
 
 /** Resolves to whether it has affected a job. */
 type Act = (world: World, desk: Desk, job: JobView) => Promise<boolean>;
-type Choice = readonly [operation: Operation, act: Act];
+export type Choice = readonly [operation: Operation, act: Act];
 
 const cancel: Act = async ({ cluster }, _desk, { id }) => {
   const { state } = await cluster.client.cancelJob(id);
@@ -39,19 +37,20 @@ const replace: Act = async (world, desk, job) => {
   return newest?.id !== job.id && desk.seen.get(job.id)?.state === "cancelled";
 };
 
-function retryWith(
-  options: Pick<NamedRetryOptions, "fromStart" | "again" | "from" | "later">,
-): Act {
-  return async ({ cluster, providers: { ledger }, report }, desk, job) => {
+type RetryOptions = Pick<NamedRetryOptions, "fromStart" | "again" | "from" | "later">;
+
+function retryWith(options: RetryOptions): Act {
+  return async (world, desk, job) => {
+    const { ledger } = world.providers;
     const order = desk.orderOf(job);
     const at = Date.now();
     const from = entriesOf("post", ledger).length;
-    const { warnings = [] } = await cluster.client.retryJob(job.id, options);
-    const text = warnings.filter((one) => one.includes("repeat")).join(" ");
-    if (text && desk.customer.posting) report.say(`warned: ${text}`);
-    if (options.from ?? options.fromStart ?? options.again)
-      desk.warnings.push({ order, text, from, until: entriesOf("post", ledger).length });
+    const overruled = await retryOrForce(world, job, options);
+    const discardsSteps = Boolean(options.from ?? options.fromStart ?? options.again);
+    if (discardsSteps)
+      desk.reruns.push({ order, overruled, from, until: entriesOf("post", ledger).length });
     desk.note(order, "retried", at);
+    if (overruled && (discardsSteps || job.task === "transfer")) desk.note(order, "forced", at);
     if (options.fromStart && isGift(job)) noteRestart(desk, job, at);
     if (!job.undoOf) desk.withdrawn.delete(order.id);
     const discardsGifts = options.from !== undefined && !isLate(desk.customer, options.from);
@@ -65,9 +64,25 @@ function retryWith(
     const isStale = [...desk.seen.values()].some(
       (other) => desk.orderOf(other).placedAt > order.placedAt,
     );
-    if (isStale) desk.note(order, "revived", at);
+    if (overruled && isStale) desk.note(order, "revived", at);
     return true;
   };
+}
+
+/** Returns the refusal that it has overruled with `force`, or the empty string. */
+async function retryOrForce(world: World, job: JobView, options: RetryOptions): Promise<string> {
+  const { cluster, report, staff, without } = world;
+  try {
+    await cluster.client.retryJob(job.id, options);
+    return "";
+  } catch (error) {
+    if (!(error instanceof SkeinError) || !error.details?.["needsForce"]) throw error;
+    // An undo is owed in any case.
+    if (!job.undoOf && !without.includes("heedsRefusals") && staff.chance(0.5)) throw error;
+    report.say(`forced: ${error.message}`);
+    await cluster.client.retryJob(job.id, { ...options, force: true });
+    return error.message;
+  }
 }
 
 /** The undo of a child has already reversed what a restart repeats. */
@@ -107,21 +122,27 @@ const cancelFailed: Act = async ({ cluster }, desk, job) => {
   return true;
 };
 
-/** It uses either the producer's call or the request of `skein job retry --filter`. */
 const bulkRetry: Act = (world, desk, job) =>
   retryInBulk(world.random.pick(["queue", "filter", "fromStart"]))(world, desk, job);
 
-function retryInBulk(way: "queue" | "filter" | "fromStart", ...terms: string[]): Act {
+type BulkWay = "queue" | "selection" | "filter" | "ids" | "fromStart";
+
+/** The first two ways are calls of the producer, and the others are requests of the CLI and the dashboard. */
+export function retryInBulk(way: BulkWay, ...terms: string[]): Act {
   return async (world, desk, job) => {
     const { cluster, report } = world;
-    const fromStart = way === "fromStart";
-    const request = { known: new Set(desk.seen.keys()), at: Date.now(), fromStart };
+    const request = { known: new Set(desk.seen.keys()), at: Date.now() };
     const state = job.state === "failed" ? "failed" : "cancelled";
     const filter = [`queue:${job.queue} state:failed,cancelled`, ...terms].join(" ");
-    const { done } =
-      way === "queue"
-        ? await cluster.jobs.queue(job.queue).retry({ state })
-        : await cluster.client.retryJobs({ filter, fromStart });
+    const timeout = "10s";
+    const send = {
+      queue: () => cluster.jobs.queue(job.queue).retry({ state, timeout }),
+      selection: () => cluster.jobs.where({ task: job.task, state }).retry({ timeout }),
+      filter: () => cluster.client.retryJobs({ filter }),
+      ids: () => cluster.client.retryJobs({ ids: [job.id] }),
+      fromStart: () => cluster.client.retryJobs({ filter, fromStart: true }),
+    };
+    const { done } = await send[way]();
     report.say(`retried ${done} (${[way, ...terms].join(" ")})`);
     await noteRetries(world, desk, request);
     return done > 0;
@@ -162,57 +183,25 @@ const recover: Act = async (world, desk, job) => {
   return done + undos.length > 0;
 };
 
+export function recoverAs(restartUndone: boolean): Choice {
+  const act: Act = async (world, desk) =>
+    (await recoverWith(world, desk, { restartUndone, timeout: "10s" })).done > 0;
+  return ["recover", act];
+}
+
 /** With all providers back, one call must retry every failed order that is still wanted. */
 export async function recoverAll(world: World, desk: Desk): Promise<void> {
-  const { customer } = desk;
   const failed = (await desk.listOrders()).filter(({ state }) => state === "failed");
-  // Without superseding orders, each has its own seat, so a late undo is harmless.
-  const overtakenUndos = !supersedes(customer) && !has(customer, "orderedKey");
-  const known = new Set(desk.seen.keys());
-  const result = await recoverWith(world, desk, {
-    restartUndone: true,
-    overtakenUndos,
-    timeout: "5m",
-  });
-  desk.lastRecovery = { known, response: JSON.stringify(result) };
-  const orders = new Set([...desk.seen.values()].map((job) => desk.orderOf(job).id));
+  const result = await recoverWith(world, desk, { restartUndone: true, timeout: "5m" });
   for (const job of await desk.listOrders()) {
-    const order = desk.orderOf(job);
     if (!isRetriable(job) || !failed.some(({ id }) => id === job.id)) continue;
-    if (exempt("deleted", desk.was(order, "erased"))) continue;
-    // The manual retry of a child ends the withdrawal, but not the order's own cancel.
-    const isCancelled = desk.withdrawn.has(order.id) || Boolean(job.cancelledAfterFailure);
-    if (exempt("cancelled after its failure", isCancelled)) continue;
-    const refusal = result.refused.find(({ jobId }) => jobId === job.id);
-    const isFutile = refusal?.message.includes("expected to fail again") === true;
-    if (exempt("left by a recovery", !overtakenUndos && orders.size > 1 && !isFutile)) continue;
-    const isAdvised = JSON.stringify(refusal ?? "").includes("--from ");
-    // Any error in the batch reaches the `catch`, also that of a seller's bond.
-    const hasUnbonded = world.providers.ledger.some(
-      (one) => one.kind === "unbond" && one.order.id === order.id,
-    );
-    if (exempt("futile retry", isAdvised && (hasUnbonded || wasCompensated(desk, job)))) continue;
-    const predatesLoss = desk.losses.some(
-      (loss) =>
-        order.placedAt <= loss.restoredAt &&
-        Date.parse(job.ended ?? "") <= (loss.acknowledged?.at ?? 0),
-    );
-    // An order also stays behind if its undo is refused.
-    const blamesLoss = [refusal, ...result.undos.filter(({ undoOf }) => undoOf === job.id)].some(
-      (one) => one?.message?.includes("acknowledgement of the loss"),
-    );
-    if (exempt("ended before an acknowledgement", predatesLoss && blamesLoss)) continue;
-    const isWithdrawn = desk.describe(job).endsWith(postRefused) && job.retryOf === null;
-    if (
-      exempt("once refused in bulk", !isWithdrawn && mayRepeatPost(order, world.providers.ledger))
-    )
-      continue;
-    world.report.fault("not recovered", desk.describe(job));
+    if (!mayStayBehind(desk, job, result, world.providers))
+      world.report.fault("not recovered", desk.describe(job));
   }
 }
 
 async function recoverWith(world: World, desk: Desk, request: QueueRecovery) {
-  const bulk = { known: new Set(desk.seen.keys()), at: Date.now(), fromStart: false };
+  const bulk = { known: new Set(desk.seen.keys()), at: Date.now() };
   const result = await world.cluster.jobs.queue(desk.customer.name).recover(request);
   world.report.say(`recovered with ${JSON.stringify(request)}: ${JSON.stringify(result)}`);
   const jobs = await noteRetries(world, desk, bulk);
@@ -228,7 +217,7 @@ async function recoverWith(world: World, desk: Desk, request: QueueRecovery) {
 async function noteRetries(
   { report }: World,
   desk: Desk,
-  { known, at, fromStart }: { known: ReadonlySet<string>; at: number; fromStart: boolean },
+  { known, at }: { known: ReadonlySet<string>; at: number },
 ): Promise<readonly JobView[]> {
   const all = await desk.list();
   const retries = all.filter(({ id, retryOf }) => retryOf !== null && !known.has(id));
@@ -236,14 +225,14 @@ async function noteRetries(
     const order = desk.orderOf(retry);
     desk.bulkRetries.add(retry.id);
     desk.note(order, "retried", at);
-    if (fromStart && !isGift(retry) && !isNotice(retry) && !has(desk.customer, "undo"))
-      desk.note(order, "repeated", at);
-    // A parent that starts over resumes no child, so the request itself has selected this one.
-    const parent = desk.seen.get(retry.retryOf ?? "")?.childOf?.job;
-    if (fromStart && !retry.undoOf && retries.some(({ retryOf }) => retryOf === parent))
-      report.fault("retried with its parent", desk.describe(retry));
-    else if (fromStart && isGift(retry)) noteRestart(desk, retry, at);
-    if (desk.withdrawn.has(order.id) && !retry.undoOf)
+    const original = desk.seen.get(retry.retryOf ?? "");
+    const parent = original?.childOf?.job;
+    // A parent that is still running may have retried its child meanwhile.
+    const hadParentEnded = Date.parse(desk.seen.get(parent ?? "")?.ended ?? "") < at;
+    if (hadParentEnded && retry.childOf?.job === parent)
+      report.fault("retried without its parent", desk.describe(retry));
+    const wasCancelled = original?.state === "cancelled" && parent === undefined;
+    if ((wasCancelled || desk.withdrawn.has(order.id)) && !retry.undoOf)
       report.fault("cancel ignored", desk.describe(retry));
   }
   const places = retries
@@ -290,6 +279,7 @@ const retention: Act = async ({ cluster }, desk, job) => {
 };
 
 export const retryAgain: Choice = ["retryAgain", retryWith({ again: true })];
+export const retryTransfer: Choice = ["retryChild", retryWith({})];
 export const retryUndo: Choice = ["retryUndo", retryWith({})];
 
 /** The operations that make sense for a job. A repeated one is more likely. */
@@ -303,6 +293,8 @@ function allChoicesFor({ customer }: Desk, job: JobView): readonly Choice[] {
   if (job.undoOf) return isRetriable(job) ? [retryUndo, retryUndo, inBulk, inOrder] : [];
   if (isGift(job)) return isRetriable(job) ? [["retryChild", retryChild]] : [];
   if (isNotice(job)) return isRetriable(job) ? [["retryChild", retryNotice], inBulk] : [];
+  if (job.task === "transfer")
+    return isRetriable(job) ? [retryTransfer, ["bulkRetry", retryInBulk("ids")]] : [];
   if (job.task !== taskOf(customer) || job.retriedBy !== undefined) return [];
   if (isUnfinished(job)) {
     const stops: Choice[] = [

@@ -26,6 +26,7 @@ export const features = [
   "longestWait",
   "limiter",
   "race",
+  "payouts",
   // These are variants of "once".
   "withdrawals",
   "addedOnce",
@@ -34,6 +35,8 @@ export const features = [
 export const operations = [
   "cancel",
   "bulkCancel",
+  "cancelUndos",
+  "decide",
   "replace",
   "timeout",
   "drain",
@@ -65,8 +68,17 @@ export type Pair = `${Feature} × ${Operation}`;
 /** A variant of "submits" with "drawnInput". It can be left out like a feature, but is too rare to meet every operation. */
 export const earlySubmits = "earlySubmits";
 
-/** What a seed can leave out. The last three are variants of "race", "once" and "restore". */
-export type Part = Feature | Operation | "stopWaiting" | "mayHaveRun" | "knownLoss";
+/** What a seed can leave out. The strings are variants of the features and operations. */
+export type Part =
+  | Feature
+  | Operation
+  | "stopWaiting"
+  | "mayHaveRun"
+  | "knownLoss"
+  | "everyLoss"
+  | "lastingUndos"
+  | "brokenCompensations"
+  | "heedsRefusals";
 
 export const optionFeatures: readonly Feature[] = [
   "stepRetry",
@@ -78,7 +90,17 @@ export const optionFeatures: readonly Feature[] = [
 ];
 
 /** Without the entries of one of these lists, a seed plays exactly as it did before they were added. */
+export const addedAfter0110: readonly Part[] = [
+  "payouts",
+  "decide",
+  "cancelUndos",
+  "everyLoss",
+  "lastingUndos",
+  "brokenCompensations",
+  "heedsRefusals",
+];
 export const addedAfter0100: readonly Part[] = [
+  ...addedAfter0110,
   "limiter",
   "race",
   "withdrawals",

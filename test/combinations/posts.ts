@@ -4,7 +4,7 @@
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
-import { has, type Order } from "./customers.ts";
+import { has, undoRetryOf, type Customer, type Order } from "./customers.ts";
 import { stepTimeoutMs } from "./fraud-check.ts";
 import { postRefused, type Connect } from "./providers.ts";
 
@@ -12,7 +12,7 @@ type Context = TaskContext<undefined>;
 
 export type Posts = ReturnType<typeof postsOf>;
 
-export function postsOf(connect: Connect, version: number) {
+export function postsOf(connect: Connect, version: number, given: Customer) {
   async function post(step: "announce" | "apologize", order: Order, ctx: Context): Promise<void> {
     const { customer } = order;
     const providers = connect(order, ctx);
@@ -55,7 +55,7 @@ export function postsOf(connect: Connect, version: number) {
   const run = (order: Order, ctx: Context) => post("announce", order, ctx);
   const tasks = {
     finalNotice: defineTask({ name: "finalNotice", run }),
-    notice: defineTask({ name: "notice", run, undo: apologize }),
+    notice: defineTask({ name: "notice", run, undo: apologize, ...undoRetryOf(given, 1) }),
   };
 
   async function announce(order: Order, ctx: Context): Promise<void> {

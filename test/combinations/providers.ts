@@ -11,6 +11,8 @@ import { pause } from "./virtual-time.ts";
 export const wholeTicket = "admit one to row seven";
 export const screeningFailed = "the screening failed";
 export const feesDown = "no fee can be paid";
+export const feesCalledOff = "the sale was called off";
+export const noDeposit = "no deposit was paid";
 export const postRefused = "the connection was refused";
 
 export interface Caller {
@@ -87,7 +89,11 @@ type Mark =
 
 /** A payment, a hold and a shipment are identified by the keys that created them. */
 type Action =
-  | { readonly kind: "hold" | "charge" | "deposit" | "mail" | "bond" | "fee" | "upload" }
+  | { readonly kind: "hold" | "charge" | "deposit" | "mail" | "bond" | "upload" }
+  | { readonly kind: "fee"; readonly bonds: readonly string[] }
+  | { readonly kind: "transfer"; readonly reference: string }
+  | { readonly kind: "cheque"; readonly reference: string }
+  | { readonly kind: "void"; readonly reference: string }
   | { readonly kind: "refund" | "release" | "recall" | "unbond"; readonly of: string }
   | { readonly kind: "gift"; readonly friend: string }
   | { readonly kind: "wish"; readonly friend: string; readonly owner: string }
@@ -104,17 +110,32 @@ type Action =
 export type Entry = Action &
   Omit<Source, "caller"> & { readonly key: string; readonly at: number; readonly caller?: Caller };
 export type EntryOf<Kind> = Entry & { readonly kind: Kind };
+
+interface Request {
+  readonly kind: Action["kind"] | "write" | "verify";
+  readonly key?: string;
+  readonly of?: string;
+  readonly isOnce?: boolean;
+}
+
+/** A request to a provider, whether or not it had an effect. */
+export interface Call extends Source, Request {
+  readonly at: number;
+  failedAt?: number;
+}
+
 export type ProviderClient = ReturnType<Providers["clientFor"]>;
 export type Connect = (
   order: Order,
   ctx: TaskContext<undefined>,
   input?: Source["input"],
 ) => ProviderClient;
-/** The last makes the model slower than the timeout of a job, and the others reject calls. */
-export type Outage = "charge" | "ship" | "refund" | "fee" | "upload" | "post" | "bid" | "write";
+/** "write" makes the model slower than the timeout of a job, and the others reject calls. */
+export type Outage = Action["kind"] | "write";
 
 export class Providers {
   readonly ledger: Entry[] = [];
+  readonly calls: Call[] = [];
   /** The calls that have not returned. */
   readonly inFlight = new Set<Source>();
   outages: readonly Outage[] = [];
@@ -126,11 +147,11 @@ export class Providers {
   bounceRate = 0;
   /** The share of posts and fraud checks that fail or are slow. */
   troubleRate = 0;
-  /** Its post gets no response for now. */
+  /** Its post or its verification gets no response for now. */
   stalled: Source | undefined;
   /** It sees each call and each mark. */
   watcher: ((source: Source, kind: string) => void) | undefined;
-  onCall: (source: Source, kind: Action["kind"] | "write") => void = () => {};
+  onCall: (source: Source, kind: Request["kind"]) => void = () => {};
   onRace: (source: Source) => void = () => {};
   readonly #random: Random;
   readonly #report: Report;
@@ -142,7 +163,7 @@ export class Providers {
 
   clientFor(source: Source) {
     const call = (key: string, action: Action) =>
-      this.#serve(source, action.kind, () => this.#perform(source, key, action));
+      this.#serve(source, { ...action, key }, () => this.#perform(source, key, action));
     return {
       hold: (key: string) => call(key, { kind: "hold" }),
       charge: (key: string) => call(key, { kind: "charge" }),
@@ -150,11 +171,15 @@ export class Providers {
       upload: (key: string) => call(key, { kind: "upload" }),
       bond: (key: string) => call(key, { kind: "bond" }),
       unbond: (key: string, of: string) => call(key, { kind: "unbond", of }),
-      fee: (key: string) => call(key, { kind: "fee" }),
+      fee: (key: string, bonds: readonly string[]) => call(key, { kind: "fee", bonds }),
+      verify: () => this.#serve(source, { kind: "verify" }, () => this.#verify(source)),
+      transfer: (key: string, reference: string) => call(key, { kind: "transfer", reference }),
+      cheque: (key: string, reference: string) => call(key, { kind: "cheque", reference }),
+      voidPayouts: (key: string, reference: string) => call(key, { kind: "void", reference }),
       bid: (key: string, attempt: AbortSignal) =>
-        this.#serve(source, "bid", () => this.#bid(source, key, attempt)),
+        this.#serve(source, { kind: "bid" }, () => this.#bid(source, key, attempt)),
       gift: (key: string, friend: string) =>
-        this.#serve(source, "gift", () => this.#deliver(source, key, friend)),
+        this.#serve(source, { kind: "gift" }, () => this.#deliver(source, key, friend)),
       wish: (key: string, friend: string, owner: string) => {
         if (source.caller.isDead || this.ledger.some((entry) => entry.key === key)) return;
         this.ledger.push({ ...source, kind: "wish", key, friend, owner, at: Date.now() });
@@ -165,11 +190,13 @@ export class Providers {
       release: (key: string, of: string) => call(key, { kind: "release", of }),
       recall: (key: string, of: string) => call(key, { kind: "recall", of }),
       write: (signal: AbortSignal) =>
-        this.#serve(source, "write", () => this.#write(source, signal)),
+        this.#serve(source, { kind: "write" }, () => this.#write(source, signal)),
       post: (key: string, post: Post, busyError: () => unknown) =>
-        this.#serve(source, "post", () => this.#post(source, { ...post, key }, busyError)),
+        this.#serve(source, { kind: "post", ...post }, () =>
+          this.#post(source, { ...post, key }, busyError),
+        ),
       screen: (key: string, attempt: AbortSignal, step: AbortSignal | undefined) =>
-        this.#serve(source, "try", () => this.#screen(source, key, attempt, step)),
+        this.#serve(source, { kind: "try" }, () => this.#screen(source, key, attempt, step)),
       mark: (what: Mark, key: string) => {
         if (source.caller.isDead) return;
         this.ledger.push({ ...source, kind: "mark", what, key, at: Date.now() });
@@ -180,16 +207,16 @@ export class Providers {
     };
   }
 
-  async #serve(
-    source: Source,
-    kind: Action["kind"] | "write",
-    respond: () => Promise<string>,
-  ): Promise<string> {
+  async #serve(source: Source, request: Request, respond: () => Promise<string>): Promise<string> {
     if (source.caller.isDead) return never();
-    this.onCall(source, kind);
-    this.watcher?.(source, kind);
+    const call: Call = { ...source, ...request, at: Date.now() };
+    this.calls.push(call);
+    this.onCall(source, call.kind);
+    this.watcher?.(source, call.kind);
     this.inFlight.add(source);
-    return respond().finally(() => this.inFlight.delete(source));
+    const response = respond();
+    response.catch(() => (call.failedAt = Date.now()));
+    return response.finally(() => this.inFlight.delete(source));
   }
 
   async #perform(source: Source, key: string, action: Action): Promise<string> {
@@ -204,6 +231,8 @@ export class Providers {
     if (hasEffect) this.ledger.push({ ...source, ...action, key, at: Date.now() });
     this.#say(source, hasEffect ? text : `${text}: no effect`);
     await pause(this.#random.pick(latenciesOf(action)));
+    // An order falls back on a cheque after any failed transfer, so that failure must be certain.
+    if (action.kind === "transfer") return key;
     const isLost = this.losesCharges && action.kind === "charge" && this.outages.includes("refund");
     if (!this.#random.chance(this.lossRate) && !isLost) return key;
     this.#say(source, `${text}: the response is lost`);
@@ -216,6 +245,13 @@ export class Providers {
     if (this.#random.chance(0.5)) await deliver();
     this.#say(source, `gift ${key.slice(0, 6)} for ${friend}: bounced`);
     throw new Error(`bounced ${key}`);
+  }
+
+  async #verify(source: Source): Promise<string> {
+    this.#say(source, "the account is verified");
+    do await pause(20);
+    while (this.stalled === source);
+    return "verified";
   }
 
   /** Like the streams of model clients, it ends without an error when its signal aborts. */
@@ -300,7 +336,7 @@ export class Providers {
 
 /** A batch must fit into its order's timeout, and an upload leaves time for a second retry. */
 function latenciesOf({ kind }: Action): readonly number[] {
-  if (kind === "bond" || kind === "fee") return [5, 20, 60];
+  if (["bond", "fee", "transfer", "cheque"].includes(kind)) return [5, 20, 60];
   return kind === "upload" ? [30, 900] : [5, 5, 30, 150, 500];
 }
 

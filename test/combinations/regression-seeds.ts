@@ -4,6 +4,7 @@
 import {
   addedAfter090,
   addedAfter0100,
+  addedAfter0110,
   addedWithStepOptions,
   earlySubmits,
   optionFeatures,
@@ -46,25 +47,25 @@ const groups = [
   // A bulk retry restarted a child together with its parent, and a second one repeated the child's `once` step.
   { without: addedAfter0100, seeds: [230_469_715_080] },
   // A recovery rightly skips a batch whose `catch` has compensated for a lost response.
-  { without: [], seeds: [700_201] },
+  { without: addedAfter0110, seeds: [700_201] },
   // A recovery meets a job whose retry may be lost, and one that has failed in its compensation.
-  { without: [], seeds: [710_632, 711_196] },
+  { without: addedAfter0110, seeds: [710_632, 711_196] },
   // A compensation belongs to the original of a retry, and a restore loses the event that had decided a race.
-  { without: [], seeds: [711_987, 711_635] },
+  { without: addedAfter0110, seeds: [711_987, 711_635] },
   // A job is deleted while it is being listed.
-  { without: [], seeds: [720_799] },
+  { without: addedAfter0110, seeds: [720_799] },
   // A recovery blamed a tolerated error, although a later wait had timed out.
-  { without: [], seeds: [209_702_735_408] },
+  { without: addedAfter0110, seeds: [209_702_735_408] },
   // Retention removed the original of a bulk restart, and with it the claim of a step that had got `once` since.
-  { without: [], seeds: [731_864] },
+  { without: addedAfter0110, seeds: [731_864] },
   // A bulk retry ran a child although the retry of its parent had been cancelled.
-  { without: [], seeds: [730_325] },
+  { without: addedAfter0110, seeds: [730_325] },
   // A worker rejected every frame with a child's task that had been restarted alone, and then got its place back.
-  { without: [], seeds: [870_226] },
+  { without: addedAfter0110, seeds: [870_226] },
   // A recovery blamed a tolerated error, although the order had failed with the error of a child.
-  { without: [], seeds: [870_931] },
+  { without: addedAfter0110, seeds: [870_931] },
   // A recovery rightly leaves an order whose undo may have been retried in a lost span.
-  { without: [], seeds: [870_762] },
+  { without: addedAfter0110, seeds: [870_762] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.

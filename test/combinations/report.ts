@@ -5,6 +5,9 @@ import type { Feature, Operation, Pair } from "./pairs.ts";
 export type FaultKind =
   | "refunded twice"
   | "billed twice"
+  | "paid out twice"
+  | "decision reversed"
+  | "undo stopped"
   | "shipped unpaid"
   | "refund missing"
   | "seat lost"
@@ -31,7 +34,7 @@ export type FaultKind =
   | "race delayed"
   | "tried after the race"
   | "resumed past a compensation"
-  | "retried with its parent"
+  | "retried without its parent"
   | "wrong key"
   | "starved"
   | "runTask differs"

@@ -2,7 +2,7 @@
 // the staff retry the undos that have failed or run a recovery, and the ledger is audited.
 
 import type { Random } from "../simulator/random.ts";
-import { ambush } from "./ambushes.ts";
+import { ambush, cancelUndos, decide } from "./ambushes.ts";
 import { audit } from "./audit.ts";
 import { deploy, drain, reportsLosses, restart, restore, rollOut } from "./cluster-operations.ts";
 import { Cluster } from "./cluster.ts";
@@ -44,7 +44,15 @@ export async function play(
   const customer = drawCustomer("ann", random, without);
   const tasks = (caller: Caller) => shopTasks(caller, providers, customer);
   const cluster = await Cluster.start({ tasks }, report);
-  const world = { random, ambushes: random.fork("ambushes"), report, providers, cluster, without };
+  const world = {
+    random,
+    ambushes: random.fork("ambushes"),
+    staff: random.fork("staff"),
+    report,
+    providers,
+    cluster,
+    without,
+  };
   const desk = new Desk(world, customer);
   // Otherwise a child rarely fails after its charge, so its undo has nothing to refund.
   providers.losesCharges = has(desk.customer, "children") && random.fork("bank").chance(0.5);
@@ -62,7 +70,7 @@ export async function play(
     await endOutages(world, desk);
     await settle(world, desk);
     if (has(customer, "submits", "once") && random.chance(0.25)) await repeatSuccess(world, desk);
-    for (const [kind, order, text] of audit(desk, providers.ledger))
+    for (const [kind, order, text] of audit(desk, providers))
       report.fault(kind, `${order.id}: ${text}`);
   } finally {
     await cluster.stop();
@@ -85,6 +93,7 @@ function watchCalls({ providers, cluster, random, report }: World, desk: Desk): 
 async function move(world: World, desk: Desk): Promise<void> {
   const { random } = world;
   if (await ambush(world, desk)) return;
+  if ((await decide(world, desk)) || (await cancelUndos(world, desk))) return;
   if (await overlapRetries(world, desk)) return;
   if (has(desk.customer, "submits", "once") && (await replayParent(world, desk))) return;
   if (reportsLosses(world, desk) && desk.losses.length === 0 && random.chance(0.04)) {
@@ -155,6 +164,9 @@ function changeOutages({ providers, random, report }: World, { customer }: Desk)
   if (customer.screening ?? customer.posting) providers.troubleRate = random.pick([0, 0.4, 0.8]);
   const own: Outage[] = [];
   if (customer.batch && random.chance(0.5)) own.push("fee");
+  if (own.includes("fee") && customer.batch?.mayFailToCompensate && random.chance(0.5))
+    own.push("unbond");
+  if (customer.payout && random.chance(0.6)) own.push("transfer");
   if (customer.race && random.chance(0.8)) own.push("bid");
   if (customer.posting?.uploads && random.chance(0.4)) own.push("upload");
   if (has(customer, "withdrawals") && random.chance(0.5)) own.push("post");
@@ -166,6 +178,8 @@ function changeOutages({ providers, random, report }: World, { customer }: Desk)
 async function placeLastOrder({ providers, report }: World, desk: Desk): Promise<void> {
   providers.outages = ["bid", "fee"];
   if (has(desk.customer, "withdrawals")) providers.outages = [...providers.outages, "post"];
+  if (desk.customer.batch?.mayFailToCompensate)
+    providers.outages = [...providers.outages, "unbond"];
   report.say(`outages: ${providers.outages.join(", ")}`);
   await desk.placeOrder();
   await pause(8_000);
@@ -173,6 +187,7 @@ async function placeLastOrder({ providers, report }: World, desk: Desk): Promise
 
 async function endOutages({ cluster, providers, report }: World, desk: Desk): Promise<void> {
   report.say("all providers recover");
+  desk.outagesEndedAt = Date.now();
   providers.outages = [];
   providers.lossRate = 0;
   providers.bounceRate = 0;

@@ -5,11 +5,13 @@ import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
 import { payFees } from "./batches.ts";
-import { concurrencyOf, has, orderOf, type Customer, type Order } from "./customers.ts";
+import { concurrencyOf, has, orderOf, undoRetryOf } from "./customers.ts";
+import type { Customer, Order } from "./customers.ts";
 import { screenForFraud } from "./fraud-check.ts";
 import { beginGifts, giftTasks, sendGifts, type Sender } from "./gifts.ts";
+import { payoutsOf, type Payouts } from "./payouts.ts";
 import { postsOf, type Posts } from "./posts.ts";
-import type { Caller, Connect, Providers } from "./providers.ts";
+import { noDeposit, type Caller, type Connect, type Providers } from "./providers.ts";
 import { auctionOf, type Auction } from "./races.ts";
 import { drawingOf, schemaOf, textOf } from "./schemas.ts";
 
@@ -21,22 +23,25 @@ interface Shop extends ReturnType<typeof childTasks> {
   readonly gifts: Sender["tasks"];
   readonly posts: Posts;
   readonly auction: Auction | undefined;
+  readonly payouts: Payouts | undefined;
 }
 
 export function shopTasks(caller: Caller, providers: Providers, given: Customer): object[] {
   const { drawing } = given;
   const connect: Connect = (order, { job, name }, input) =>
     providers.clientFor({ caller, order, job, task: name, input });
-  const children = childTasks(connect);
-  const gifts = giftTasks(connect);
-  const posts = postsOf(connect, caller.version);
+  const children = childTasks(connect, given);
+  const gifts = giftTasks(connect, given);
+  const posts = postsOf(connect, caller.version, given);
   const auction = given.race && auctionOf(connect, given.race);
-  const shop = { ...children, gifts, posts, auction, connect, version: caller.version };
+  const payouts = given.payout && payoutsOf(connect, given.payout);
+  const shop = { ...children, gifts, posts, auction, payouts, connect, version: caller.version };
   const order = {
     // The cast selects the overload without a schema, so that `run` gets a `Customer` in both cases.
     ...((drawing && { input: schemaOf(drawing) }) as object | undefined),
     ...keysOf(given),
     timeouts: { run: "3s" },
+    ...(caller.version > 1 && { changes: { added: addedSteps(given) } }),
     run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
   } as const;
   const tasks = [
@@ -44,10 +49,12 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
     ...Object.values(gifts),
     ...(has(given, "once") ? Object.values(posts.tasks) : []),
     ...(auction ? [auction.task] : []),
+    ...(payouts ? [payouts.task] : []),
     defineTask({ ...order, name: "finalOrder" }),
     defineTask({
       ...order,
       name: "order",
+      ...undoRetryOf(given),
       undo: (customer, ctx, undone) => unbook(shop, customer, ctx, undone),
     }),
   ];
@@ -57,6 +64,11 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
   return tasks;
 }
 
+/** The steps that version 2 inserts into the undo, which may be under way during the deploy. */
+function addedSteps(customer: Customer): string[] {
+  return ["refund:prepay", ...(has(customer, "addedOnce") ? ["apologize"] : [])];
+}
+
 /** Only these customers have an `account`, so the type of the input does not allow it as a key. */
 function keysOf(customer: Customer): object | undefined {
   if (!has(customer, "inputKeys")) return undefined;
@@ -64,7 +76,7 @@ function keysOf(customer: Customer): object | undefined {
   return { tenant: { from: "name" }, ...concurrencyOf(customer, key) };
 }
 
-function childTasks(connect: Connect) {
+function childTasks(connect: Connect, customer: Customer) {
   const run = (order: Order, ctx: Context) =>
     ctx.step("charge", () => connect(order, ctx).charge(ctx.stepKey("charge")));
   return {
@@ -72,6 +84,7 @@ function childTasks(connect: Connect) {
     charge: defineTask({
       name: "charge",
       run,
+      ...undoRetryOf(customer, 1),
       undo: (order, ctx, { keyOf }) =>
         ctx.step("refund", () =>
           connect(order, ctx).refund(ctx.stepKey("refund"), keyOf("charge")),
@@ -111,6 +124,7 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
   const isPrepaid = shop.version > 1 && terms > 1;
   const payments: string[] = [];
   await step("hold", (key) => providers.hold(key));
+  if (shop.payouts) await shop.payouts.pay(order, ctx);
   if (shop.auction) await shop.auction.enter(order, ctx);
   if (customer.batch) await payFees(customer.batch, providers, ctx);
   if (customer.screening) await screenForFraud(customer, customer.screening, providers, ctx);
@@ -118,7 +132,7 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
   if (isPrepaid) payments.push(await pay("prepay"));
   if (has(customer, "events")) {
     const deposit = await ctx.waitFor<string>("deposit", { timeout: "7s" });
-    if (!deposit) throw Object.assign(new Error("no deposit was paid"), { final: true });
+    if (!deposit) throw Object.assign(new Error(noDeposit), { final: true });
     payments.push(deposit);
   }
   const finishGifts = customer.gifts && (await beginGifts(sender, firstGifts));
@@ -156,6 +170,7 @@ async function unbook(
     if (typeof payment === "string")
       await step(`refund:${name}`, (key) => providers.refund(key, payment));
   }
+  if (shop.payouts) await step("void", (key) => providers.voidPayouts(key, keyOf("payout")));
   await step("release", (key) => providers.release(key, keyOf("hold")));
 }
 

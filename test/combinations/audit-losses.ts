@@ -1,0 +1,17 @@
+// The oracle for the time between a restore and its acknowledgement. No earlier job calls a provider, and no new job
+// begins a `once` step.
+
+import type { Desk, Findings } from "./desk.ts";
+import type { Call } from "./providers.ts";
+
+export function* checkHolds(desk: Desk, calls: readonly Call[]): Findings {
+  for (const { restoredAt, acknowledgedAt } of desk.losses) {
+    if (!acknowledgedAt) continue;
+    for (const { at, order, job, task, kind, isOnce } of calls) {
+      if (at <= restoredAt || at >= acknowledgedAt[task === "receipt" ? "mail" : "orders"])
+        continue;
+      if (order.placedAt <= restoredAt) yield ["loss ignored", order, `${task} ${job}: ${kind}`];
+      else if (isOnce) yield ["loss ignored", order, `the new job ${job} has posted`];
+    }
+  }
+}
