@@ -59,8 +59,14 @@ export const exemptions = {
     "reference/apps.md",
     "This discards the call, its nested steps and children, and everything that followed its outcome except events.",
   ],
-  forced: ["reference/apps.md", "TODO"],
-  "decided by a person": ["reference/apps.md", "TODO"],
+  forced: [
+    "reference/apps.md",
+    "A retry that would reverse an outcome, or may repeat an effect, is refused unless it names the job and has `--force`",
+  ],
+  "decided by a person": [
+    "background-jobs.md",
+    "It was cancelled, marked or superseded, or its parent has handled the failure. | Nothing, because that is an outcome.",
+  ],
   "caught error": [
     "reference/apps.md",
     "A retry replays the final errors, and the waits that timed out.",
@@ -71,15 +77,15 @@ export const exemptions = {
   ],
   "unfinished compensation": [
     "reference/apps.md",
-    "If the job has failed inside a `catch`, a retry finishes that block without a warning, and fails if it rethrows.",
+    "If the job has failed inside a `catch`, a retry finishes that block without running the calls that failed beside the caught one, and fails if it rethrows.",
   ],
   "ended before an acknowledgement": [
-    "reference/backups.md",
-    "If their task is known to use `once`, bulk retries and recoveries refuse them from then on.",
+    "runbooks.md",
+    "A job that had already failed is not listed, but may have been retried in the lost span. So its retry is refused",
   ],
   "once refused in bulk": [
     "reference/apps.md",
-    "A bulk retry or a recovery that would start the job over | It refuses the job.",
+    "It discards a `once` step that has begun, in the job or in a child that it creates again.",
   ],
   "retry joins the line": [
     "reference/jobs.md",

@@ -270,10 +270,11 @@ function withOutcomes(customer: Customer, random: Random, without: readonly stri
     ...(draws("brokenCompensations", 0.5) && { throwsAnother: true }),
     ...(draws("brokenCompensations", 0.5) && { mayFailToCompensate: true }),
   };
+  const posting = customer.posting && { ...customer.posting, asks: true };
   const result = {
     ...customer,
     ...(batch && { batch }),
-    ...(draws("lastingUndos", 0.5) && { hasLastingUndos: true }),
+    ...(draws("lastingUndos", 0.5) && { hasLastingUndos: true, ...(posting && { posting }) }),
   };
   if (!has(customer, "steps") || !draws("payouts", 0.45)) return result;
   const payout = { by: random.pick(["invoke", "run"] as const), hasFallback: random.chance(0.7) };
@@ -311,6 +312,11 @@ export function has({ features }: Customer, ...wanted: Feature[]): boolean {
 /** Whether a new order supersedes the earlier ones. */
 export function supersedes(customer: Customer): boolean {
   return has(customer, "unique", "reuseId", "schedule");
+}
+
+/** Whether its tasks are defined as in a stored bundle, whose undos get `begun` but do not outlast an outage. */
+export function readsBegun(customer: Customer): boolean {
+  return has(customer, "once") && !customer.hasLastingUndos;
 }
 
 export function taskOf(customer: Customer): string {

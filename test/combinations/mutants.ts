@@ -1,8 +1,10 @@
-// Hand-written bugs in the options of steps and tasks. The oracle of the combinations must catch them all.
+// Hand-written bugs in the options of steps and tasks, and in retries, undos and losses. The oracle of the combinations must catch them all.
 
 import { one, type Mutant } from "../simulator/mutants.ts";
 
 const work = "src/worker/slots/steps/step-work.ts";
+const verdict = "src/master/lineage/verdict.ts";
+const losses = "src/core/losses/exposure.ts";
 
 export const combinationMutants: readonly Mutant[] = [
   one("once: the start is not recorded", work, "await this.#recordStart(call);", "void 0;", 106),
@@ -32,6 +34,56 @@ export const combinationMutants: readonly Mutant[] = [
     ],
     seed: 107,
   },
+  one(
+    "a retry of a child ignores that its parent has handled the failure",
+    verdict,
+    "riskOfOtherRun(lineage) ?? riskOfParent(lineage, askedBy),",
+    "riskOfOtherRun(lineage),",
+    1,
+  ),
+  one("a retry ignores a cancel or a mark", verdict, "riskOfDecision(lineage, action),", "", 1),
+  one(
+    "a restart creates a cancelled or marked child again",
+    "src/master/api/jobs/retrying/repeats.ts",
+    "this.#decided.size > 0",
+    "false",
+    1,
+  ),
+  one(
+    "a bulk retry resumes a job that can only replay its error",
+    "src/master/api/jobs/retrying/replays.ts",
+    "isOfChild === true || replayed?.isCause === true",
+    "false",
+    1,
+  ),
+  one(
+    "a bulk cancel stops an undo",
+    "src/master/api/jobs/bulk.ts",
+    "const rest = await withoutUndos(context, jobs);",
+    "const rest = jobs;",
+    1,
+  ),
+  one(
+    "an undo gives up with its step",
+    "src/worker/slots/steps/undo-outages.ts",
+    "if (!isDue(step)) return false;",
+    "return false;",
+    1,
+  ),
+  one(
+    "a loss holds back no earlier job",
+    losses,
+    "return !job.spec.serves && isOpenFor(loss, job.spec.queue);",
+    "return false;",
+    1,
+  ),
+  one(
+    "once: a new job begins the step before the loss is acknowledged",
+    losses,
+    "return losses.known.find((loss) => isOpenFor(loss, queue));",
+    "return undefined;",
+    1,
+  ),
   one(
     "a list of delays has only its first",
     "src/protocol/model/backoff.ts",

@@ -4,7 +4,7 @@
 import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
-import { has, undoRetryOf, type Customer, type Order } from "./customers.ts";
+import { has, readsBegun, undoRetryOf, type Customer, type Order } from "./customers.ts";
 import { stepTimeoutMs } from "./fraud-check.ts";
 import { postRefused, type Connect } from "./providers.ts";
 
@@ -41,9 +41,7 @@ export function postsOf(connect: Connect, version: number, given: Customer) {
     if (has(customer, "addedOnce") && version === 1) return;
     const providers = connect(order, ctx);
     const key = undone.keyOf("announce");
-    // `shopTasks` has made this an old definition.
-    const { begun }: { begun: string[] } = Object(undone);
-    const hasBegun = begun.includes("announce");
+    const hasBegun = readsBegun(customer) && Object(undone).begun.includes("announce");
     // 0.10.0 has only `begun`.
     const { mayHaveRun }: Partial<UndoneTask> = undone;
     const isTold = customer.posting?.asks && mayHaveRun ? mayHaveRun("announce") : hasBegun;

@@ -5,7 +5,7 @@ import { defineTask } from "../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../src/sdk/task-context.ts";
 import type { UndoneTask } from "../../src/sdk/undone-task.ts";
 import { payFees } from "./batches.ts";
-import { concurrencyOf, has, orderOf, undoRetryOf } from "./customers.ts";
+import { concurrencyOf, has, orderOf, readsBegun, undoRetryOf } from "./customers.ts";
 import type { Customer, Order } from "./customers.ts";
 import { screenForFraud } from "./fraud-check.ts";
 import { beginGifts, giftTasks, sendGifts, type Sender } from "./gifts.ts";
@@ -48,7 +48,6 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
     ...Object.values(children),
     ...Object.values(gifts),
     ...(has(given, "once") ? Object.values(posts.tasks) : []),
-    ...(auction ? [auction.task] : []),
     ...(payouts ? [payouts.task] : []),
     defineTask({ ...order, name: "finalOrder" }),
     defineTask({
@@ -58,10 +57,9 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
       undo: (customer, ctx, undone) => unbook(shop, customer, ctx, undone),
     }),
   ];
-  // The undos of posts read `begun`, which only the definitions of a stored bundle get.
-  if (has(given, "once"))
+  if (readsBegun(given))
     for (const task of tasks) Reflect.deleteProperty(task, Symbol.for("skein.current"));
-  return tasks;
+  return auction ? [...tasks, auction.task] : tasks;
 }
 
 /** The steps that version 2 inserts into the undo, which may be under way during the deploy. */
