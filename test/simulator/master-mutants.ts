@@ -6,8 +6,8 @@ export const masterMutants: readonly Mutant[] = [
   one(
     "a candidate leads before its election is in the journal",
     "src/master/deciding/loop/candidacy.ts",
-    "    this.#tries++;\n",
-    "    this.#tries++;\n    this.#ports.won(decodeBatch(batch.bytes, batch.index));\n",
+    "    this.#ports.append(batch.index - 1,",
+    "    this.#ports.won(decodeBatch(batch.bytes, batch.index));\n    this.#ports.append(batch.index - 1,",
     1,
   ),
   one(

@@ -30,7 +30,7 @@ const patterns = {
   /** The gate: tests without a process that need a real timer, or take too long for `npm test`. */
   "slow-unit": [
     // These use real timers.
-    "src/testing/{deploys,enqueues,foreign-awaits}.test.ts",
+    "src/testing/{deploys,enqueues,foreign-awaits,undo-outages}.test.ts",
     "src/cli/{commands/drain,commands/masters,data/transfer,doctor/any-master,program,task-output/job-lines}.test.ts",
     "src/cli/connection/first-contact.test.ts",
     "src/client/{client,failover,liveness}.test.ts",
