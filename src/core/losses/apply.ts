@@ -38,7 +38,10 @@ export function updateLoss(
   effects: Effect[],
 ): void {
   const when = isAcknowledged && { acknowledgedWall: state.wall };
-  replace(state, batch, ({ unreported: _, ...loss }) => ({ ...loss, isAcknowledged, ...when }));
+  replace(state, batch, (loss) => {
+    const { unreported: _, ...reported } = loss;
+    return { ...reported, isAcknowledged, ...when };
+  });
   if (isAcknowledged) resume(state, effects);
 }
 

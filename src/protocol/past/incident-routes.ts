@@ -69,7 +69,8 @@ const lossSchema = lazyObject(() => ({
     z.object({
       id: z.string(),
       task: z.string(),
-      queue: z.string(),
+      /** A leader of 0.11.0 omits it. */
+      queue: z.string().optional(),
       callerId: z.string().optional(),
       /** It may have run in the lost span, so it does not start. Otherwise only its `steps` wait. */
       isEarlier: z.boolean(),
