@@ -82,6 +82,18 @@ test("a child goes only with its running parent", () => {
   expect(cluster.state.jobs.size).toBe(0);
 });
 
+test("a lookup from another term removes no job", () => {
+  const { cluster } = setUp();
+  const job = cluster.submit();
+  cluster.end(job);
+  const stale = { jobs: [job], term: cluster.state.term - 1 };
+  const among = new Set([job.number]);
+  const deletion = { kind: "deleteJobs", step: "remove", among, asked: 0, ...stale } as const;
+  expect(cluster.ask(deletion)).toMatchObject({ code: "stalled" });
+  expect(cluster.ask({ kind: "expireJobs", ...stale })).toEqual({ ok: true, changed: 0 });
+  expect(cluster.ask({ ...deletion, term: cluster.state.term })).toEqual({ ok: true, changed: 1 });
+});
+
 test("retention never cancels a job", () => {
   const { cluster } = setUp();
   const job = cluster.submit();

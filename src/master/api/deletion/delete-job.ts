@@ -69,6 +69,7 @@ export async function deleteWithKin(
   { phase, filtered }: Pick<DeleteJobsRequest, "phase"> & { filtered?: FilteredCleanup } = {},
 ): Promise<DeletedView> {
   const { master } = context;
+  const term = master.loop.peek((state) => state.term);
   const { job, cleanup, removed } = await checkWithKin(context, asked, filtered);
   await noteDeletion(context, job);
   const ask = async (step: "cancel" | "remove", kin: readonly Member[]) => {
@@ -82,6 +83,7 @@ export async function deleteWithKin(
         jobs,
         among,
         asked,
+        term,
         actor,
         phase,
         cleanup,

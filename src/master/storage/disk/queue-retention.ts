@@ -46,6 +46,7 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
     { kind: "before", field: "ended", not: false, at: wall - ms },
   ];
   const states: JobsQuery["states"] = isFailed ? ["failed"] : ["succeeded", "cancelled"];
+  const term = loop.peek((state) => state.term);
   let deleted = 0;
   for await (const rows of pagesOf(archive, { terms, states })) {
     const due = await dueAmong(archive, rows);
@@ -53,7 +54,8 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
       // Somebody who has set too short a time can still save the rest.
       if (keptMs() !== ms) return deleted;
       const jobs = due.splice(0, deletedAtOnce);
-      deleted += (await propose(parts, { kind: "expireJobs", jobs }, 8 * jobs.length)).changed;
+      const request = { kind: "expireJobs", jobs, term } as const;
+      deleted += (await propose(parts, request, 8 * jobs.length)).changed;
     }
   }
   return deleted;
