@@ -3,6 +3,7 @@
 //
 // The records do not show where a `catch` is. They show which outcome has caused each call, so a branch counts as left
 // behind if it was open when the function reacted to the error, and if nothing shows that the function has joined it since.
+// An error may also cause several calls, such as a compensation and the next branch of a limiter. Each then counts as a branch.
 
 import {
   begunIn,
@@ -60,7 +61,13 @@ export function branchesLeftBehind(records: readonly StepRecord[], ending: Endin
   const isReaction = (call: Call) => errors.some((error) => history.follows(call, error));
   const open = history.undecided();
   // An older worker does not name the call, and neither does a function that has wrapped its error.
-  const last = named ?? open.find((call) => call.end !== undefined && isReaction(call));
+  const mayHaveEnded = (call: Call) =>
+    call.end !== undefined &&
+    isReaction(call) &&
+    errors.every(
+      (one) => history.isSoleReaction(call, one) || call.first >= history.joinAfter(one),
+    );
+  const last = named ?? open.find(mayHaveEnded);
   const resumed = last && (isRewind || open.includes(last)) ? last : undefined;
   const line = new Set(last ? history.lineOf(last) : []);
   const children = unfinishedInvokes(recordsForRetry(records));
@@ -84,7 +91,7 @@ export function branchesLeftBehind(records: readonly StepRecord[], ending: Endin
     for (const call of [...open, ...waking]) {
       if (call === last || call.first >= joinedAt || branches.has(call.name)) continue;
       const isOnLine = (one: Call) => line.has(one) && (one.end ?? -1) > error.end;
-      if (history.follows(call, error) || history.lineOf(call).some(isOnLine)) continue;
+      if (history.isSoleReaction(call, error) || history.lineOf(call).some(isOnLine)) continue;
       const child = children.find(({ name }) => name === call.name);
       add(call.name, child ?? records[call.end ?? -1], call);
     }
@@ -107,6 +114,8 @@ class CallHistory {
   readonly #records: readonly StepRecord[];
   readonly #ends = new Map<string, number>();
   readonly #submits = new Map<string, number>();
+  /** How many calls each outcome has directly caused. */
+  readonly #followers = new Map<string, number>();
   readonly #lines = new Map<Call, Call[]>();
 
   constructor(records: readonly StepRecord[]) {
@@ -126,6 +135,8 @@ class CallHistory {
       const key = type === "stopped" ? `${name}\nstop` : name;
       if (!isCall || !facts || facts.parent !== undefined || this.calls.has(key)) continue;
       this.calls.set(key, { name, facts, first, type, end: this.#ends.get(name) });
+      const { cause } = facts;
+      if (cause) this.#followers.set(cause, (this.#followers.get(cause) ?? 0) + 1);
     }
   }
 
@@ -181,6 +192,11 @@ class CallHistory {
     // A call has no cause after a request, such as the wait for a submitted child.
     const { facts, first } = line.at(-1) ?? call;
     return facts.cause === undefined && (error.isSubmit ? first : facts.after) > error.end;
+  }
+
+  /** Whether the call follows from the error, and no other line of calls does. */
+  isSoleReaction(call: Call, error: Handled): boolean {
+    return (this.#followers.get(error.name) ?? 0) <= 1 && this.follows(call, error);
   }
 
   /** The first later call that was made beside no other. Every branch had ended by then. */
