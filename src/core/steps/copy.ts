@@ -92,8 +92,9 @@ function invokedRecord(record: StepRecord, began = record, first = began): StepR
 /** A replay never waits for a record without `call`, and the new run may not reach this one. */
 export function unordered(record: StepRecord): StepRecord {
   const { type, name, value, call } = record;
-  // Without that mark, the step would seem to have returned nothing.
-  return call?.unusable === undefined ? { type, name, value } : record;
+  if (call?.unusable === undefined) return { type, name, value };
+  // Without that mark, the step would seem to have returned nothing. Without a code, it is no part of the history either.
+  return { ...record, call: { ...call, code: "" } };
 }
 
 /** A gang repeats its steps, except those with `once`. It needs its parsed input to submit the same children again. */

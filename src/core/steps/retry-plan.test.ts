@@ -119,6 +119,19 @@ describe("a retry from a step", () => {
     expect([shown(records), renew]).toEqual([left, renewed]);
   });
 
+  test.each(["began", "value"] as const)(
+    "does not make a replay wait for a later step whose value is unusable (%s)",
+    (type) => {
+      const later = { type, name: "b", value: "", call: { code: "c", after: 1, unusable: "why" } };
+      const { records } = plan([...log("value a"), later], {
+        kind: "from",
+        from: "a",
+        later: "keep",
+      });
+      expect(records).toMatchObject([{ name: "b", call: { code: "", unusable: "why" } }]);
+    },
+  );
+
   test("does not make a replay wait for a later step that it keeps", () => {
     const { records } = from(caught, "ship", "keep");
     expect(records.map(({ call }) => call !== undefined)).toEqual([true, true, false]);

@@ -65,7 +65,9 @@ export function rewind(
     // The child is kept, but without a code its invoke is no part of the history.
     if (record.type === "invoked" && record.call && !record.call.submit && index > cut)
       return [{ ...record, call: { ...record.call, code: "" } }];
-    return (index > cut && isTraceOfCall(record)) || isDiscarded(record) ? [] : [record];
+    if (isDiscarded(record)) return [];
+    if (index > cut && isInterrupted(record)) return [unordered(record)];
+    return index > cut && isTraceOfCall(record) ? [] : [record];
   });
   const renewed = values.filter((one) => isDiscarded(one) && !kept.has(one));
   return { ok: true, records, renew: renewed.map(({ name }) => name) };
@@ -75,10 +77,7 @@ export function rewind(
 function isTraceOfCall(record: StepRecord): boolean {
   const { type, value } = record;
   if (type === "skipped") return value === "effect";
-  return (
-    traceTypes.includes(type) &&
-    (type !== "began" || (record.call !== undefined && !isInterrupted(record)))
-  );
+  return traceTypes.includes(type) && (type !== "began" || record.call !== undefined);
 }
 
 function checkName(all: readonly StepRecord[], from: string): Refusal | undefined {

@@ -188,6 +188,8 @@ export class History {
 function callTypeOf({ type, value, call }: StepRecord): CallType | undefined {
   // This is all that the retry of a job inherits of an unfinished invoke.
   if (type === "invoked") return call?.code && !call.submit ? "child" : undefined;
+  // A manual retry has only kept what this step returned.
+  if (call?.unusable !== undefined && !call.code) return undefined;
   return type === "skipped" && value === "effect" ? "effect" : callTypes[type];
 }
 
