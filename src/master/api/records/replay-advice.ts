@@ -23,7 +23,9 @@ export interface Replayed {
 }
 
 /** The error that a task's function has thrown. */
-export type Failure = Pick<TaskError, "endedBy">;
+export interface Failure extends Pick<TaskError, "endedBy"> {
+  readonly wall: number;
+}
 
 const thrown: readonly number[] = [endReasons.error.code, endReasons.finalError.code];
 
@@ -37,7 +39,8 @@ export async function failureOf(
   const end = outcome ?? attempts.at(-1);
   if (!end || !thrown.includes(end.code)) return undefined;
   const endedBy = errorField("value" in end ? end.value : end.error, "endedBy");
-  return endedBy === undefined ? {} : { endedBy };
+  const wall = "wall" in end ? end.wall : end.ended;
+  return endedBy === undefined ? { wall } : { wall, endedBy };
 }
 
 interface Evidence {

@@ -1,6 +1,7 @@
 // The outcomes that a retry leaves alone: a user's cancel or mark, and an error that the code has handled.
 
 import { describe, expect, test } from "vitest";
+import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import { outsideSteps, stepLabel, type StepAsk } from "../../../../protocol/model/steps.ts";
 import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
@@ -65,6 +66,16 @@ describe.each(Object.entries(decisions))("a job that was %s", (decision, decide)
     const body = { spec: { task: "post", code, labels: { [stepLabel]: "child" } }, inputs: [null] };
     const { json } = await world.post("/v1/jobs", body, await running(world, again));
     expect(json).toMatchObject({ code: "task_failed", detail: `Job ${child} was ${decision}.` });
+  });
+
+  test("keeps a parent that has submitted it out of a bulk retry, even after a deploy", async () => {
+    const parent = await submit("campaign");
+    await record(parent, { type: "value", name: "hold", value: "1", call });
+    await decide(await childOf(parent, "post", "submitted"));
+    await failWith(parent, { message: "no" });
+    await world.pass(10);
+    await world.register("w2", {}, manifestOf(["campaign", "post"], "v2"));
+    expect(await retryInBulk(parent)).toMatchObject(refusalOf("to fail again"));
   });
 
   test("is not run again by its parent's next attempt", async () => {
@@ -195,6 +206,16 @@ describe("after a handled error", () => {
     expect(await retryInBulk(id)).toMatchObject(refusalOf('"hotel"'));
   });
 
+  test.each(["mail", "flight", undefined])(
+    "a retry needs force for a branch that a limiter has begun beside the compensation (ended by %s)",
+    async (endedBy) => {
+      const branch = [made("value", "quote", "flight"), made("exhausted", "hotel", "quote")];
+      const id = await trip(endedBy, endedBy === "mail" ? [...branch, mail] : branch);
+      expect(await tryRetry(id)).toMatchObject(riskOf('the error of "flight": "hotel".'));
+      expect(await retryInBulk(id)).toMatchObject(refusalOf('"hotel"'));
+    },
+  );
+
   test("a retry runs all failed calls that the function has made since", async () => {
     const next = await retry(await trip("mail", [mail, made("exhausted", "sms", "refund")]));
     expect(await recordsOf(next.id)).toBe("exhausted flight, error flight, value refund");
@@ -227,5 +248,17 @@ describe("after a handled error", () => {
       ok ? { ok } : refusalOf("to fail again"),
     );
     expect(await retry(id)).toMatchObject({ retryOf: id });
+  });
+
+  test("a bulk retry takes a job with an error of its own only if a deploy has followed that error", async () => {
+    const deploy = (version: string) => world.register(version, {}, manifestOf(["post"], version));
+    const id = await submit("post");
+    await record(id, ...refunded);
+    await deploy("v2");
+    await failWith(id, { message: "declined" });
+    expect(await retryInBulk(id, { dryRun: true })).toMatchObject(refusalOf("to fail again"));
+    await world.pass(10);
+    await deploy("v3");
+    expect(await retryInBulk(id, { dryRun: true })).toMatchObject({ ok: true });
   });
 });

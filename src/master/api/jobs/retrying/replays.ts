@@ -94,9 +94,11 @@ async function replayOfTask(
     retriedFailures(records).every(({ name }) => invoked.some((one) => one.name === name));
   const endedBy = failure?.endedBy;
   // An error of the function's own follows from the outcomes, unless it has awaited other work or was fixed since.
-  const isSame = failure && endedBy === undefined && isStuck && !hasNewerCode(master, job, records);
+  const isOwn = failure && endedBy === undefined && isStuck;
+  const isSame = isOwn && !hasNewerCode(master, job, records, failure.wall);
   const below = [...children.values()].flatMap((one) => one?.outcomes ?? []);
-  const isOfChild = children.get(endedBy ?? outsideSteps)?.isFutile ?? (isSame && below.length > 0);
+  // The error of a submitted child names no call. No deploy of the parent changes that child's outcome.
+  const isOfChild = children.get(endedBy ?? outsideSteps)?.isFutile ?? (isOwn && below.length > 0);
   const replayed = replayedIn(records, { failure, isStuck, isCertain: isSame && !isOfChild });
   const outcomes = [...below, ...(replayed ? [{ job: job.id, replayed, isOnlyTask }] : [])];
   const isFutile = isOfChild === true || replayed?.isCause === true;
@@ -110,11 +112,21 @@ async function replayOfChild(master: Master, last: Run): Promise<Replay | undefi
   return replayOf(master, last, await failedTasks(master.archive, last.number));
 }
 
-function hasNewerCode(master: Master, { spec }: Source, records: readonly StepRecord[]): boolean {
+/** A job moves to a new version without a record, so one that is older than the failure may have caused it. */
+function hasNewerCode(
+  master: Master,
+  { spec }: Source,
+  records: readonly StepRecord[],
+  failedWall: number,
+): boolean {
   const own = records.reduce((most, { call }) => Math.max(most, call?.versionRank ?? 0), 0);
   return (
     own > 0 &&
-    master.loop.peek((state) => versionsWith(state, spec.task).some(({ rank }) => rank > own))
+    master.loop.peek((state) =>
+      versionsWith(state, spec.task).some(
+        ({ rank, version }) => rank > own && version.seenWall > failedWall,
+      ),
+    )
   );
 }
 
