@@ -14,6 +14,10 @@ test("the first 250 programs with backoffs of their own run as the reference doe
   await expectBlockToPass(firstBackoffSeed / seedsPerBlock);
 });
 
+test("a job is rightly parked if only an inserted call follows one that a rollback has removed", async () => {
+  expect((await checkSeed(9_401_082)).differences).toEqual([]);
+});
+
 describe.each(counterexamples)("the program of seed $seed", ({ seed, hasBackoffs }) => {
   const pinned = { hasBackoffs };
 

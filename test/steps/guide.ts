@@ -113,8 +113,12 @@ export class History {
     const isNew = (name: string) => !this.calls.includes(name) && !isListed(added, name);
     // Behind the new call that replaces it, nothing is reached.
     const isReplaced = ["rename", "replace"].includes(edit.kind) && this.#namesAt(edit).some(isNew);
+    // A call that a replay has inserted has a later record, but has not followed the missing one.
+    const inserted = this.#records
+      .filter(({ type, value }) => type === "skipped" && value === "added")
+      .map(({ name }) => this.#current(name));
     const isPassed = (name: string) =>
-      !isReplaced && without(line.slice(line.indexOf(name)), gone).length > 0;
+      !isReplaced && without(line.slice(line.indexOf(name)), [...gone, ...inserted]).length > 0;
     return without(this.#recordedAt(edit), this.#namesAt(edit)).some(
       (name) => !isListed(this.#version.declaration.removed, name) && !isPassed(name),
     );
