@@ -55,6 +55,10 @@ export const exemptions = {
     "reference/apps.md",
     "`--from-start` and `--again` rerun all steps and children with new idempotency keys.",
   ],
+  "once added since": [
+    "reference/steps.md",
+    "A step that ran before a deploy gave it `once` is an ordinary step of that run, so it runs again if its job starts over.",
+  ],
   discarded: [
     "reference/apps.md",
     "This discards the call, its nested steps and children, and everything that followed its outcome except events.",
@@ -74,6 +78,14 @@ export const exemptions = {
   "futile retry": [
     "reference/apps.md",
     "If the job has failed with such an error, a retry warns, and a recovery skips the job.",
+  ],
+  "deployed since": [
+    "reference/apps.md",
+    "So it does if the function has thrown an error of its own and no call would run again, unless a newer version has been deployed since.",
+  ],
+  "open branch": [
+    "reference/apps.md",
+    "It would continue a branch that was open when the function reacted to an error.",
   ],
   "unfinished compensation": [
     "reference/apps.md",

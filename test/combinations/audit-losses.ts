@@ -1,6 +1,7 @@
-// The oracle for the time between a restore and its acknowledgement. No earlier job calls a provider, and no new job
-// begins a `once` step.
+// The oracle for the time between a restore and its acknowledgement. No earlier job calls a provider, no earlier
+// schedule creates a run, and no new job begins a `once` step.
 
+import { has } from "./customers.ts";
 import type { Desk, Findings } from "./desk.ts";
 import type { Call } from "./providers.ts";
 
@@ -10,7 +11,9 @@ export function* checkHolds(desk: Desk, calls: readonly Call[]): Findings {
     for (const { at, order, job, task, kind, isOnce } of calls) {
       if (at <= restoredAt || at >= acknowledgedAt[task === "receipt" ? "mail" : "orders"])
         continue;
-      if (order.placedAt <= restoredAt) yield ["loss ignored", order, `${task} ${job}: ${kind}`];
+      // Nobody runs the schedule by hand meanwhile.
+      if (order.placedAt <= restoredAt || has(desk.customer, "schedule"))
+        yield ["loss ignored", order, `${task} ${job}: ${kind}`];
       else if (isOnce) yield ["loss ignored", order, `the new job ${job} has posted`];
     }
   }

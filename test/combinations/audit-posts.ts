@@ -44,14 +44,26 @@ function* checkRepeat(desk: Desk, post: Post, ledger: readonly Entry[]): Finding
     (one) => one.order.id === order.id && one.until > i && one.from <= posts.indexOf(next),
   );
   if (exempt("started over", !isOnce && reruns.length > 0)) return;
-  // Whoever forces a retry must have been told what it repeats.
+  if (exempt("once added since", !isOnce && next.key !== key && wasUndone(desk, post, next)))
+    return;
+  // Whoever forces a retry must have been told what it repeats. Any other reason for a refusal names the job too.
   const names = [step, post.job.slice(0, 8)];
-  const isForced = reruns.some(({ overruled }) => names.some((name) => overruled.includes(name)));
+  const told = reruns.flatMap(({ overruled }) => overruled.match(/`once`: [^.]*/g) ?? []);
+  const isForced = told.some((list) => names.some((name) => list.includes(name)));
   if (exempt("forced", isForced)) return;
   const acknowledgedAt = desk.lossOf(post)?.acknowledgedAt?.orders ?? Infinity;
   if (exempt("acknowledged loss", next.at >= acknowledgedAt)) return;
   const text = `${step} by ${post.job} and ${next.job}`;
   yield ["posted twice", order, isOnce ? text : `${text}, which added once`];
+}
+
+/** Only then does an order or its child start over without a retry by id. */
+function wasUndone(desk: Desk, { order, at }: Post, next: Post): boolean {
+  return [...desk.endedUndos.values()].some((undo) => {
+    const endedAt = Date.parse(undo.ended ?? "");
+    const isBetween = at <= endedAt && endedAt <= next.at;
+    return undo.state === "succeeded" && desk.orderOf(undo).id === order.id && isBetween;
+  });
 }
 
 function* checkUndo(desk: Desk, post: Post, ledger: readonly Entry[]): Findings {

@@ -35,10 +35,17 @@ export function* checkRecovery(desk: Desk, calls: readonly Call[]): Findings {
       from >= desk.outagesEndedAt &&
       ofProviders.some((text) => messageOf(job).includes(text));
     const hasCompensated = own.some(({ kind }) => kind === "unbond");
+    if (exempt("deployed since", isSame && mayBeFixed(desk, original, from))) continue;
     if (isSame && own.length === 0) yield ["false success", order, desk.describe(job)];
     else if (isReplayed && !exempt("unfinished compensation", hasCompensated))
       yield ["false success", order, `it replayed its error: ${desk.describe(job)}`];
   }
+}
+
+/** Whether the order has thrown an error of its own, and version 2 was first seen between that and the retry. */
+function mayBeFixed(desk: Desk, original: JobView, retriedAt: number): boolean {
+  if (![noDeposit, feesCalledOff].includes(messageOf(original))) return false;
+  return Date.parse(original.ended ?? "") <= desk.deployedAt && desk.deployedAt <= retriedAt;
 }
 
 function messageOf({ values }: JobView): string {
@@ -73,6 +80,8 @@ export function mayStayBehind(
   const hasTimedOut = messageOf(job) === noDeposit;
   if (exempt("futile retry", isFutile && (hasTimedOut || hasPassedFailure(order, calls))))
     return true;
+  const namesBranches = reasons.includes("branches that were open");
+  if (exempt("open branch", namesBranches && hasPassedFailure(order, calls))) return true;
   const predatesLoss = desk.losses.some(
     ({ restoredAt, acknowledgedAt, hadNoRetries }) =>
       !hadNoRetries &&

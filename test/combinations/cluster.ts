@@ -27,6 +27,7 @@ export class Cluster {
   hosts: Host[] = [];
   /** The version of the code that a new process gets. */
   version = 1;
+  deployedAt = Infinity;
   readonly #allHosts: Host[] = [];
   readonly #app: App;
   readonly #report: Report;
@@ -59,6 +60,7 @@ export class Cluster {
     this.#allHosts.push(host);
     await host.accepted.promise;
     this.hosts.push(host);
+    if (host.version > 1) this.deployedAt = Math.min(this.deployedAt, Date.now());
     this.#report.say(`${host.id} runs version ${host.version}`);
   }
 

@@ -264,6 +264,11 @@ export class Desk {
     return this.lossOf(one)?.entries.has(other) ?? false;
   }
 
+  /** When the first process of version 2 was accepted. */
+  get deployedAt(): number {
+    return this.#world.cluster.deployedAt;
+  }
+
   wasDisrupted(begin: number, end: number): boolean {
     return this.#world.cluster.disruptions.some(({ from, until }) => from <= end && begin <= until);
   }

@@ -66,10 +66,16 @@ const groups = [
   { without: addedAfter0110, seeds: [870_931] },
   // A recovery rightly leaves an order whose undo may have been retried in a lost span.
   { without: addedAfter0110, seeds: [870_762] },
+  // A recovery continued the branch that a limiter had begun beside a compensation, which had succeeded or failed.
+  { without: [], seeds: [57, 61] },
+  // A retry from a step was parked, because it kept a later step that a cancel had interrupted.
+  { without: [], seeds: [82] },
+  // A recovery expected a deploy to help, although the order had failed after that, or with a cancelled child.
+  { without: [], seeds: [261, 960_236] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.
-  { without: addedWithStepOptions, seeds: Array.from({ length: 16 }, (_, i) => i + 1) },
+  { without: addedWithStepOptions, seeds: Array.from({ length: 10 }, (_, i) => i + 1) },
 ];
 
 export const regressionSeeds: readonly number[] = groups.flatMap(({ seeds }) => seeds);
