@@ -12,6 +12,8 @@ const causedBy = (cause: string) => ({
   stack: `TypeError: fetch failed\n    at run (app.ts:1:1)\ncaused by: ${cause}\n    at connect (net:1:1)`,
 });
 const declined = (fields: object) => ({ message: "Your card was declined.", fields });
+const prisma = (reason: string) =>
+  `PrismaClientKnownRequestError: \nInvalid \`prisma.user.create()\` invocation:\n\n\n${reason}`;
 const exited = (tail: string) => ({ message: "exited with code 22", tail });
 
 test.each([
@@ -36,6 +38,10 @@ test.each([
   [declined({ decline_code: "stolen_card" }), declined({ decline_code: "try_again_later" })],
   [declined({ status: 402 }), declined({ status: 503 })],
   [causedBy("Error: getaddrinfo ENOTFOUND a"), causedBy("Error: read ECONNRESET")],
+  [causedBy(prisma("Unique constraint failed")), causedBy(prisma("Can't reach database server"))],
+  ["Payment declined: 51", "Payment declined: 91"],
+  ["The response code was 51", "The response code was 91"],
+  ["ffmpeg exited with 1", "ffmpeg exited with 137"],
   [exited("curl: returned error: 402\n"), exited("curl: returned error: 503\n")],
   [
     { name: "Declined", message: "no" },
@@ -47,6 +53,12 @@ test.each([
 
 test.each([
   ["no user 7", "no user 8"],
+  ["User not found: 7", "User not found: 8"],
+  [
+    "A request with the key 'k1' is in progress. Request-Id: req_9aBcDeFgHiJkL1",
+    "A request with the key 'k2' is in progress. Request-Id: req_ZyXwVu7sRqPoNm",
+  ],
+  [causedBy("Error: no\n    at a (a.ts:1:1)"), causedBy("Error: no\n    at b (b.ts:1:1)")],
   ["Order 1001 failed with status 503", "Order 20002 failed with status 503"],
   ["Order A-1207 was not found", "Order A-1208 was not found"],
   ["No such charge: 'ch_3MtwBwLkdIwHu7ix'", "No such charge: 'ch_1Nq8ZpAbcdEfGh2k'"],
@@ -70,6 +82,11 @@ test("the detailed text shows what tells two equal messages apart", () => {
     "fetch failed (caused by: Error: read ECONNRESET)",
     "exited with code 22 (b)",
   ]);
+});
+
+test("the detailed text of a long message shows its end, where Prisma gives the reason", () => {
+  const message = `Invalid invocation:\n${"const a = b;\n".repeat(40)}Unique constraint failed`;
+  expect(described(message).detailed).toMatch(/^Invalid invocation: .*….* constraint failed$/);
 });
 
 test("a field that has no text is ignored", () => {

@@ -26,23 +26,32 @@ export function describeError(code: number, value: Uint8Array | null): Described
   const error = parse(value);
   const name = error.name?.slice(0, nameCharsMax) ?? null;
   const whole = oneLine(error.message ?? text);
-  const codes = Object.entries(error.fields ?? {}).filter(([field]) => codeField.test(field));
-  const causes = error.stack?.split("\n").filter((line) => line.startsWith(causePrefix)) ?? [];
+  const codes = Object.entries(error.fields ?? {}).filter(
+    // A worker of another implementation may send any JSON.
+    ([field, one]) => codeField.test(field) && typeof one !== "object",
+  );
   const lastLine = error.tail?.trimEnd().split("\n").at(-1);
-  const context = [...causes, ...(lastLine ? [lastLine] : [])].map(oneLine);
-  const newCodes = codes.filter(([, one]) => !whole.includes(String(one)));
+  const context = [...causesIn(error.stack), ...(lastLine ? [lastLine] : [])].map(oneLine);
+  const shown = abridged(whole);
+  const newCodes = codes.filter(([, one]) => !shown.includes(String(one)));
   const details = [...newCodes.map(([field, one]) => `${field} ${one}`), ...context];
-  const suffix = details.length > 0 ? ` (${shortened(details.join("; "))})` : "";
+  const suffix = details.length > 0 ? ` (${abridged(details.join("; "))})` : "";
   return {
     reason,
     name,
     message: shortened(firstLine((error.message ?? text).trimStart())),
-    detailed: shortened(whole) + suffix,
+    detailed: shown + suffix,
     kind: JSON.stringify([reason, name, codes, ...[whole, ...context].map(withoutIdentifiers)]),
   };
 }
 
 const codeField = /(?:code|status|state|type|errno)$/i;
+
+/** Each cause without its frames. Its message may have several lines, of which Prisma's first is empty. */
+function causesIn(stack = ""): string[] {
+  const causes = `\n${stack}`.split(`\n${causePrefix}`).slice(1);
+  return causes.map((cause) => causePrefix + cause.split(/\n[ \t]+at /, 1).join(""));
+}
 
 function parse(value: Uint8Array | null): Partial<TaskError> {
   try {
@@ -72,6 +81,12 @@ function shortened(text: string): string {
   return text.length > shownCharsMax ? `${text.slice(0, shownCharsMax)}…` : text;
 }
 
+/** Keeps both ends, because a long message often gives its reason last. */
+function abridged(text: string): string {
+  const half = shownCharsMax / 2;
+  return text.length > shownCharsMax ? `${text.slice(0, half)}…${text.slice(-half)}` : text;
+}
+
 const identifiers = [
   // An email address, and a file's path or quoted name.
   /(?<![\w.+-])[\w.+-]+@[\w.-]+/g,
@@ -85,7 +100,7 @@ const identifiers = [
 
 /** What comes before a code: the start of the text, a bracket, a colon, or a word that announces one. */
 const beforeCode =
-  /(?:^|[([]|#:|[a-z]:|(?:code|status|state|err(?:or|no)?|http|exit|signal|port)\W{0,4})$/i;
+  /(?:^|[([]|#:|[a-z]:|(?:code|status|state|err(?:or|no)?|http|exit|exited with|signal|port|declined|reason)(?: is| was)?\W{0,4})$/i;
 /** Codes such as ORA-00001, E11000, P2002 and 40P01. */
 const letteredCode = /^(?:[A-Z]{1,6}\d{1,5}|\d{1,2}[A-Z]\d\d)$/;
 
@@ -93,7 +108,7 @@ function withoutIdentifiers(text: string): string {
   const masked = identifiers.reduce((rest, pattern) => rest.replaceAll(pattern, "#"), text);
   return masked.replaceAll(/\w+/g, (word, at: number) => {
     if (!/\d/.test(word) || letteredCode.test(word)) return word;
-    const before = masked.slice(Math.max(0, at - 12), at);
+    const before = masked.slice(Math.max(0, at - 20), at);
     const isFailedStatus = /^[45]\d\d$/.test(word);
     const isAnnounced = /^(?:\d+|0x[\da-f]+)$/i.test(word) && beforeCode.test(before);
     const hasPrefix = /\b[A-Z]{3}-$/.test(before) && word.length === 5;
