@@ -30,7 +30,7 @@ import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 import { orderText } from "./in-line.ts";
 import { keyPauseText, retryLaterText } from "./retry-later.ts";
-import { followsAsUnkeyed } from "../settling/unkeyed-jobs.ts";
+import { followsAsUnkeyed } from "../settling/successors.ts";
 import { hasUnlimitedAttempts, policyOf } from "../apps/policy.ts";
 import { fallbackText, unofferedText } from "./apps.ts";
 import { isSuspended } from "../steps/steps.ts";

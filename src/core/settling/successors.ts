@@ -10,7 +10,7 @@ import { overtakesPredecessors, separatesPredecessorsByApp } from "../masters/ol
 import type { Job, State } from "../state.ts";
 import { nothing } from "../steps/steps.ts";
 import { lineNameOf } from "./ordered-keys.ts";
-import { isOutstanding, isSettled, undoingIn } from "./settled.ts";
+import { idAbove, isOutstanding, isSettled, undoingIn } from "./settled.ts";
 
 type Named = Pick<Job, "id" | "spec" | "callerId">;
 
@@ -30,8 +30,17 @@ export function undoingPredecessorsOf(state: State, job: Named): readonly Job[] 
 export function awaitedUndoIn(state: State, job: Job, upstream: Job): Job | undefined {
   if (upstream.ended === "succeeded") return undefined;
   // The names come first, because the search visits all children, and this is called whenever one of them ends.
-  const isSuccessor = replaces(job, upstream) || sharesName(job, upstream);
+  const isSuccessor =
+    replaces(job, upstream) || sharesName(job, upstream) || followsAsUnkeyed(job, upstream);
   return isSuccessor ? undoingIn(state, upstream) : undefined;
+}
+
+/** For a job in `job.waitsFor`: whether it is there only because it predates the job's ordered key (F17). */
+export function followsAsUnkeyed(job: Job, earlier: Job): boolean {
+  const { spec } = job;
+  if (!spec.concurrency?.hold || idAbove(spec) !== undefined || sharesName(job, earlier))
+    return false;
+  return spec.task === earlier.spec.task && !spec.after.some((one) => one.job === earlier.id);
 }
 
 export function sharesName(job: Job, other: Job): boolean {

@@ -96,3 +96,29 @@ test("no job waits while the cluster may return to the previous release", () => 
   deploy(keyFrom("account"));
   expect(cluster.phases(book("a"))).toBe("running");
 });
+
+test.each(["before", "after"])(
+  "a job also waits for the undo of an earlier job that fails %s the deploy",
+  (when) => {
+    deploy({ undo: true });
+    const earlier = book("a");
+    if (when === "before") cluster.fail(earlier);
+    deploy({ undo: true, ...keyFrom("account") });
+    const next = book("a");
+    if (when === "after") cluster.fail(earlier);
+    cluster.reload();
+    expect(cluster.phases(cluster.undoOf(earlier), next)).toBe("running blocked");
+    cluster.end(cluster.undoOf(earlier));
+    expect(cluster.phases(next)).toBe("running");
+  },
+);
+
+test("the wait ends if the earlier job's undo needs a child with that key", () => {
+  deploy({ undo: true });
+  const earlier = book("a");
+  deploy({ undo: true, ...keyFrom("account") });
+  const next = book("a");
+  cluster.fail(earlier);
+  const child = cluster.invoked(cluster.undoOf(earlier), "credit", ordered("a"));
+  expect(cluster.phases(next, child)).toBe("running blocked");
+});

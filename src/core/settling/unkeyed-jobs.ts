@@ -15,13 +15,13 @@ import { lastToFirst } from "../job-line.ts";
 import { addDependent, dropDependent } from "../jobs/end-job.ts";
 import { setWaitsFor } from "../jobs/phases.ts";
 import { mayWrite } from "../masters/level-table.ts";
-import { wholeJob } from "../packing/scanned.ts";
+import { isPacked, wholeJob } from "../packing/scanned.ts";
 import { inputsOf } from "../parts.ts";
-import type { Job, JobSettings, State } from "../state.ts";
+import type { Job, JobSettings, ScannedJob, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { lineOf, orderedKeyOf, turnOf } from "./ordered-keys.ts";
-import { idAbove } from "./settled.ts";
-import { sharesName } from "./successors.ts";
+import { idAbove, outstandingBelow, undoingIn } from "./settled.ts";
+import { followsAsUnkeyed } from "./successors.ts";
 
 /** For a new job. One that joins a line is checked when its turn comes. */
 export function unkeyedBeforeNew(state: State, spec: JobSettings): JobNumber | undefined {
@@ -50,13 +50,6 @@ export function unfollowForChild(turn: Turn, child: JobSettings): void {
   }
 }
 
-/** For a job in `job.waitsFor`: whether it is there for no other reason. */
-export function followsAsUnkeyed(job: Job, earlier: Job): boolean {
-  const { spec } = job;
-  if (earlier.ended !== "" || idAbove(spec) !== undefined || sharesName(job, earlier)) return false;
-  return spec.task === earlier.spec.task && !spec.after.some((one) => one.job === earlier.id);
-}
-
 export function applyJobFollows(state: State, entry: JobFollows): void {
   const [job, earlier] = [jobNumbered(state, entry.job), jobNumbered(state, entry.earlier)];
   const others = [...job.waitsFor].filter((number) => number !== earlier.number);
@@ -74,28 +67,43 @@ function latestUnkeyed(state: State, spec: JobSettings, before: JobNumber): JobN
   const key = orderedKeyOf(spec) ?? "";
   const numbers = byKey.get(key);
   if (!numbers) return undefined;
-  const isUnfinished = (number = 0) => state.jobs.peek(number)?.ended === "";
-  while (numbers.length > 0 && !isUnfinished(numbers.at(-1))) numbers.pop();
+  const isAwaited = (number = 0) => mayStillAct(state, state.jobs.peek(number));
+  while (numbers.length > 0 && !isAwaited(numbers.at(-1))) numbers.pop();
   if (numbers.length === 0) byKey.delete(key);
-  return numbers.findLast((number) => number < before && isUnfinished(number));
+  return numbers.findLast((number) => number < before && isAwaited(number));
+}
+
+/** An undo that is still running could reverse the work of the job with the key. */
+function mayStillAct(state: State, job: ScannedJob | undefined): boolean {
+  if (!job) return false;
+  return isPacked(job) || job.ended === "" || undoingIn(state, job) !== undefined;
 }
 
 /** A leader reads the inputs once per definition, and only if the counts of the kinds show such jobs. */
 function findUnkeyed(state: State, definition: Definition): Map<string, JobNumber[]> {
   const { task, app } = definition;
   const { byKey: numbered, unnumbered } = state.kinds;
+  const inUse = [...numbered.values(), ...unnumbered.values()].filter(({ phases }) =>
+    phases.some(Boolean),
+  );
+  // The counts leave out ended jobs. Those with an undo are among the predecessors.
+  for (const jobs of state.predecessors.values()) for (const { kind } of jobs) inUse.push(kind);
   const kinds = new Set(
-    [...numbered.values(), ...unnumbered.values()].filter(({ spec, phases }) => {
-      if (spec.code.kind !== "app" || spec.task !== task.name || !phases.some(Boolean))
-        return false;
+    [...new Set(inUse)].filter(({ spec }) => {
+      if (spec.code.kind !== "app" || spec.task !== task.name) return false;
       return task.keysFrom?.key ? lacksKey(spec, task, app) : !spec.concurrency?.hold;
     }),
   );
   const byKey = new Map<string, JobNumber[]>();
   let left: number = limits.unkeyedInputsMax;
   for (const job of kinds.size > 0 ? state.jobs.scan({ newestFirst: true }) : []) {
-    if (job.ended !== "" || !kinds.has(job.kind)) continue;
-    for (const key of keysFor(definition, wholeJob(job), left)) {
+    if (!kinds.has(job.kind) || !mayStillAct(state, job)) continue;
+    const whole = wholeJob(job);
+    // An undo takes over the input of its task.
+    const undos = [...outstandingBelow(state, whole)].filter(({ spec }) => spec.undoOf);
+    for (const key of new Set(
+      [whole, ...undos].flatMap((one) => [...keysFor(definition, one, left)]),
+    )) {
       const numbers = byKey.get(key) ?? [];
       numbers.push(job.number);
       byKey.set(key, numbers);
