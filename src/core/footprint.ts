@@ -165,15 +165,24 @@ export function countUserKey({ footprint }: Counted, key: string, sign: 1 | -1):
   footprint.keys += sign * (bytesPerUserKey + 2 * key.length);
 }
 
-export function countClient({ footprint }: Counted, { recent }: ClientKeys, sign: 1 | -1): void {
+/** The names under which pin.ts and deleted-jobs.ts store their keys. */
+const pinClients = /^(?:pinned|deleted|(?:[^/]*>)?pin)\//;
+
+export function countClient(
+  { footprint }: Counted,
+  name: string,
+  { recent }: ClientKeys,
+  sign: 1 | -1,
+): void {
   const bytes = sign * (bytesPerClient + recent.size * bytesPerClientKey);
   footprint.keys += bytes;
   footprint.clients += bytes;
+  if (pinClients.test(name)) footprint.pins += bytes;
 }
 
 /** Counts everything from scratch. */
 export function footprintOf(state: State): Footprint {
-  const counted = { footprint: { extra: 0, keys: 0, clients: 0, offHeap: 0 } };
+  const counted = { footprint: { extra: 0, keys: 0, clients: 0, pins: 0, offHeap: 0 } };
   for (const job of state.jobs.scan()) countJob(counted, job, 1);
   countKeys(counted, state);
   return counted.footprint;
@@ -181,7 +190,7 @@ export function footprintOf(state: State): Footprint {
 
 export function countKeys(counted: Counted, { userKeys, clients }: State): void {
   for (const key of userKeys.keys()) countUserKey(counted, key, 1);
-  for (const client of clients.values()) countClient(counted, client, 1);
+  for (const [name, client] of clients) countClient(counted, name, client, 1);
 }
 
 type Counted = Pick<State, "footprint">;

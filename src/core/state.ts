@@ -178,6 +178,8 @@ export interface Footprint {
   keys: number;
   /** The part of `keys` that is not for users' own keys. */
   clients: number;
+  /** The part of `clients` that is for events, cancels and deletions. */
+  pins: number;
   /** The bytes of the state that are in buffers, and so do not count against V8's heap limit. */
   offHeap: number;
 }
@@ -855,7 +857,7 @@ function createJobs(journalId: string) {
 function createDerived() {
   return {
     sums: { jobsA: 0, jobsB: 0, keysA: 0, keysB: 0 },
-    footprint: { extra: 0, keys: 0, clients: 0, offHeap: 0 },
+    footprint: { extra: 0, keys: 0, clients: 0, pins: 0, offHeap: 0 },
     schedulesVersion: {},
     timers: createTimers(),
     overdue: [] as StepTimer[],

@@ -24,8 +24,18 @@ export function keyCheckMs(client: string): number {
   return briefKeys.test(client) ? limits.receiptMs : limits.clientForgottenMs;
 }
 
-/** A change to an existing job passes a higher `share`, so that new jobs cannot take all its room. */
-export function checkRoomForKey(sized: Sized, key: RequestKey, share = 1): Refusal | undefined {
+/** New jobs can always use this part of the room, however many keys the changes to existing jobs have stored. */
+const newJobsShare = 0.5;
+
+export function checkRoomForNewJob(sized: Sized, key: RequestKey): Refusal | undefined {
+  const { clients, pins } = sized.state.footprint;
+  return clients - pins <= newJobsShare * roomOf(sized)
+    ? undefined
+    : checkRoomForKey(sized, key, 1);
+}
+
+/** An event or a cancel passes a `share` above 1, so that new jobs cannot take all its room. */
+export function checkRoomForKey(sized: Sized, key: RequestKey, share: number): Refusal | undefined {
   if (key.kind === "user" || sized.state.clients.has(key.client)) return undefined;
   if (shareOfRoom(sized) <= share) return undefined;
   return refuse("overloaded", "The cluster's memory for idempotency keys is full.", {
@@ -34,6 +44,10 @@ export function checkRoomForKey(sized: Sized, key: RequestKey, share = 1): Refus
   });
 }
 
-function shareOfRoom({ state, memory }: Sized): number {
-  return state.footprint.clients / (memoryUse(state, memory).bytesMax * limits.requestKeyShare);
+function shareOfRoom(sized: Sized): number {
+  return sized.state.footprint.clients / roomOf(sized);
+}
+
+function roomOf({ state, memory }: Sized): number {
+  return memoryUse(state, memory).bytesMax * limits.requestKeyShare;
 }

@@ -72,7 +72,7 @@ export function rememberKey(state: State, key: RequestKey, job: number, skipped 
     return;
   }
   let client = state.clients.get(key.client);
-  if (client) countClient(state, client, -1);
+  if (client) countClient(state, key.client, client, -1);
   else {
     client = { highest: 0, seenTime: state.time, recent: new Map() };
     state.clients.set(key.client, client);
@@ -85,7 +85,7 @@ export function rememberKey(state: State, key: RequestKey, job: number, skipped 
     forgetOld(client, client.highest - limits.clientWindow, key.n - limits.clientWindow);
     client.highest = key.n;
   }
-  countClient(state, client, 1);
+  countClient(state, key.client, client, 1);
 }
 
 /** Drops the numbers in (from, to]. After a long jump, it scans the stored numbers instead of the range. */
@@ -100,7 +100,7 @@ function forgetOld(client: ClientKeys, from: number, to: number): void {
 export function applyKeysForgotten(state: State, entry: KeysForgotten): void {
   for (const name of entry.clients) {
     const client = state.clients.get(name);
-    if (client) countClient(state, client, -1);
+    if (client) countClient(state, name, client, -1);
     state.clients.delete(name);
   }
   for (const key of entry.userKeys) if (state.userKeys.delete(key)) countUserKey(state, key, -1);

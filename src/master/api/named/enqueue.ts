@@ -6,7 +6,7 @@ import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
-import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts";
+import { areKeysCrowded, checkRoomForNewJob } from "../../../core/jobs/key-room.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
@@ -429,7 +429,7 @@ function keyToStore({ master }: ApiContext, wanted: PendingEnqueue, { overlap }:
   return master.loop.peek((state) => {
     if (!isNeeded)
       return findKey(state, key) || !areKeysCrowded({ state, memory }) ? key : undefined;
-    const full = checkRoomForKey({ state, memory }, key);
+    const full = checkRoomForNewJob({ state, memory }, key);
     return full ? toError(full) : key;
   });
 }

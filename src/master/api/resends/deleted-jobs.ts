@@ -6,10 +6,11 @@ import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts"
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs, type Term } from "../../../protocol/filter.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { EndState } from "../../../protocol/model.ts";
-import { propose, toError } from "../../deciding/loop/propose.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { pagesOf } from "../../lineage/load.ts";
 import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -23,6 +24,9 @@ interface DeletedJob {
   readonly id: string;
   readonly state: EndState;
 }
+
+/** A deletion can wait until it needs no key, so it leaves the rest of the room to events, cancels and new jobs. */
+const deletionShare = 0.75;
 
 /**
  * Call this before the deletion, with the lock of the caller's id. It also notes the earlier jobs with that id, because
@@ -58,12 +62,17 @@ export async function noteDeletion({ master, clock }: Parts, job: JobJson): Prom
       n,
       fingerprint: `${id} ${ended ?? "cancelled"}`,
     } as const;
-    const full = loop.peek((state) =>
-      checkRoomForKey({ state, memory }, key, limits.followUpShare),
-    );
-    if (full) throw toError(full);
+    if (loop.peek((state) => checkRoomForKey({ state, memory }, key, deletionShare)))
+      throw noRoom();
     await propose(master, { kind: "pinKey", key, job: 0 });
   }
+}
+
+/** The remedy is in the message, because the items of a bulk deletion have no hint. */
+function noRoom(): SkeinError {
+  const minutes = limits.receiptMs / 60_000;
+  const message = `The cluster's memory for idempotency keys is too full to delete a new job. Repeat the deletion when the job is ${minutes} minutes old, and cancel it meanwhile if it must not run.`;
+  return new SkeinError("overloaded", message, { retryAfter: 5 });
 }
 
 export function deletedJobs({ clients }: State, caller: CallerRef): DeletedJob[] {

@@ -237,6 +237,18 @@ describe("without room for keys", () => {
     expect(await request("DELETE", path)()).toMatchObject({ jobs: 1 });
   });
 
+  test.each(["skein:one:1", "mine"])(
+    "events with keys such as %s cannot take all the room of new jobs",
+    async (key) => {
+      await enqueue([a])();
+      await request("POST", `${pathOf("a")}/events/x`, {}, keyed(key))();
+      world.master.loop.peek(({ footprint }) => expect(footprint.pins).toBe(footprint.clients));
+      fill(1.1);
+      world.master.loop.peek(({ footprint }) => (footprint.pins = footprint.clients));
+      expect(await enqueue([{}])()).toMatchObject([{ created: true }]);
+    },
+  );
+
   test("a change to a job is refused later than a new job, and before it has an effect", async () => {
     const jobId = (await enqueue([a])())[0]?.jobId;
     fill(1.05);
