@@ -56,7 +56,8 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
         </button>
       ) : null}
       {retried > 0 ? (
-        <RetryButton retry={retry}>
+        // An open question must not carry over to another job, as with the browser's back button.
+        <RetryButton key={job.id} retry={retry}>
           Retry {plural(retried, "task")}
           {undo ? " from the start" : ""}
         </RetryButton>
