@@ -107,6 +107,12 @@ const callTypes: readonly StepType[] = [
 ];
 const endTypes: readonly StepType[] = ["value", "exhausted", "error", "over", "received", "passed"];
 
+function reactsTo({ facts, first }: Call, error: Handled): boolean {
+  if (facts.cause !== undefined) return facts.cause === error.name;
+  // A call has no cause after a request, such as the wait for a submitted child.
+  return (error.isSubmit ? first : facts.after) > error.end;
+}
+
 /** The outermost calls of a task, linked by their causes. */
 class CallHistory {
   /** By the key with which a `cause` names them. */
@@ -120,10 +126,10 @@ class CallHistory {
 
   constructor(records: readonly StepRecord[]) {
     this.#records = records;
-    for (const [index, { type, name, call }] of records.entries()) {
+    for (const [index, { type, name, value, call }] of records.entries()) {
       // An `error` only marks the outcome before it.
       const isMark = type === "error" && this.#ends.has(name);
-      const isBackoff = type === "over" && records[index]?.value === "backoff";
+      const isBackoff = type === "over" && value === "backoff";
       if (endTypes.includes(type) && !isMark && !isBackoff) this.#ends.set(name, index);
       if (call?.submit && !this.#submits.has(name)) this.#submits.set(name, index);
     }
@@ -150,7 +156,7 @@ class CallHistory {
         end: this.#ends.get(name) ?? 0,
         isSubmit: type === "passed",
       }))
-      .filter((error) => error.isSubmit || calls.some((call) => this.follows(call, error)));
+      .filter((error) => error.isSubmit || calls.some((call) => reactsTo(call, error)));
   }
 
   /** The steps and invokes that a retry would make again. */
@@ -187,11 +193,7 @@ class CallHistory {
   }
 
   follows(call: Call, error: Handled): boolean {
-    const line = this.lineOf(call);
-    if (line.some(({ facts }) => facts.cause === error.name)) return true;
-    // A call has no cause after a request, such as the wait for a submitted child.
-    const { facts, first } = line.at(-1) ?? call;
-    return facts.cause === undefined && (error.isSubmit ? first : facts.after) > error.end;
+    return this.lineOf(call).some((one) => reactsTo(one, error));
   }
 
   /** Whether the call follows from the error, and no other line of calls does. */

@@ -49,7 +49,7 @@ export function noteUndoProgress(state: State, job: Job): void {
 }
 
 /** The nearest undo among the job and its ancestors, unless that has ended. */
-export function undoAtOrAbove(state: State, job: Job): Job | undefined {
+function undoAtOrAbove(state: State, job: Job): Job | undefined {
   if (job.spec.undoOf) return job.ended === "" ? job : undefined;
   const parent = parentOf(state, job);
   return parent && undoAtOrAbove(state, parent);

@@ -87,7 +87,7 @@ function answers({ code, own }: Reader, evidence: StepEvidence | undefined) {
     checkStepName(step);
     if (!evidence || evidence.steps.includes(step)) return true;
     const nameOf = (kind: string) => `skein.${kind}/${step}`.slice(0, limits.stepNameCharsMax);
-    // An attempt without records counts as the undo's own code only until another version asks.
+    // A deploy can add gaps, because an attempt without records is then no longer known to have had the undo's code.
     if (known.has(nameOf("cleared"))) return false;
     // The step has `once` in the undo's own code, so an attempt of that code cannot have run it without a record (Q30).
     const mayHaveRun = evidence.gaps.some(
