@@ -26,7 +26,7 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
     if ("queue" in given) throw invalid("Unknown option queue.", "Use jobs.where({ queue }).");
     return { ...given, queue: name };
   };
-  const retry: NamedQueue["retry"] = async (request = {}, options) => {
+  const retry: NamedQueue["recover"] = async (request = {}, options) => {
     const { restartUndone, fromStart, dryRun, timeout, ...given } = request;
     const how = { ...options, restartUndone, fromStart, dryRun, timeout };
     return retryJobs(calls, within(given), how);
