@@ -33,7 +33,29 @@ export async function expectRecordedAnswers(
   const now = await askAll(cluster, lastBatch);
   // Fields may be added, but not removed.
   for (const [question, answer] of Object.entries(answers))
-    expect({ [question]: now[question] }).toMatchObject({ [question]: answer });
+    expect({ [question]: now[question] }).toMatchObject({ [question]: inTodaysWords(answer) });
+}
+
+/** A `retryWarning` is not stored, but says what a retry would do under today's rules. */
+const retryWarnings = new Map([
+  [
+    "Job f4fda743d55f0763 cannot be retried, because its undo, job 1e25771064df2eee, did not succeed.",
+    "Job f4fda743d55f0763 cannot be retried, because its undo, job 1e25771064df2eee, did not succeed. Job f4fda743d55f0763 was cancelled.",
+  ],
+  [
+    "Job 6c8d806a92531402 cannot be retried, because its undo, job 722692c97b3ac110, has not finished.",
+    "Job 6c8d806a92531402 cannot be retried, because its undo, job 722692c97b3ac110, has not finished. Job 6c8d806a92531402 was cancelled.",
+  ],
+  [
+    "Job 591ca1a4babc22b9 is a child of job d28d0361266c99df, which has not finished. If that job has handled the failure, it will not learn of the retry's outcome.",
+    "Job 591ca1a4babc22b9 is part of job d28d0361266c99df, which has continued without it. That job may never use the retry's outcome.",
+  ],
+]);
+
+function inTodaysWords(answer: unknown): unknown {
+  return JSON.parse(JSON.stringify(answer), (name, value) =>
+    name === "retryWarning" ? (retryWarnings.get(value) ?? value) : value,
+  );
 }
 
 /** A schedule may have come due since the release, and its run would change the counts of its queue. */
