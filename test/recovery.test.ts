@@ -628,6 +628,14 @@ describe("an undo in a backoff", () => {
     expect((await recovery).undos).toMatchObject([{ jobId: undo, outcome: "succeeded" }]);
   });
 
+  test("counts as having failed just now, so a filter on recent ends finds it", async () => {
+    const { undo } = await backingOff();
+    const undosOf = async (ended: string) =>
+      (await planRecovery(ask, { filter: `task:patient/undo ${ended}` }, {})).undos;
+    expect(await undosOf("ended>3h")).toMatchObject([{ jobId: undo, outcome: "planned" }]);
+    expect(await undosOf("ended>3h ended<1h")).toEqual([]);
+  });
+
   test("is woken together with its children", async () => {
     const undo = await undoOf(await failed("patient"));
     const spec = { task: "mail", code: { kind: "app" }, retry: slowly };

@@ -163,7 +163,8 @@ function endedStates(context: ApiContext, filter: string): Eligible["states"] {
 /** The job of such an undo may be cancelled, or otherwise not selected. */
 function failingUndos({ master }: ApiContext): Eligible[] {
   const tasks = master.loop.peek((state) => [...state.failingUndos.keys()]);
-  return tasks.length > 0 ? [{ states: liveStates, terms: [fieldIs("task", ...tasks)] }] : [];
+  if (tasks.length === 0) return [];
+  return [{ states: liveStates, terms: [fieldIs("task", ...tasks)], endsNow: true }];
 }
 
 function withoutHealthyUndos({ master }: ApiContext, matches: readonly Match[]): Promise<Match[]> {

@@ -9,7 +9,7 @@ import { jobsAbove } from "../../../core/settling/settled.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { fieldIs, parseFilter, type IsTerm, type Term } from "../../../protocol/filter.ts";
+import { fieldIs, holds, parseFilter, type IsTerm, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import { plural } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -40,6 +40,8 @@ const atOnce = 256;
 export interface Eligible {
   readonly states: readonly JobView["state"][];
   readonly terms: readonly Term[];
+  /** These jobs are unfinished, but a filter on `ended` treats them as if they had just ended. */
+  readonly endsNow?: boolean;
 }
 
 interface Candidates {
@@ -185,7 +187,8 @@ export async function fittingJobs(
       hint: "To select all jobs, use state:unfinished or state:failed,cancelled.",
     });
   }
-  const asked = parseFilter("jobs", filter, context.clock.wall());
+  const now = context.clock.wall();
+  const asked = parseFilter("jobs", filter, now);
   // "No job matches" would mislead a submitter who asks for the jobs of another name.
   const { scope } = bearer;
   for (const term of scope ? [] : asked) {
@@ -197,8 +200,11 @@ export async function fittingJobs(
   const upTo = await thisTry?.upTo();
   // A job that ends between two lists is in both.
   const found = new Map<number, Match>();
-  for (const { states, terms } of eligible) {
-    const whole = [...asked, ...ordinary, ...terms];
+  const byEnd = asked.filter(({ field }) => field === "ended");
+  for (const { states, terms, endsNow } of eligible) {
+    if (endsNow && !holds(byEnd, () => now)) continue;
+    const left = endsNow ? asked.filter((term) => !byEnd.includes(term)) : asked;
+    const whole = [...left, ...ordinary, ...terms];
     for (const job of await matchingJobs(context, whole, states, { upTo, after, limit }))
       found.set(job.number, job);
   }
