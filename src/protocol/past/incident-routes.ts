@@ -74,7 +74,10 @@ const lossSchema = lazyObject(() => ({
       callerId: z.string().optional(),
       /** It may have run in the lost span, so it does not start. Otherwise only its `steps` wait. */
       isEarlier: z.boolean(),
-      /** For a child or an undo: its nearest ancestor with a caller's id, or else its root. `step` has invoked the child. */
+      /**
+       * For a child or an undo: its nearest ancestor with a caller's id, or else its root. `step` has invoked the child.
+       * For a hook's job: the job that has fired it.
+       */
       partOf: z
         .object({
           id: z.string(),

@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { lossAt } from "../../../core/losses/losses.fixture.ts";
 import { encodeState } from "../../../core/snapshot.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons, sharingLabel } from "../../../protocol/model.ts";
@@ -286,4 +287,16 @@ test("a hook whose owner has no token, or whose URL another key has sealed, is a
   expect(text).toContain("Hook chat has stopped. The key that encrypted its URL");
   await fail(world, await world.submit([1]));
   expect(said(await workOf("chat"))).toMatch(/^409 .*cannot call its webhook/);
+});
+
+test("a loss lists a hook's job with the id of the job that has fired it", async () => {
+  await put("refunds", { task: "refund" });
+  await world.post("/v1/enqueue", { jobs: [{ task: "refund", input: 1, id: "order-7" }] });
+  const [id = ""] = await jobsThat(world, "task:refund");
+  await fail(world, id);
+  const fired = await jobOf("refunds");
+  await propose(world.master, lossAt(7, Math.floor(world.clock.wall())));
+  expect((await world.get("/v1/losses/all")).json["items"]).toMatchObject([
+    { id: fired, partOf: { id, task: "refund", callerId: "order-7" } },
+  ]);
 });
