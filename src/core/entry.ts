@@ -176,8 +176,11 @@ export interface JobStopping {
 /** Ends the unfinished tasks in a range of at most one slice. */
 export interface Swept {
   readonly kind: "swept";
-  /** Version 2: an operator has marked the task. `reason` may be a success, and `error` is then its result. */
-  readonly v: 1 | 2;
+  /**
+   * Version 2: an operator has marked the task. `reason` may be a success, and `error` is then its result.
+   * Version 3: the marked task has run in lost batches, so if this ends its job, no hooks fire.
+   */
+  readonly v: 1 | 2 | 3;
   readonly job: JobNumber;
   readonly first: number;
   readonly count: number;

@@ -90,8 +90,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "jobClosed", v: 2, job: moved.job });
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
-  const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };
-  add(term, { kind: "swept", v: 2, ...marked, error: Buffer.from("null") });
+  for (const entry of marksOfTask(delayed?.number ?? 0)) add(term, entry);
   for (const entry of [reusedOutcome(state), hookOnTroubles()]) add(term, entry);
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
@@ -128,6 +127,11 @@ function followsOf({ jobs }: State, job: number): Entry[] {
   const other = [...jobs.values()].find(({ number, ended }) => number !== job && ended === "");
   const earlier = other?.number ?? 0;
   return [true, false].map((follows) => ({ kind: "jobFollows", v: 1, job, earlier, follows }));
+}
+
+function marksOfTask(job: number): Entry[] {
+  const marked = { job, first: 0, count: 1, reason: 0, error: Buffer.from("null") };
+  return ([2, 3] as const).map((v) => ({ kind: "swept", v, ...marked }));
 }
 
 function marksOfEnded(state: State, by: string): Entry[] {

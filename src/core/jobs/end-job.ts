@@ -46,7 +46,7 @@ export function endJobIfDone(
   state: State,
   job: Job,
   effects: Effect[],
-  lastOutcomes?: Uint8Array,
+  { lastOutcomes, firesHooks = true }: { lastOutcomes?: Uint8Array; firesHooks?: boolean } = {},
 ): void {
   if (job.ended !== "" || job.open || unended(job) > 0) return;
   const { counts } = job.tasks;
@@ -78,7 +78,7 @@ export function endJobIfDone(
   noteSettling(state, job);
   if (job.spec.concurrency) dropKey(state, job, job.spec.concurrency);
   if (job.spec.scheduled) noteRunEnded(state, job, effects, lastOutcomes);
-  if (state.hooks.size > 0) noteJobForHooks(state, job, job.ended);
+  if (firesHooks && state.hooks.size > 0) noteJobForHooks(state, job, job.ended);
   if (job.spec.childOf) childEnded(state, job, effects);
   if (job.spec.childOf) invokedEnded(state, job, effects);
   if (job.spec.unique !== undefined) dropUnique(state, job);

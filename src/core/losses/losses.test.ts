@@ -272,6 +272,62 @@ describe("a once step of a new job", () => {
   });
 });
 
+describe("a mark as succeeded", () => {
+  function withHook() {
+    const { cluster } = withWorker();
+    const target = { kind: "webhook", url: "sealed", secret: null } as const;
+    const on = ["job.succeeded", "job.failed"] as const;
+    const settings = { on, tasks: [], target, by: "token" };
+    for (const change of [
+      { kind: "set", settings },
+      { kind: "paused", reason: "" },
+    ] as const)
+      cluster.ask({
+        kind: "changeHook",
+        name: "h",
+        change,
+        by: "token",
+        anyOwner: false,
+        key: null,
+      });
+    const mark = ({ number: job }: Job, state: "succeeded" | "failed" = "succeeded") =>
+      cluster.ask({ kind: "markTask", job, task: 0, state, value: Uint8Array.of(49) });
+    const events = () => cluster.state.hooks.get("h")?.waiting.map(({ type }) => type);
+    return { cluster, mark, events };
+  }
+
+  test("fires no hook for a job that a loss holds back, because it has ended in the lost span", () => {
+    const { cluster, mark, events } = withHook();
+    const earlier = cluster.submit();
+    const repeated = cluster.loseAt().submit();
+    cluster.begins(repeated);
+    cluster.suspend(repeated);
+    for (const job of [earlier, repeated]) mark(job);
+    expect([earlier.ended, repeated.ended]).toEqual(["succeeded", "succeeded"]);
+    expect(events()).toEqual([]);
+  });
+
+  test("fires hooks for a new job and for a released one, and so does a mark as failed", () => {
+    const { cluster, mark, events } = withHook();
+    const [released, failing] = [cluster.submit(), cluster.submit()];
+    mark(cluster.loseAt().submit());
+    mark(failing, "failed");
+    cluster.acknowledge();
+    mark(released);
+    expect(events()).toEqual(["job.succeeded", "job.failed", "job.succeeded"]);
+  });
+
+  test("leaves the hooks to the job's other tasks if those have yet to run", () => {
+    const { cluster, mark, events } = withHook();
+    const job = cluster.submit({ tasks: 2 });
+    cluster.loseAt();
+    mark(job);
+    cluster.acknowledge();
+    cluster.end(job, endReasons.succeeded.code, 1);
+    expect(events()).toEqual(["job.succeeded"]);
+  });
+});
+
 test("a service gets its replicas during a loss", () => {
   const cluster = new ServiceCluster();
   cluster.set({ code: command("v1"), replicas: { min: 1, max: 1 } });
