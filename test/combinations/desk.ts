@@ -68,6 +68,7 @@ interface Rerun {
   readonly order: Order;
   /** The refusal that was forced, or else the empty string. */
   readonly overruled: string;
+  readonly at: number;
   readonly from: number;
   readonly until: number;
 }
