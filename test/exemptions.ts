@@ -99,6 +99,10 @@ export const exemptions = {
     "reference/apps.md",
     "It discards a `once` step that has begun, in the job or in a child that it creates again.",
   ],
+  "no longer retained": [
+    "reference/apps.md",
+    "A child or an earlier run that is no longer retained may have had one.",
+  ],
   "retry joins the line": [
     "reference/jobs.md",
     "A job that fails permanently loses its place. Its manual retry joins the end of the line",

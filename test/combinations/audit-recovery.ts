@@ -82,6 +82,9 @@ export function mayStayBehind(
     return true;
   const namesBranches = reasons.includes("branches that were open");
   if (exempt("open branch", namesBranches && hasPassedFailure(order, calls))) return true;
+  const gone = /`once`: job (\w+) is no longer retained/.exec(reasons)?.[1];
+  const isGone = gone !== undefined && !desk.retained.some((id) => id.startsWith(gone));
+  if (exempt("no longer retained", isGone)) return true;
   const predatesLoss = desk.losses.some(
     ({ restoredAt, acknowledgedAt, hadNoRetries }) =>
       !hadNoRetries &&

@@ -77,6 +77,8 @@ export class Desk {
   readonly customer: Customer;
   /** The last view of each job that was ever listed. */
   readonly seen = new Map<string, JobView>();
+  /** The ids in the last list. */
+  retained: readonly string[] = [];
   /** The ledger has these deposits, but the cluster has not acknowledged them yet. */
   readonly unacknowledged = new Set<Entry>();
   /** The orders that were cancelled after they had failed, and that nobody has retried by id since. */
@@ -208,6 +210,7 @@ export class Desk {
     const jobs = items.filter(({ tasks }) => tasks > 0);
     // A job that is deleted during the request is listed without its values, and is gone from the next list.
     if (!isRepeat && jobs.some((job) => !this.orderOf(job))) return this.list(true);
+    this.retained = items.map(({ id }) => id);
     for (const job of jobs) {
       if (this.seen.get(job.id)?.state !== job.state)
         this.#world.report.say(`  ${this.describe(job)}`);
