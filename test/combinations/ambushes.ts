@@ -103,7 +103,8 @@ export async function cancelUndos(world: World, desk: Desk): Promise<boolean> {
   await desk.placeOrder();
   if (!(await nextCall(world, ["hold", "gift"], 1))) return true;
   providers.outages = ["refund", "release"];
-  await cluster.client.cancelJobs({ filter });
+  const { items } = await cluster.client.cancelJobs({ filter });
+  for (const { id, ok } of items) if (ok) desk.cancelledInBulk.add(id);
   const source = await nextCall(world, ["recall", "refund"], 1);
   await pause(staff.pick([0, 0, 100, 3_000]));
   const undo = (await desk.list()).find(({ id }) => id === source?.job);

@@ -46,30 +46,15 @@ function* checkRepeat(desk: Desk, post: Post, ledger: readonly Entry[]): Finding
   if (exempt("started over", !isOnce && reruns.length > 0)) return;
   if (exempt("once added since", !isOnce && next.key !== key && wasUndone(desk, post, next)))
     return;
-  if (exempt("forced", wasForced(desk, post, next, posts))) return;
+  // Whoever forces a retry must have been told what it repeats. Any other reason for a refusal names the job too.
+  const names = [step, post.job.slice(0, 8)];
+  const told = reruns.flatMap(({ overruled }) => overruled.match(/`once`: [^.]*/g) ?? []);
+  const isForced = told.some((list) => names.some((name) => list.includes(name)));
+  if (exempt("forced", isForced)) return;
   const acknowledgedAt = desk.lossOf(post)?.acknowledgedAt?.orders ?? Infinity;
   if (exempt("acknowledged loss", next.at >= acknowledgedAt)) return;
   const text = `${step} by ${post.job} and ${next.job}`;
   yield ["posted twice", order, isOnce ? text : `${text}, which added once`];
-}
-
-/** Whoever forces a retry must have been told what it repeats, and each such retry makes one more post. */
-function wasForced(desk: Desk, post: Post, next: Post, posts: readonly Post[]): boolean {
-  const names = [post.step, post.job.slice(0, 8)];
-  // Any other reason for a refusal names the job too.
-  const isTold = (refusal: string) =>
-    refusal.match(/`once`: [^.]*/g)?.some((list) => names.some((name) => list.includes(name)));
-  const forced = desk.reruns.filter(
-    ({ order, overruled, from }) =>
-      order.id === post.order.id && from <= posts.indexOf(next) && isTold(overruled),
-  );
-  return forced.some(({ at, until }) => {
-    const since = posts
-      .slice(until, posts.indexOf(post) + 1)
-      .filter(({ order, step }) => order.id === post.order.id && step === post.step);
-    // A child and its parent may be forced at the same time.
-    return since.length < forced.filter((other) => other.at === at).length;
-  });
 }
 
 /** Only then does an order or its child start over without a retry by id. */

@@ -75,7 +75,10 @@ export function mayStayBehind(
     (supersedes(customer) || has(customer, "orderedKey")) &&
     [...desk.seen.values()].some((other) => desk.orderOf(other).id !== order.id);
   if (exempt("left by a recovery", hasRivals && !isFutile)) return true;
-  const isDecided = desk.was(order, "transfer stopped") || desk.was(order, "paid manually");
+  const isDecided =
+    desk.was(order, "transfer stopped") ||
+    desk.was(order, "paid manually") ||
+    [...desk.cancelledInBulk].some((child) => messageOf(job).includes(child));
   if (exempt("decided by a person", isDecided && reasons.includes("--force"))) return true;
   const hasTimedOut = messageOf(job) === noDeposit;
   if (exempt("futile retry", isFutile && (hasTimedOut || hasPassedFailure(order, calls))))

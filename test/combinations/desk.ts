@@ -68,7 +68,6 @@ interface Rerun {
   readonly order: Order;
   /** The refusal that was forced, or else the empty string. */
   readonly overruled: string;
-  readonly at: number;
   readonly from: number;
   readonly until: number;
 }
@@ -83,6 +82,8 @@ export class Desk {
   readonly unacknowledged = new Set<Entry>();
   /** The orders that were cancelled after they had failed, and that nobody has retried by id since. */
   withdrawn = new Set<string>();
+  /** The ids of the jobs, including children, that a cancel of their whole queue has named. */
+  readonly cancelledInBulk = new Set<string>();
   /** The jobs that a bulk retry or a recovery has created. */
   readonly bulkRetries = new Set<string>();
   readonly reruns: Rerun[] = [];

@@ -48,7 +48,7 @@ function retryWith(options: RetryOptions): Act {
     const overruled = await retryOrForce(world, job, options);
     const discardsSteps = Boolean(options.from ?? options.fromStart ?? options.again);
     if (discardsSteps)
-      desk.reruns.push({ order, overruled, at, from, until: entriesOf("post", ledger).length });
+      desk.reruns.push({ order, overruled, from, until: entriesOf("post", ledger).length });
     desk.note(order, "retried", at);
     if (overruled && (discardsSteps || job.task === "transfer")) desk.note(order, "forced", at);
     if (options.fromStart && isGift(job)) noteRestart(desk, job, at);

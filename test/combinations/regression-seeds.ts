@@ -72,6 +72,10 @@ const groups = [
   { without: [], seeds: [82] },
   // A recovery expected a deploy to help, although the order had failed after that, or with a cancelled child.
   { without: [], seeds: [261, 960_236] },
+  // A recovery resumed an order whose step had submitted a cancelled child.
+  { without: [], seeds: [991_600] },
+  // A child and its parent were forced to start over at once, and both began the child's `once` step.
+  { without: [], seeds: [991_709] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.

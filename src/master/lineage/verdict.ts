@@ -218,10 +218,10 @@ function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Refu
   for (const { job, via } of parentsOf(lineage)) {
     isInvoked &&= via.isInvoked;
     const rival = runningRetriesOf(lineage, job).find(({ number }) => number !== askedBy);
-    if (!rival || !(isInvoked || via.isClaimed)) continue;
+    if (!rival || !(isInvoked || via.isClaimed || rival.seed !== job.seed)) continue;
     const message = `Job ${lineage.job.id} is part of job ${job.id}, whose retry ${rival.id} has not finished.`;
     const hint =
-      "That job retries the child when it reaches it. Wait for it to finish, or cancel it first.";
+      "That job runs the child again when it reaches it. Wait for it to finish, or cancel it first.";
     return refuse("conflict", message, { hint });
   }
   return undefined;
@@ -229,11 +229,13 @@ function checkParentRetries(lineage: Lineage, askedBy: number | undefined): Refu
 
 function checkChildRetries(lineage: Lineage): Refusal | undefined {
   const rival = sameWorkOf(lineage).find(({ isContested }) => isContested);
-  if (!rival) return undefined;
-  const message = `Job ${rival.id} is retrying a child of job ${lineage.job.id} and has not finished.`;
-  return refuse("conflict", message, {
-    hint: "Wait for it to finish, or cancel it. The parent's retry then reuses its completed work.",
-  });
+  return rival && refuseBesideChild(lineage.job, rival);
+}
+
+/** No flag overrules this, because nobody can check the effects of a job that is still running. */
+export function refuseBesideChild(parent: Pick<Member, "id">, rival: Pick<Member, "id">): Refusal {
+  const message = `Job ${rival.id} is retrying a child of job ${parent.id} and has not finished.`;
+  return refuse("conflict", message, { hint: "Wait for it to finish, or cancel it." });
 }
 
 /** An undo that needs a person is reported before one that the request could wait for. */

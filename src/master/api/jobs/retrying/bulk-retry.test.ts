@@ -391,17 +391,15 @@ test("the manual retry of a submitted child still belongs to its parent", async 
   expect(await retry(id, { fromStart: true })).toMatchObject(refusalNaming(undo));
 });
 
-test.each([
-  [{}, { code: "conflict" }],
-  [{ fromStart: true }, { needsForce: true, detail: expect.stringContaining("has also run as") }],
-])(
-  "while its parent is retried with %j, a submitted child's retry gets %j",
-  async (how, outcome) => {
+test.each([{}, { fromStart: true }])(
+  "while its parent is retried with %j, a submitted child's retry is refused",
+  async (how) => {
     const id = await enqueue("mail");
     const child = await submitted(id, "mail");
     for (const one of [child, id]) await fail(world, one);
     await retried(id, how);
-    expect((await retry(child)).json).toMatchObject(outcome);
+    const detail = expect.stringContaining("has not finished");
+    expect((await retry(child)).json).toMatchObject({ code: "conflict", detail });
   },
 );
 

@@ -78,6 +78,15 @@ describe.each(Object.entries(decisions))("a job that was %s", (decision, decide)
     expect(await retryInBulk(parent)).toMatchObject(refusalOf("to fail again"));
   });
 
+  test("keeps a parent out of a bulk retry if the step that has submitted it has ended that parent", async () => {
+    const parent = await submit("campaign");
+    const body = { spec: { task: "post", code }, inputs: [null] };
+    await decide(String((await asAttempt(parent, "/v1/jobs?step=gifts", body))["id"]));
+    await record(parent, made("exhausted", "gifts", ""));
+    await failWith(parent, { message: "no", endedBy: "gifts" });
+    expect(await retryInBulk(parent)).toMatchObject(refusalOf("to fail again"));
+  });
+
   test("is not run again by its parent's next attempt", async () => {
     const parent = await submit("campaign", [null], { retry: { attempts: 2, backoffMs: 0 } });
     const child = await decide(await childOf(parent, "post", "submitted"));
@@ -148,6 +157,26 @@ describe("the retry of a failed child", () => {
     await end(world, parent);
     expect(await tryRetry(child)).toMatchObject(riskOf("has continued without it"));
   });
+
+  test.each([
+    ["invoked", "parent"],
+    ["invoked", "child"],
+    ["submitted", "parent"],
+    ["submitted", "child"],
+  ])(
+    "cannot be forced to run beside a restart of its parent (%s, %s first)",
+    async (how, which) => {
+      const parent = await submit("campaign");
+      const child = await failed(await childOf(parent, "post", how));
+      await failed(parent);
+      const [first, second] = which === "parent" ? [parent, child] : [child, parent];
+      const rival = await retry(first, { fromStart: true, force: true });
+      expect(await tryRetry(second, { fromStart: true, force: true })).toMatchObject({
+        code: "conflict",
+        detail: expect.stringContaining(rival.id),
+      });
+    },
+  );
 });
 
 describe("after a handled error", () => {

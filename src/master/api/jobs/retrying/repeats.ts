@@ -4,10 +4,11 @@
 
 import { begunIn, outsideSteps, type StepRecord } from "../../../../protocol/model/steps.ts";
 import { listed, plural, shortId } from "../../../../protocol/text.ts";
+import { toError } from "../../../deciding/loop/propose.ts";
 import { decisionOn, hasMarkedSuccess } from "../../../lineage/decisions.ts";
 import { EarlierRuns } from "../../../lineage/earlier-runs.ts";
 import { jobWithId } from "../../../lineage/load.ts";
-import type { Risk } from "../../../lineage/verdict.ts";
+import { refuseBesideChild, type Risk } from "../../../lineage/verdict.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { mayHaveLivedInGap } from "../../records/whole-records.ts";
@@ -87,7 +88,7 @@ export class Repeats {
     ];
   }
 
-  /** Adds a child with its later runs, and everything below them. */
+  /** Adds a child with its later runs, and everything below them. @throws SkeinError `conflict` while one is retried */
   async #addChild(id: string): Promise<void> {
     if (this.#visited.has(id) || this.#visited.size >= this.#jobsMax) return;
     this.#visited.add(id);
@@ -102,7 +103,7 @@ export class Repeats {
     }
     // The end of its parent stops a child, but not a manual retry.
     if (run.ended === null && !run.spec.childOf)
-      this.#doubts.add(`the retry ${shortId(id)} of a child has not finished`);
+      throw toError(refuseBesideChild(this.#source, run));
     const decision = (await hasMarkedSuccess(archive, run))
       ? "marked as succeeded"
       : run.retriedBy === undefined && (await decisionOn(archive, run));

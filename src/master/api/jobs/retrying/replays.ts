@@ -81,24 +81,27 @@ async function replayOfTask(
   // A gang repeats all steps but those with `once`.
   const records = job.spec.gang ? recordsOfGang(all) : all;
   const failure = await failureOf(archive, job.number, task);
-  const children = new Map<string, Replay | undefined>();
+  const children: { readonly call: string; readonly replay: Replay | undefined }[] = [];
   const invoked = unfinishedInvokes(recordsForRetry(records));
   for (const record of invoked) {
     const last = await lastRunOf(master, record);
     // A manual retry may have completed the child with which the task has failed.
     const isNew = last?.state !== "succeeded" || !last.spec.childOf;
-    if (isNew) children.set(record.name, last && (await replayOfChild(master, last)));
+    const call = record.call?.submit?.step ?? record.name;
+    if (isNew) children.push({ call, replay: last && (await replayOfChild(master, last)) });
   }
+  const areFutile = (some: typeof children) => some.every(({ replay }) => replay?.isFutile);
   const isStuck =
-    [...children.values()].every((below) => below?.isFutile) &&
+    areFutile(children) &&
     retriedFailures(records).every(({ name }) => invoked.some((one) => one.name === name));
   const endedBy = failure?.endedBy;
   // An error of the function's own follows from the outcomes, unless it has awaited other work or was fixed since.
   const isOwn = failure && endedBy === undefined && isStuck;
   const isSame = isOwn && !hasNewerCode(master, job, records, failure.wall);
-  const below = [...children.values()].flatMap((one) => one?.outcomes ?? []);
-  // The error of a submitted child names no call. No deploy of the parent changes that child's outcome.
-  const isOfChild = children.get(endedBy ?? outsideSteps)?.isFutile ?? (isOwn && below.length > 0);
+  const below = children.flatMap(({ replay }) => replay?.outcomes ?? []);
+  // The error of a child that was submitted outside steps names no call. No deploy of the parent changes a child's outcome.
+  const ofLastCall = children.filter(({ call }) => call === endedBy && call !== outsideSteps);
+  const isOfChild = ofLastCall.length > 0 ? areFutile(ofLastCall) : isOwn && below.length > 0;
   const replayed = replayedIn(records, { failure, isStuck, isCertain: isSame && !isOfChild });
   const outcomes = [...below, ...(replayed ? [{ job: job.id, replayed, isOnlyTask }] : [])];
   const isFutile = isOfChild === true || replayed?.isCause === true;

@@ -1,7 +1,7 @@
 // Says why the retry of an ended job would be refused. Whatever suggests a retry asks here first.
 
 import { asError } from "../../../../lib/as-error.ts";
-import { incompleteJob } from "../../../../protocol/errors.ts";
+import { incompleteJob, SkeinError } from "../../../../protocol/errors.ts";
 import { shortId } from "../../../../protocol/text.ts";
 import type { JobView } from "../../../../protocol/views.ts";
 import type { Risk } from "../../../lineage/verdict.ts";
@@ -40,6 +40,8 @@ export async function retryWarningOf(context: ApiContext, job: JobView): Promise
     }
     return said.length > 0 ? { retryWarning: said.join(" "), retryNeedsForce: true } : {};
   } catch (error) {
+    if (error instanceof SkeinError && error.code === "conflict")
+      return { retryWarning: error.message, retryRefused: true };
     // The job is worth showing even if the archive is in trouble.
     return {
       retryWarning: `Skein cannot check whether a retry is safe: ${asError(error).message}`,
