@@ -39,6 +39,8 @@ export function withApps(knobs: Knobs, random: Random): Knobs {
       oldAppVersionsMax: random.pick([1, 5]),
       // Jobs must get to fall back before the faults are over.
       versionWaitMs: 5_000,
+      // Below level 12, this delay stands in for the operator, who releases parked jobs as often.
+      refusalDelayMs: 3_000,
     },
   };
 }
