@@ -81,14 +81,20 @@ test("a frozen leader of an older release does not delay the upgrade, and halts 
 
 // A release that checks no level fails at the first batch that it cannot decode, or runs until its hello is refused.
 test.for([
-  { release: "0.1.0", says: "entries of format 2 are unknown" },
-  { release: "0.6.0", says: "entries of format 2 are unknown" },
-  { release: "0.8.0", says: `cannot read what this cluster writes. Upgrade it to ${version}` },
-  { release: "0.10.0", says: "too old for the journal" },
+  { release: "0.1.0", cap: "11", says: "entries of format 2 are unknown" },
+  { release: "0.6.0", cap: "11", says: "entries of format 2 are unknown" },
+  {
+    release: "0.8.0",
+    cap: "11",
+    says: `cannot read what this cluster writes. Upgrade it to ${version}`,
+  },
+  { release: "0.1.0", cap: "", says: "storageSeen" },
+  { release: "0.8.0", cap: "", says: "Upgrade this master to the version that the others run" },
+  { release: "0.10.0", cap: "", says: "too old for the journal" },
 ] as const)(
-  "a master of $release does not join a newer cluster, and is not recorded",
-  async ({ release, says }) => {
-    await using site = await startSite(current);
+  "a master of $release does not join a newer cluster (cap $cap), and is not recorded",
+  async ({ release, cap, says }) => {
+    await using site = await startSite({ ...current, cap });
     const { cluster, m1, m2, spawn } = site;
     await m2.stop();
     rmSync(m2.own, { recursive: true });
