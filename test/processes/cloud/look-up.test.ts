@@ -124,7 +124,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       await master.stop();
       await expectFailure(url, "unreachable", new RegExp(`${master.address}.*--public-url`));
       await postgres.query("DELETE FROM bad.memos");
-      await expectFailure(url, "unreachable", /is starting.*0\.8\.0/);
+      await expectFailure(url, "unreachable", /is starting.*0\.11\.0/);
     });
 
     test("takes the masters' SKEIN_TOKEN from a command, but not from an application", async () => {
