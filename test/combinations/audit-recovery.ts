@@ -81,10 +81,10 @@ export function mayStayBehind(
     [...desk.cancelledInBulk].some((child) => messageOf(job).includes(child));
   if (exempt("decided by a person", isDecided && reasons.includes("--force"))) return true;
   const hasTimedOut = messageOf(job) === noDeposit;
-  if (exempt("futile retry", isFutile && (hasTimedOut || hasPassedFailure(order, calls))))
+  if (exempt("futile retry", isFutile && (hasTimedOut || hasPassedFailure(desk, order, calls))))
     return true;
   const namesBranches = reasons.includes("branches that were open");
-  if (exempt("open branch", namesBranches && hasPassedFailure(order, calls))) return true;
+  if (exempt("open branch", namesBranches && hasPassedFailure(desk, order, calls))) return true;
   const gone = /`once`: job (\w+) is no longer retained/.exec(reasons)?.[1];
   const isGone = gone !== undefined && !desk.retained.some((id) => id.startsWith(gone));
   if (exempt("no longer retained", isGone)) return true;
@@ -101,14 +101,20 @@ export function mayStayBehind(
   return exempt("once refused in bulk", !isWithdrawn && mayRepeatPost(order, ledger));
 }
 
-/** Whether the order has begun another step of its batch after the last try of one that never succeeded. */
-function hasPassedFailure({ id }: Order, calls: readonly Call[]): boolean {
+/**
+ * Whether the order has begun another step of its batch after the last try of one that never succeeded. A retry from a step
+ * may keep that other step, which then follows a new try without calling its provider.
+ */
+function hasPassedFailure(desk: Desk, { id }: Order, calls: readonly Call[]): boolean {
   const batch = calls.filter(({ order, kind }) => order.id === id && /bond|fee/.test(kind));
-  return batch.some(
-    ({ key, failedAt = Infinity }, i) =>
-      batch.slice(i + 1).every((later) => later.key !== key) &&
-      batch.slice(i + 1).some(({ at }) => at >= failedAt),
-  );
+  const mayBeKept = desk.reruns.some(({ order }) => order.id === id);
+  return batch.some(({ key, job, failedAt = Infinity }, i) => {
+    const later = batch.slice(i + 1);
+    const isLast = later.every(
+      (one) => one.key !== key || (mayBeKept && one.job !== job && one.failedAt !== undefined),
+    );
+    return isLast && later.some((one) => one.key !== key && one.at >= failedAt);
+  });
 }
 
 /** No retry continues with a bond that a `catch` has cancelled, or repeats the step that it was compensating for. */
