@@ -315,7 +315,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   "skein worker remove w1",
   "skein master list",
   "skein master step-down",
-  "skein journal acknowledge 1",
+  "skein journal acknowledge",
   "skein events",
   "skein incident list",
   "skein incident --since 1h",

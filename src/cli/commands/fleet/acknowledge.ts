@@ -67,11 +67,11 @@ async function run(asked: number | "all", options: Options, cli: Cli): Promise<v
     next = more.next;
   }
   if (!json && jobs.length > 0) list(jobs, cli);
-  const done = !dryRun && (retries === true || batch > 0);
+  const done = !dryRun;
   if (done) await client.acknowledgeLoss(asked, { queue, retries, signal });
   const { ok } = cli.err.symbols;
   const where = queue === undefined ? "" : ` in queue ${queue}`;
-  if (json) cli.json({ batch, done: !dryRun, jobs });
+  if (json) cli.json({ batch, done, jobs });
   else if (retries) cli.say(`${ok} Jobs that had failed before the loss can be retried.`);
   else if (batch === 0) cli.say("No loss is waiting for an acknowledgement.");
   else if (done)
