@@ -12,7 +12,8 @@ export function* checkHolds(desk: Desk, calls: readonly Call[]): Findings {
       if (at <= restoredAt || at >= acknowledgedAt[task === "receipt" ? "mail" : "orders"])
         continue;
       // Nobody runs the schedule by hand meanwhile.
-      if (order.placedAt <= restoredAt || has(desk.customer, "schedule"))
+      const isEarlyRun = has(desk.customer, "schedule") && at < acknowledgedAt.orders;
+      if (order.placedAt <= restoredAt || isEarlyRun)
         yield ["loss ignored", order, `${task} ${job}: ${kind}`];
       else if (isOnce) yield ["loss ignored", order, `the new job ${job} has posted`];
     }

@@ -107,13 +107,12 @@ export function mayStayBehind(
  */
 function hasPassedFailure(desk: Desk, { id }: Order, calls: readonly Call[]): boolean {
   const batch = calls.filter(({ order, kind }) => order.id === id && /bond|fee/.test(kind));
-  const mayBeKept = desk.reruns.some(({ order }) => order.id === id);
-  return batch.some(({ key, job, failedAt = Infinity }, i) => {
+  const wasRerun = desk.reruns.some(({ order }) => order.id === id);
+  return batch.some(({ key, job, failedAt }, i) => {
     const later = batch.slice(i + 1);
-    const isLast = later.every(
-      (one) => one.key !== key || (mayBeKept && one.job !== job && one.failedAt !== undefined),
-    );
-    return isLast && later.some((one) => one.key !== key && one.at >= failedAt);
+    if (failedAt === undefined || later.some((one) => one.key === key)) return false;
+    const mayBeKept = wasRerun && batch.some((one) => one.job !== job && one.key !== key);
+    return mayBeKept || later.some(({ at }) => at >= failedAt);
   });
 }
 

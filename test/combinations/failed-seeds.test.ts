@@ -6,6 +6,6 @@ import { failuresIn, runSeeds } from "./run.ts";
 test("payments and seats are right in the seeds that once failed", async () => {
   const seeds = [326, 900_759, 900_801, 900_805, 17_593_218, 17_594_555, 17_594_609];
   // The oracle was wrong in these.
-  seeds.push(960_072, 960_668, 960_685, 960_763, 971_358, 980_082, 1_200_974);
+  seeds.push(960_072, 960_668, 960_685, 960_763, 971_358, 980_082, 1_200_974, 1_201_717, 1_201_727);
   expect(failuresIn(await runSeeds(seeds))).toEqual([]);
 });
