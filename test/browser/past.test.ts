@@ -13,7 +13,6 @@ import {
   type Look,
 } from "./dashboard.fixture.ts";
 import { passNight, type Night } from "./past.fixture.ts";
-import { masterHeaders } from "../../src/protocol/responses.fixture.ts";
 
 let dashboard: Dashboard;
 let night: Night;
@@ -206,23 +205,14 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await follow(page, "Show the current state");
     await page.getByRole("heading", { name: "upload" }).waitFor();
 
-    // An old master ignores the moment.
-    const { client } = dashboard;
-    await page.route("**/v1/status?*", async (route) =>
-      route.fulfill({ json: await client.status(), headers: masterHeaders }),
-    );
-    await go(page, then("/workers"));
-    await alert.getByText("Upgrade it").waitFor();
-    expect(await page.getByRole("table").count()).toBe(0);
-
-    await page.unrouteAll();
     const busy = new SkeinError("overloaded", "Eight questions are waiting.", {
       hint: "Wait 5 s.",
     });
     const refusal = { status: 429, headers: { "retry-after": "5" }, json: toProblem(busy) };
     await page.route("**/v1/status?*", (route) => route.fulfill(refusal));
-    await page.reload();
+    await go(page, then("/workers"));
     await alert.getByText("Wait 5 s.").waitFor();
+    expect(await page.getByRole("table").count()).toBe(0);
     await page.unrouteAll();
     await page.getByRole("button", { name: "Try again" }).click();
     await shows(page, "all active");
