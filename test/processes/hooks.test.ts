@@ -116,7 +116,7 @@ test("hooks run a task and call a webhook, outlast their leader, and leave no se
   const backup = join(project, "backup");
   await cli(`backup ${backup}`);
   const restored = await cli(`restore ${backup} --data ${join(project, "restored")}`);
-  expect(restored).toContain("The restore paused 2 hooks");
+  expect(restored).toContain("schedules and hooks are held back");
   await cluster.killAll();
   expect(set + cluster.stderr).not.toContain("hunter2");
   for (const folder of [cluster.dir, project]) {
