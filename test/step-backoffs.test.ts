@@ -226,8 +226,18 @@ describe("a step that a wait has overtaken", () => {
     await end(ctx);
   };
 
-  test("gets its remaining tries after the function has returned", async () => {
-    await ran(flow(() => {}));
+  test("parks a job that returns without it, before another try", async () => {
+    const parked = { code: "replay_diverged", hint: expect.stringContaining("stopWaiting") };
+    await expect(ran(flow(() => {}))).rejects.toMatchObject(parked);
+    expect(calls).toBe(1);
+  });
+
+  test("gets its remaining tries if it is awaited", async () => {
+    await ran(async (ctx) => {
+      const mail = ctx.step("mail", failsOnce);
+      await deadline(ctx);
+      await mail;
+    });
     expect([calls, warnings]).toEqual([2, []]);
   });
 

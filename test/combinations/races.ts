@@ -13,7 +13,8 @@ export type Auction = ReturnType<typeof auctionOf>;
 export function auctionOf(connect: Connect, race: Race) {
   const retry = { attempts: race.attempts, backoff: race.delaysMs };
 
-  async function run(order: Order, ctx: Context): Promise<void> {
+  /** The bid may go on after the race, so the caller awaits it before it returns. */
+  async function begin(order: Order, ctx: Context): Promise<{ end?: Promise<unknown> }> {
     const providers = connect(order, ctx);
     const key = ctx.stepKey("bid");
     const bid = () => providers.bid(key, ctx.signal);
@@ -24,17 +25,17 @@ export function auctionOf(connect: Connect, race: Race) {
         ? ctx.sleep("closing", `${race.rivalMs}ms`)
         : ctx.waitFor("closing", { timeout: "20s" });
     const ended = () => "bid ended" as const;
-    const outcome = await Promise.race([
-      step.then(ended, ended),
-      rival.then(() => "closed" as const),
-    ]);
+    const end = step.then(ended, ended);
+    const outcome = await Promise.race([end, rival.then(() => "closed" as const)]);
     providers.mark(outcome, key);
     if (outcome === "closed" && race.stopsWaiting)
       providers.mark((await ctx.stopWaiting("bid")) === null ? "bid dropped" : "bid kept", key);
+    return race.stopsWaiting ? {} : { end };
   }
 
+  const run = async (order: Order, ctx: Context) => void (await (await begin(order, ctx)).end);
   const task = defineTask({ name: "auction", run, ...(race.policy === "task" && { retry }) });
-  const enter = (order: Order, ctx: Context): Promise<unknown> =>
-    race.by === "order" ? run(order, ctx) : ctx.invoke("auction", task, order);
+  const enter: typeof begin = (order, ctx) =>
+    race.by === "order" ? begin(order, ctx) : ctx.invoke("auction", task, order).then(() => ({}));
   return { task, enter };
 }

@@ -123,7 +123,7 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
   const payments: string[] = [];
   await step("hold", (key) => providers.hold(key));
   if (shop.payouts) await shop.payouts.pay(order, ctx);
-  if (shop.auction) await shop.auction.enter(order, ctx);
+  const bid = shop.auction && (await shop.auction.enter(order, ctx));
   if (customer.batch) await payFees(customer.batch, providers, ctx);
   if (customer.screening) await screenForFraud(customer, customer.screening, providers, ctx);
   if (customer.posting?.when === "afterHold") await shop.posts.announce(order, ctx);
@@ -147,6 +147,7 @@ async function book(shop: Shop, { drawn, ...customer }: Customer, ctx: Context):
   await step("ship", (key) => providers.ship(key, payments, ticket, list));
   if (has(customer, "children"))
     await ctx.skein.submit(shop.receipt, order, { queue: "mail", delay: "2s" });
+  if (bid?.end) await bid.end;
   return ticket;
 }
 

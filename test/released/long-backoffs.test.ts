@@ -86,8 +86,8 @@ describe.for(owners)("a step that 0.10.0 left in a backoff of the %s's policy", 
     expect(await effects("in-time")).toEqual(["charged", "refused", "reserved"]);
   });
 
-  test("is not tried again once a sleep has won the race", async () => {
-    expect(await job("late").result(patient)).toBe("expired");
+  test("is not tried again once a sleep has won the race, and its job is parked until the code stops it", async () => {
+    await expect(job("late").result(patient)).rejects.toThrow("had tries left");
     expect(await effects("late")).toEqual(["refused", "reserved"]);
   });
 

@@ -100,7 +100,7 @@ export class SimFlow {
     this.#o.process.clock.after(ms, () => this.#followUp(kind, ""));
   }
 
-  /** A step that was left behind loses its remaining tries, and the slot says so (Q23). */
+  /** If the function throws, a step that was left behind loses its remaining tries, and the slot says so (Q23). */
   #warned(text: string): void {
     if (this.#unawaited.some((name) => text === droppedTries(name))) return;
     this.#apps.world.fail(`a function that keeps the rules is warned: ${text}`);
@@ -142,13 +142,17 @@ export class SimFlow {
     const stages = drawStages(input.flow ?? given.job.id, input.isChild ?? !input.flow);
     await this.#pause(this.#apps.random.float() * 50);
     this.#bursts.open();
+    const steps: Promise<void>[] = [];
     for (const { acts, isRace, isCaught } of stages) {
       if (isRace || isCaught) this.#unawaited.push(...acts.map(({ name }) => name));
       const all = acts.map((act) => this.#act(act));
+      steps.push(...all.filter((_, i) => acts[i]?.kind === "step"));
       await (isRace ? Promise.race(all) : Promise.all(all)).catch((error: unknown) => {
         if (!isCaught) throw error;
       });
     }
+    // A function must not return while a step that has lost a race has tries left (Q23).
+    await Promise.allSettled(steps);
   }
 
   async #act(act: Stage["acts"][number]): Promise<void> {

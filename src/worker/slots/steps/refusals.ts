@@ -45,6 +45,12 @@ export function ambiguousStop(name: string, hasEvent: boolean): SkeinError {
   return refusal("replay_diverged", message, hint);
 }
 
+export function undecidedStep(name: string): SkeinError {
+  const message = `The workflow returned while the step ${quoted(name)} had tries left, and a sleep or an event had overtaken it.`;
+  const hint = `If the step must still succeed, await it. If it has lost a race, give it options, such as a timeout, and end it with await ctx.stopWaiting(${quoted(name)}).`;
+  return refusal("replay_diverged", message, hint);
+}
+
 /** `missing` are recorded calls that the replay has not made, and `made` are the new calls in their place. */
 export function otherCalls(missing: string[], made: string[]): SkeinError {
   const [former, current] = likeliestRename(missing, made);
