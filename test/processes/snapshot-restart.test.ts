@@ -28,9 +28,10 @@ test("masters that are killed go on from snapshots, and no result is lost with t
     restarts.push(grounded(cluster));
     await running;
   }
+  // A trim follows the second snapshot, which may still be written.
+  await until(async () => (await skein.client.status()).journal.trimmed > 0);
   const { journal, snapshot } = await skein.client.status();
   expect(snapshot?.index).toBeGreaterThan(0);
-  expect(journal.trimmed).toBeGreaterThan(0);
   // The state does not keep this many jobs, so the oldest are only in the archive.
   expect(jobs.size).toBeGreaterThan(1_000);
   const [first = ""] = jobs.keys();

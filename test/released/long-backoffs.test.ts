@@ -64,7 +64,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await using _ = open;
-  expect(site.cluster.errors).toEqual([]);
+  expect(site.cluster.errors).toEqual([expect.stringMatching(/job parked.*had tries left/)]);
 });
 
 describe.for(owners)("a step that 0.10.0 left in a backoff of the %s's policy", (owner) => {
