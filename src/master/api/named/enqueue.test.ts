@@ -268,7 +268,9 @@ test.each([false, true])("a job is retried once, now, by any route (retired: %s)
   await world.post(`/v1/jobs/${old}/cancel`);
   if (gone) retire(old);
   const paths = [`/v1/jobs/${old}/retry`, `${pathOf("7")}/retry`];
-  const retries = await Promise.all([...paths, ...paths].map((path) => world.post(path, { force: true })));
+  const retries = await Promise.all(
+    [...paths, ...paths].map((path) => world.post(path, { force: true })),
+  );
   const { id, counts } = await view("7");
   expect(retries.map(({ json }) => json["id"])).toEqual([id, id, id, id]);
   expect([jobCount(), counts]).toMatchObject([2, { assigned: 1 }]);
