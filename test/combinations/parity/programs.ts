@@ -42,7 +42,8 @@ export interface Race {
   /** The event never arrives, so its wait times out. */
   readonly rival: "sleep" | "event";
   readonly rivalMs: number;
-  readonly afterwards: "stops" | "awaits" | "returns";
+  /** What the function does about a step that has lost. Returning without it would park the job. */
+  readonly afterwards: "stops" | "awaits" | "throws";
 }
 
 const raceBackoffMs = 12_000;
@@ -75,7 +76,7 @@ export function drawProgram(name: string, random: Random, isChild = false): Prog
   if (random.chance(0.65)) return { name, retry, calls };
   const race = drawRace(`${name}-race`, random);
   // A step that is left behind would continue beside the later calls, in an order that depends on the network.
-  const place = race.afterwards === "returns" ? calls.length : random.between(0, calls.length);
+  const place = race.afterwards === "throws" ? calls.length : random.between(0, calls.length);
   const backoff = race.step.retry ? retry.backoff : [raceBackoffMs];
   return { name, retry: { ...retry, backoff }, calls: calls.toSpliced(place, 0, race) };
 }
@@ -99,7 +100,7 @@ function drawRace(name: string, random: Random): Race {
     },
     rival: random.pick(["sleep", "event"]),
     rivalMs: random.pick([3_000, 6_000, 18_000]),
-    afterwards: random.pick(["stops", "awaits", "returns"]),
+    afterwards: random.pick(["stops", "awaits", "throws"]),
   };
 }
 

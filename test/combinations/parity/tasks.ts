@@ -99,7 +99,8 @@ async function runRace({ step, rival, rivalMs, afterwards }: Race, scope: Scope)
   const winner = await Promise.race([tries, wait.then(() => rival)]);
   // Otherwise, whether the undo sees the wait's end would depend on the duration of the later steps.
   if (winner !== rival) await wait;
-  if (afterwards === "returns") return winner;
+  if (afterwards === "throws" && winner === rival)
+    throw Object.assign(new Error(`${step.name} is too late`), { final: true });
   return [
     winner,
     await (afterwards === "stops" && winner === rival ? ctx.stopWaiting(step.name) : tries),
