@@ -27,7 +27,7 @@ export const exemptions = {
   ],
   "backoff in runTask": [
     "reference/steps.md",
-    "It never ends while a step is running, so `ctx.failures` can be lower than on a cluster after that step has thrown `ctx.retryAfter`.",
+    "It never ends while a step is running, so `ctx.failures` can differ from a cluster's after one of two parallel steps has thrown `ctx.retryAfter`.",
   ],
   "unrecorded input": [
     "reference/steps.md",

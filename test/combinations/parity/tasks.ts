@@ -1,5 +1,6 @@
 // Turns a program into a task that notes all that it can observe.
 
+import { isDeepStrictEqual } from "node:util";
 import { defineTask } from "../../../src/sdk/define-task.ts";
 import type { TaskContext } from "../../../src/sdk/task-context.ts";
 import type { Task } from "../../../src/sdk/task.ts";
@@ -69,7 +70,9 @@ export function taskOf(
         values: { ...values },
         error: error?.message,
       };
-      (seen[`${name}/undo`] ??= []).push(undone);
+      // A cluster may replay a function more often, so only what differs from the last run is noted.
+      const runs = (seen[`${name}/undo`] ??= []);
+      if (!isDeepStrictEqual(runs.at(-1), undone)) runs.push(undone);
       // A child's failed undo fails only the test, and not its parent on a cluster.
       for (const call of isChild ? [] : calls)
         if (call.kind === "step") await runStep(inUndo(call), { ctx, seen, workMs });
