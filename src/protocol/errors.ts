@@ -422,6 +422,10 @@ export interface ErrorDetails {
   readonly laterSteps?: readonly string[];
   /** With `conflict` from a retry: the same request with `force` accepts the risks that the message names. */
   readonly needsForce?: true;
+  /** In the response to a batch whose jobs were all rejected: the item of each. */
+  readonly items?: readonly unknown[];
+  /** In the response to an event that its job will never read. */
+  readonly outcome?: "late";
   /** If a call about a named job got no response: the caller-assigned id, which makes the enqueue safe to retry. */
   readonly id?: string;
   /** If an enqueue with `reuseId` got no response: its `callKey`, which the retry needs too. */
@@ -542,6 +546,8 @@ export interface Problem {
   readonly partial?: string;
   readonly laterSteps?: readonly string[];
   readonly needsForce?: true;
+  readonly items?: readonly unknown[];
+  readonly outcome?: "late";
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -569,6 +575,8 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.partial !== undefined && { partial: error.details.partial }),
     ...(error.details.laterSteps && { laterSteps: error.details.laterSteps }),
     ...(error.details.needsForce && { needsForce: true }),
+    ...(error.details.items && { items: error.details.items }),
+    ...(error.details.outcome && { outcome: error.details.outcome }),
   };
 }
 

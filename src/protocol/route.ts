@@ -29,4 +29,6 @@ export interface Route {
   /** The content types of responses that are not JSON. */
   readonly gives?: readonly string[];
   readonly status?: number;
+  /** It creates several jobs, and responds with 207 if only some were accepted (I25). */
+  readonly isBatch?: true;
 }

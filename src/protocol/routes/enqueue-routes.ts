@@ -137,6 +137,7 @@ export const enqueueRoutes = {
     path: "/v1/enqueue",
     may: may.produce,
     summary: "Enqueue jobs by task name, in order; each succeeds or fails independently",
+    isBatch: true,
     body: z.strictObject({ jobs: z.array(enqueuedJobSchema).max(limits.enqueueJobsMax) }),
     answer: z.object({
       items: z.array(z.union([enqueuedSchema, z.object({ problem: z.unknown() })])),

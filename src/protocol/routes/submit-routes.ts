@@ -95,6 +95,7 @@ export const submitRoutes = {
     may: may.createJobs,
     summary:
       "Submit several small jobs in one request; each succeeds or fails independently. With ?wait=MS the response has one line per submit, and another when its job finishes.",
+    isBatch: true,
     query: z.object({ wait: waitQuery.optional(), step }),
     body: z
       .strictObject({

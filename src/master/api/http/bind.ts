@@ -247,7 +247,8 @@ async function serveRoute(
     ? runOnce(context, typed, run)
     : run());
   if (answer === answered) return reply;
-  reply.code(route.status ?? 200).header("content-type", jsonType);
+  const status = answer instanceof JsonText ? answer.status : undefined;
+  reply.code(status ?? route.status ?? 200).header("content-type", jsonType);
   const text =
     answer instanceof JsonText ? answer.text : JSON.stringify(withFields(answer, fields));
   return route.method === "GET" && isUnchanged(request, reply, text) ? reply.send() : text;

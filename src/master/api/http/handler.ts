@@ -105,8 +105,11 @@ export const answered = Symbol("answered");
 /** A response that is already serialized. It holds bytes if another thread produced it. */
 export class JsonText {
   readonly text: string | Uint8Array;
-  constructor(text: string | Uint8Array) {
+  /** Replaces the route's status. */
+  readonly status: number | undefined;
+  constructor(text: string | Uint8Array, status?: number) {
     this.text = text;
+    this.status = status;
   }
 }
 

@@ -12,6 +12,7 @@ import { partyWords } from "../../access/bearer.ts";
 import { hasReceipts } from "./bind.ts";
 import { JsonText, type Handler } from "./handler.ts";
 import { problemType } from "./problems.ts";
+import { partialStatus } from "./rejections.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -63,6 +64,9 @@ function operation(name: RouteName, route: Route): Json {
     ...requestBody(route),
     responses: {
       [route.status ?? 200]: answerOf(route, isMomentRoute(name)),
+      ...(route.isBatch && {
+        [partialStatus]: { ...answerOf(route, false), description: "Some jobs were rejected" },
+      }),
       ...(name === "payload" ? { 206: { description: "The requested range" } } : {}),
       ...(hasTag(route)
         ? { 304: { description: "The ETag in If-None-Match is still current" } }
@@ -249,6 +253,12 @@ const problemSchema: Json = {
       type: "boolean",
       description: "For conflict in a retry: force accepts the risks that the detail names",
     },
+    items: {
+      type: "array",
+      items: { type: "object" },
+      description: "If all jobs of a batch were rejected: an item with the problem of each",
+    },
+    outcome: { type: "string", description: "For conflict from an event: late" },
     laterSteps: {
       type: "array",
       items: { type: "string" },

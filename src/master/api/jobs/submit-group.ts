@@ -3,12 +3,13 @@
 // its key finds the same job on either route (K8).
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
-import { SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
+import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { AcceptedLine } from "../../../protocol/job-lines.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { areSplit } from "../../../protocol/own-fields.ts";
 import type { answered, ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { JsonText } from "../http/handler.ts";
+import { isFromOwnClient, statusOfRejections } from "../http/rejections.ts";
 import { isObject } from "../http/validation.ts";
 import { EndStream, linesOverHttp } from "./end-stream.ts";
 import { seeJob } from "./lookup.ts";
@@ -27,34 +28,38 @@ interface Base {
   readonly text: string;
 }
 
-const ofCluster: ReadonlySet<ErrorCode> = new Set([
-  "not_leading",
-  "stalled",
-  "outcome_unknown",
-  "journal_full",
-]);
-
-/** Whether a refusal says nothing about the member that got it, so that the whole request should be repeated. */
-export function isOfCluster({ code }: SkeinError): boolean {
-  return ofCluster.has(code);
-}
-
 export async function handleSubmitJobs(
   context: ApiContext,
   call: Call<"submitJobs">,
 ): Promise<RouteResponse<"submitJobs">> {
   const members = membersOf(context, call);
   if (call.query.wait !== undefined) return answerWithLines(context, members, call);
-  const items = members.map(async (member) => {
+  const errors: (SkeinError | undefined)[] = members.map(() => undefined);
+  const items = members.map(async (member, i) => {
     try {
       const { text } = await submit(context, member(), (job) => answerOf(context, job));
       return `{"job":${String(text)}}`;
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error;
+      errors[i] = error;
       return JSON.stringify({ problem: toProblem(error) });
     }
   });
-  return new JsonText(`{"items":[${(await Promise.all(items)).join()}]}`);
+  const text = `{"items":[${(await Promise.all(items)).join()}]}`;
+  return new JsonText(text, statusOf(call, errors));
+}
+
+/** `refusals` has an element for each member. @throws SkeinError */
+function statusOf(
+  { request, body }: Call<"submitJobs">,
+  refusals: readonly (SkeinError | undefined)[],
+): number {
+  const errors = refusals.filter((error) => error !== undefined);
+  if (errors.length === 0) return 200;
+  const items = refusals.map((error) => error && { problem: toProblem(error) });
+  const [first] = body.submits ?? body.members ?? [];
+  const isOwnClient = isFromOwnClient(request, first?.idempotencyKey);
+  return statusOfRejections({ errors, items, isOwnClient });
 }
 
 function membersOf(context: ApiContext, call: Call<"submitJobs">): Member[] {
@@ -119,10 +124,11 @@ function readMember(
 async function answerWithLines(
   context: ApiContext,
   members: readonly Member[],
-  { query: { wait: ms = 0 }, reply }: Call<"submitJobs">,
+  call: Call<"submitJobs">,
 ): Promise<typeof answered> {
+  const { wait: ms = 0 } = call.query;
   const stream = new EndStream(context);
-  const refusals: SkeinError[] = [];
+  const errors: (SkeinError | undefined)[] = members.map(() => undefined);
   const decided = members.map(async (read, member) => {
     try {
       const submission = read();
@@ -134,15 +140,13 @@ async function answerWithLines(
       );
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error;
-      refusals.push(error);
+      errors[member] = error;
       stream.say({ kind: "refused", member, problem: toProblem(error) });
     }
   });
   try {
     await Promise.all(decided);
-    const refusal = refusals.length === members.length && refusals.find(isOfCluster);
-    if (refusal) throw refusal;
-    return await stream.answer(linesOverHttp(context, reply), ms);
+    return await stream.answer(linesOverHttp(context, call.reply, statusOf(call, errors)), ms);
   } finally {
     stream.stop();
   }

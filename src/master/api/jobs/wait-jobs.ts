@@ -14,7 +14,7 @@ import { propose, toError } from "../../deciding/loop/propose.ts";
 import type { answered, ApiContext, Call, LinkedCall, LinkedHandler } from "../http/handler.ts";
 import { EndStream, linesOverHttp } from "./end-stream.ts";
 import { memberBearers } from "./member-passes.ts";
-import { isOfCluster } from "./submit-group.ts";
+import { isOfCluster } from "../http/rejections.ts";
 import { requireInScope } from "./app-scope.ts";
 
 type Entry = Call<"waitJobs">["body"]["jobs"][number];

@@ -11,7 +11,7 @@ import { bearerOf, type Bearer } from "../../access/bearer.ts";
 import type { AuthCheck } from "../http/auth.ts";
 import { bodyBytesMax, parse, runHandler, tooLate } from "../http/bind.ts";
 import type { LineSink } from "../http/body-stream.ts";
-import { answered, type ApiContext, type Handlers } from "../http/handler.ts";
+import { answered, JsonText, type ApiContext, type Handlers } from "../http/handler.ts";
 import { bodyTooLarge, explainFailure, problemOf, problemType } from "../http/problems.ts";
 import { retryAfterOf, type BareRequest } from "../http/problems.ts";
 import { MemoryClaim } from "../http/request-memory.ts";
@@ -174,7 +174,9 @@ function endWithJson({ reads }: ApiContext, response: LinkResponse, answer: unkn
   if (response.isEnded) return;
   const headers = reads.headers();
   headers["content-type"] = "application/json";
-  response.end({ status: 200, headers }, JSON.stringify(answer));
+  if (answer instanceof JsonText)
+    response.end({ status: answer.status ?? 200, headers }, String(answer.text));
+  else response.end({ status: 200, headers }, JSON.stringify(answer));
 }
 
 type Produce = (sink: LineSink) => Promise<void>;

@@ -22,12 +22,12 @@ import { overrideConcurrency, unlessGiven } from "../../../protocol/model/concur
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Sequence } from "../../deciding/loop/sequence.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
-import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
+import { JsonText, type ApiContext, type LinkedCall, type RouteResponse } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
 import { blockedIfFull } from "../http/problems.ts";
+import { isFromOwnClient, statusOfRejections } from "../http/rejections.ts";
 import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
 import { storedFieldsOf } from "../jobs/stored-fields.ts";
-import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { ignoredQueryText } from "../http/ignored-query.ts";
@@ -100,20 +100,20 @@ export async function handleEnqueue(
   const term = await requireLead(context);
   master.loop.peek((state) => thisTry?.checkBody(state));
   const answers = await enqueueMembers(context, sender, members, term);
-  const [first] = answers;
-  if (first instanceof SkeinError && answers.every(isRefusedByCluster)) throw first;
-  const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, call.request, error));
-  return bodyOf(
-    answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
-  );
+  if (answers.every(isAccepted)) return bodyOf(answers);
+  const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, request, error));
+  const items = answers.map((one) => (isAccepted(one) ? one : { problem: problemOf(one) }));
+  const errors = answers.filter((one) => one instanceof SkeinError);
+  const status = statusOfRejections({ errors, items, isOwnClient: isFromOwnClient(request) });
+  return new JsonText(JSON.stringify(bodyOf(items)), status);
 }
 
 function isChecked(member: Member | SkeinError | Promise<unknown>): member is Member | SkeinError {
   return !(member instanceof Promise);
 }
 
-function isRefusedByCluster(answer: Answer): boolean {
-  return answer instanceof SkeinError && isOfCluster(answer);
+function isAccepted(answer: Answer): answer is EnqueuedView {
+  return !(answer instanceof SkeinError);
 }
 
 function isCreated(answer: Answer | undefined): answer is EnqueuedView {
@@ -183,8 +183,10 @@ async function answerMembers(
   });
   if (later.size === 0) return answers;
   sender.thisTry?.nextRound();
-  const own = await answerMembers(context, sender, [...later.values()], term);
-  for (const [n, i] of [...later.keys()].entries()) answers[i] = present(own[n], "a later answer");
+  // The first round may have created jobs, so a failure must not be the response (I25).
+  const own = await answerMembers(context, sender, [...later.values()], term).catch(asAnswer);
+  for (const [n, i] of [...later.keys()].entries())
+    answers[i] = own instanceof SkeinError ? own : present(own[n], "a later answer");
   return answers;
 }
 
@@ -216,7 +218,10 @@ async function answerAll(
   await (live.size === 0 ? deciding : Promise.all([deciding, answerRepeats(context, [...live])]));
   // Their jobs have ended meanwhile.
   const open = all.filter(({ answer }) => !answer);
-  if (open.length > 0) await answerAll(context, sender, open, term);
+  if (open.length === 0) return;
+  await answerAll(context, sender, open, term).catch((error: unknown) => {
+    for (const one of open) one.answer ??= asAnswer(error);
+  });
 }
 
 /**

@@ -8,7 +8,7 @@ import { outboxName } from "../../../protocol/model/cluster.ts";
 import { CommittedJobs } from "../../controllers/outbox/committed-jobs.ts";
 import { OutboxDrain, type Drained } from "../../controllers/outbox/drain.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { isOfCluster } from "../jobs/submit-group.ts";
+import { isOfCluster } from "../http/rejections.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { enqueueMembers } from "./enqueue.ts";

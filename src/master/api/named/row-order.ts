@@ -7,7 +7,7 @@ import { keysOfInput } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { Sequence } from "../../deciding/loop/sequence.ts";
 import { IdLocks } from "../http/id-locks.ts";
-import { isOfCluster } from "../jobs/submit-group.ts";
+import { isOfCluster } from "../http/rejections.ts";
 import type { Member } from "./members.ts";
 import { concurrencyKeyIn } from "./row-options.ts";
 

@@ -8,6 +8,7 @@ import { propose } from "../../deciding/loop/propose.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import { isFromOwnClient } from "../http/rejections.ts";
 import { exactField, refuseTags } from "../http/validation.ts";
 import { jobIsGone } from "../jobs/lookup.ts";
 import { checkReserve } from "../jobs/submit.ts";
@@ -29,7 +30,15 @@ export async function handleSendEvent(
   checkReserve(master);
   const request = { kind: "sendEvent", job: found, task, name, value, pin, actor } as const;
   const { outcome, job } = await propose(master, request, value.length + 512);
-  return { outcome: outcome === "ended" ? await afterEnd(master, job, task ?? 0, name) : outcome };
+  const final = outcome === "ended" ? await afterEnd(master, job, task ?? 0, name) : outcome;
+  if (final === "late" && !isFromOwnClient(call.request)) throw lateEvent(name);
+  return { outcome: final };
+}
+
+function lateEvent(name: string): SkeinError {
+  const message = `The job will never read the event ${name}, because it has stopped waiting for it or has ended.`;
+  const hint = "Do not resend it. If it reports an effect, such as a payment, reverse that.";
+  return new SkeinError("conflict", message, { hint, outcome: "late" });
 }
 
 /** The sender may be repeating an event whose answer was lost, and must not refund what the job has used (Q4). */
