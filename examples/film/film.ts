@@ -39,7 +39,7 @@ async function main(): Promise<number> {
 
 async function filmHere(options: DemoOptions, dataDir: string): Promise<number> {
   const { workers, masters } = options;
-  await using skein = await connect({ dataDir, workers, masters });
+  await using skein = await connect({ temporary: true, dataDir, workers, masters });
   const leaders = masters === 1 ? "A master" : `${masters} masters`;
   console.log(`${leaders} and ${workers} workers are running on this machine.`);
   const leaderBlow = { at: 0.6, fall: killLeader };

@@ -18,7 +18,7 @@ import { urlOfAddress } from "./address.ts";
 import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts";
 import { checkTokenIsWhole, parseMasters, type Environment, type Located } from "./locate.ts";
 import { RequestMultiplexer } from "./multiplexing/multiplexer.ts";
-import { noticeOwnCluster } from "./own-cluster-notice.ts";
+import { checkOwnCluster, mayLoseWork } from "./own-cluster.ts";
 import { Skein } from "./skein.ts";
 
 /** The options of `connect`. */
@@ -33,8 +33,8 @@ export interface ConnectOptions {
   /** The directory with the token file (default: `$SKEIN_DATA`), or in which a laptop cluster keeps its data. */
   readonly dataDir?: string | undefined;
   /**
-   * Whether to start a laptop cluster if there is no address. With `false`, `connect` throws instead. With `true`,
-   * it does not warn. By default it warns on stderr if the local cluster appears to be unintended.
+   * Whether to start a laptop cluster if there is no address. With `false`, `connect` throws instead. By default it
+   * also throws if the settings suggest another cluster, as `NODE_ENV=production` or a token does.
    */
   readonly temporary?: boolean | undefined;
   /** The number of workers in a laptop cluster. Defaults to 1. */
@@ -78,7 +78,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const { dataDir, signal, retryMs } = options;
   const env = environmentFor(options);
   const masters = parseMasters(options.url ?? env["SKEIN_URL"] ?? "");
-  const onLater = masters.length === 0 ? allowOwnCluster(options, env) : undefined;
+  if (masters.length === 0) await allowOwnCluster(options, env);
   const laptop =
     masters.length === 0
       ? await startLaptop({ dataDir, signal, workers: options.workers, masters: options.masters })
@@ -119,7 +119,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     return new Skein(client, closeAll, {
       isForProgram: true,
       isOwnCluster: laptop !== undefined,
-      onLater,
+      mayLoseWork: laptop !== undefined && mayLoseWork(options),
     });
   } catch (error) {
     await closeAll();
@@ -140,23 +140,14 @@ function connectInApp(slot: SlotMark<Skein>, { url, token }: ConnectOptions): Pr
   });
 }
 
-/** Returns the function that tells the user of the laptop cluster. @throws SkeinError if there must be none */
-function allowOwnCluster(options: ConnectOptions, env: Environment): (reason: string) => void {
+/** @throws SkeinError if no laptop cluster must be started */
+function allowOwnCluster(options: ConnectOptions, env: Environment): Promise<void> {
   if (process.env["SKEIN_SLOT"]) {
     // Only commands get here, because a function's bundle has a different `connect` (see in-task.ts).
     const message = "connect() would start a cluster inside a task.";
     throw new SkeinError("inside_task", message, { hint: "Set SKEIN_URL for the command." });
   }
-  if (options.temporary === false) {
-    throw new SkeinError(
-      "unreachable",
-      "connect() has no address, and is not allowed to start a temporary cluster.",
-      {
-        hint: "Set SKEIN_URL, or pass the url option.",
-      },
-    );
-  }
-  return noticeOwnCluster(options, env, (line) => process.stderr.write(line));
+  return checkOwnCluster(options, env);
 }
 
 /** The pass of a command goes only to the address that came with it. */

@@ -145,7 +145,7 @@ describe("a script that was written before commands had passes", () => {
 
   test("still gets a temporary cluster from connect() when it hides that it is a task", async () => {
     const code =
-      "const s = await connect(); console.log((await s.client.whoami()).own); await s.close()";
+      "const s = await connect({ temporary: true }); console.log((await s.client.whoami()).own); await s.close()";
     expect(await inside(`env -u SKEIN_SLOT ${program(code)}`)).toBe("true\n");
   });
 });

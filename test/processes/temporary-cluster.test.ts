@@ -12,10 +12,10 @@ const job = 'await skein.submit(task, null, { delay: "7d" });';
 const schedule = 'await skein.schedule("nightly", { every: "1d" }, task, null);';
 const stay = "setInterval(() => {}, 1000);";
 
-async function run(body: string) {
+async function run(body: string, options = "{ workers: 0, temporary: true }") {
   const TMPDIR = mkdtempSync(join(tmpdir(), "skein-temporary-"));
   const program = `import { connect, defineCommand } from "${sdk}";
-    const skein = await connect({ workers: 0 });
+    const skein = await connect(${options});
     const task = defineCommand({ name: "nothing", argv: ["true"] });
     ${body}`;
   const child = spawn(process.execPath, ["--input-type=module", "-e", program], {
@@ -52,9 +52,6 @@ test.concurrent.for([
     const [, body, end, lost] = row;
     const ran = await run(body);
     expect(ran.lines).toEqual([
-      expect.stringMatching(
-        /^skein: A (job has a delay|schedule was set)\. .* a temporary cluster/,
-      ),
       expect.stringContaining(`skein: The temporary cluster has stopped, and ${lost} lost.`),
     ]);
     expect(ran.end).toBe(end);
@@ -66,4 +63,14 @@ test.concurrent.for([
 test.concurrent("it ends without a word if nothing is unfinished", async ({ expect }) => {
   const ran = await run("await (await skein.submit(task, null)).cancel();");
   expect(ran).toEqual({ lines: [], left: [], end: 0 });
+});
+
+test.concurrent("it refuses work for later, unless the call waits for it", async ({ expect }) => {
+  const calls = [job, schedule, 'await skein.map(task, [1, 2], { delay: "7d" });'];
+  const tries = calls.map((call) => `try { ${call} } catch (e) { console.error(e.message); }`);
+  const ran = await run(`${tries.join("")} await skein.run(task, null, { delay: "10ms" });`, "{}");
+  const lines = ["A delayed job", "The schedule", "A delayed job"].map((what) =>
+    expect.stringContaining(`${what} would be lost when this program exits`),
+  );
+  expect(ran).toEqual({ lines, left: [], end: 0 });
 });

@@ -28,7 +28,7 @@ async function runPipeline(skein: Skein): Promise<void> {
 }
 
 test("files pass through a pipeline on the cluster that connect() starts", async () => {
-  await using skein = await connect({ url: "" });
+  await using skein = await connect({ url: "", temporary: true });
   await runPipeline(skein);
 });
 
