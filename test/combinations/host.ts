@@ -37,7 +37,7 @@ export class Host implements Caller {
     // `createWorker` passes tasks to its slot in the same way.
     for (const task of app.tasks(this)) offers.handle(task as TaskDefinition);
     for (const [of, limit] of app.limits ?? []) offers.setLimit(of, limit);
-    const tasks = hostedTasks({ version: `v${version}` }, (name) => offers.find(name));
+    const tasks = hostedTasks({ app: "shop", version: `v${version}` }, (name) => offers.find(name));
     this.#runner = new HostedRunner(
       tasks,
       (bytes) => inOtherThread(() => this.#life.receive({ kind: "frame", bytes })),

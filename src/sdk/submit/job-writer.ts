@@ -42,6 +42,8 @@ export interface JobPlan {
   readonly hasInputKeys?: boolean;
   /** The step that submits such a job. */
   readonly step?: string | undefined;
+  /** Tells the cluster about the task, if it does not know its name. */
+  readonly declare?: (() => Promise<void>) | undefined;
   /** The clock for polling an open job. */
   readonly clock?: Clock;
 }
@@ -220,6 +222,9 @@ export class JobWriter {
     try {
       return await this.#repacked(send);
     } catch (error) {
+      const { declare } = this.#plan;
+      if (declare && error instanceof SkeinError && error.code === "unknown_task")
+        return declare().then(send);
       const earlier = withoutCpuMentions(this.#packedBefore ?? this.#plan.spec, error);
       if (!earlier) throw error;
       this.#packedBefore = earlier;

@@ -31,6 +31,10 @@ export interface Parent {
   readonly onFailureSeen: (job: string) => void;
   /** Returns the hash of the parent's bundle, or undefined if the task is one of its app. @throws SkeinError `unknown_task` */
   readonly bundleOf: (task: Task<never, unknown>) => string | undefined;
+  /** Only a hosted worker has this, because its children may belong to a process that has never started (U12). */
+  readonly declareChild?:
+    | ((client: Client, task: Task<never, unknown>) => Promise<void>)
+    | undefined;
   /** The environment of the attempt's job, and what the definition of its task says about it. */
   readonly environment?: JobEnvironment | undefined;
   readonly definedEnvironment?: unknown;

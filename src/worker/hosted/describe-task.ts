@@ -1,12 +1,14 @@
-// Checks that a task can run inside an application's process, and describes it for the manifest.
+// Describes a task for a manifest or a declaration, and checks that a handled one can run inside the application's process.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { defined, policySpec, type PolicySpec } from "../../protocol/policy/policy-spec.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
-import { isTask } from "../../sdk/task.ts";
+import { isTask, type Task } from "../../sdk/task.ts";
 import { namedPolicy, statedDefaultsOf } from "../apps/task-policy.ts";
+
+type AnyTask = Task<never, unknown>;
 
 /** @throws SkeinError `invalid` */
 export function describeTask(task: unknown): ManifestTask {
@@ -19,10 +21,20 @@ export function describeTask(task: unknown): ManifestTask {
   if (task.kind === "command") throw needsProcess(name, "is a command");
   if (typeof task.run !== "function")
     throw new SkeinError("invalid", `The task ${name} has no run function.`, { hint: "Add one." });
+  return describeWith(task, checkHostable);
+}
+
+/** A child may run on a worker with `--app`, which can host any task. @throws SkeinError `invalid` */
+export function describeChild(task: AnyTask): ManifestTask {
+  return describeWith(task, () => {});
+}
+
+function describeWith(task: AnyTask, check: typeof checkHostable): ManifestTask {
+  const { name } = task;
   const undo = task.undo ? true : undefined;
   const policy = namedPolicy(task.policy, undo);
   const spec = policySpec(policy);
-  checkHostable(name, spec);
+  check(name, spec);
   checkName("task", name);
   if (spec.queue !== undefined) checkName("queue", spec.queue);
   const statedDefaults = statedDefaultsOf(policy);

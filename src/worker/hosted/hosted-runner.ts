@@ -21,7 +21,7 @@ import { taskLogAt } from "../slots/common/task-log.ts";
 import type { ToRunner } from "./thread-wire.ts";
 
 /** The part of the scope that outlives an incarnation. */
-export type HostedTasks = Pick<SlotScope, "app" | "end" | "load" | "codeOf">;
+export type HostedTasks = Pick<SlotScope, "app" | "end" | "load" | "codeOf" | "declareChild">;
 
 export interface RunnerWatcher extends AttemptWatcher {
   logged(

@@ -7,11 +7,13 @@ import { ModuleProblem, SharedSetups, SlotEnd } from "../slots/child/slot-scope.
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import type { Wrap } from "../slots/child/slot-wrap.ts";
 import { codeDigest } from "../slots/steps/code-digest.ts";
+import { declareChild } from "./declarations.ts";
+import { describeChild } from "./describe-task.ts";
 import type { HostedTasks } from "./hosted-runner.ts";
 import type { HostedWorkerOptions } from "./types.ts";
 
 export function hostedTasks(
-  { version, wrap }: Pick<HostedWorkerOptions, "version" | "wrap">,
+  { app, version, wrap }: Pick<HostedWorkerOptions, "app" | "version" | "wrap">,
   find: (name: string) => TaskDefinition | undefined,
 ): HostedTasks {
   const setups = new SharedSetups();
@@ -27,5 +29,6 @@ export function hostedTasks(
       throw new ModuleProblem(`this worker does not handle the task "${name}"`, false);
     },
     codeOf: () => digest,
+    declareChild: (client, task) => declareChild(client, app, describeChild(task)),
   };
 }

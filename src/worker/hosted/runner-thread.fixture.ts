@@ -10,7 +10,7 @@ import type { ToRunner } from "./thread-wire.ts";
 const url = `data:text/javascript,${encodeURIComponent(workerData.module)}`;
 const tasks: Record<string, TaskDefinition> = await import(url);
 const runner = new HostedRunner(
-  hostedTasks({}, (name) => tasks[name]),
+  hostedTasks({ app: "shop" }, (name) => tasks[name]),
   (frame) => parentPort?.postMessage(frame),
 );
 // An application's output stays its own. Here it shows in which attempt's context the code runs.

@@ -77,6 +77,36 @@ test("a worker that is not started enqueues a new task, whose jobs wait for the 
   }
 });
 
+test.each(["app", "admin"])(
+  "with the token of an %s, children wait for the first worker of their task, and say so",
+  async (role) => {
+    const access = { ...(await stage.newApp()), ...(role === "admin" && { token: stage.token }) };
+    const name = `convert-${access.app}`;
+    const convert = defineTask({ name, queue: "heavy", run: (n: number) => 2 * n });
+    const train = defineTask({ name: `train-${access.app}`, needs: { gpu: 1 }, run: () => {} });
+    const upload = defineTask({
+      name: `upload-${access.app}`,
+      run: async (_: null, ctx) => {
+        await ctx.step("train", async () => {
+          await ctx.skein.submit(train, undefined, { detached: true });
+        });
+        return Promise.all([ctx.invoke("one", convert, 1), ctx.invokeAll("all", convert, [2, 3])]);
+      },
+    });
+    const { worker, jobs } = watched(access);
+    await worker.handle(upload).start();
+    const { id, jobId } = await jobs.enqueue(upload.name, null);
+    const queues = async () =>
+      (await stage.admin.jobs({ filter: `task:${name}` })).items.map(({ queue }) => queue);
+    await expect.poll(queues).toEqual(["heavy", "heavy"]);
+    await expect
+      .poll(async () => JSON.stringify(await stage.admin.why(jobId, 0)), { timeout: 20_000 })
+      .toContain(`No worker offers \`${name}\``);
+    await watched(access).worker.handle(convert).start();
+    expect(await jobs.job(upload.name, id).result()).toEqual([2, [4, 6]]);
+  },
+);
+
 test("a refused declaration fails only the jobs of unknown tasks, and says why", async () => {
   const access = await stage.newApp();
   const known = defineTask({ name: `known-${access.app}`, run: () => {} });
