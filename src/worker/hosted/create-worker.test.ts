@@ -45,6 +45,12 @@ describe("createWorker", () => {
     await expect(worker.start()).rejects.toEqual(invalid("SKEIN_URL"));
   });
 
+  test.each([true, ".skein"])("with data: %s, jobs.sql says that it needs a database", (data) => {
+    vi.stubEnv("SKEIN_URL", "");
+    const { jobs } = createWorker({ app: "shop", data });
+    expect(() => jobs.sql("send", "ada")).toThrow(invalid("needs a journal in PostgreSQL"));
+  });
+
   test("needs an address only at the start, which a build never reaches", async () => {
     vi.stubEnv("SKEIN_URL", "");
     const worker = createWorker({ app: "shop" }).handle(send);

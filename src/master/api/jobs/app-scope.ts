@@ -58,6 +58,12 @@ export function checkTaskScope(
   spec: Pick<JobSpec, "task" | "code">,
 ): SkeinError | undefined {
   if (!scope || appOfJob(spec) === scope.app) return undefined;
+  if (spec.code.kind === "command") {
+    const message = `The command "${spec.task}" does not belong to app ${scope.app}: an app's token and passes cannot run commands.`;
+    return new SkeinError("forbidden", message, {
+      hint: "Start the program from a task of the app, as with execFile. Or run the parent with `skein worker --app`, whose tasks can invoke commands.",
+    });
+  }
   return outOfScope(scope, spec.code.kind === "app" ? `Task "${spec.task}"` : "This job's code");
 }
 

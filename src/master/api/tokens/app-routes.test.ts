@@ -166,6 +166,8 @@ test("neither reads a past state, nor submits code in any form", async () => {
     ];
     for (const { text } of answers) expect(text).toContain("does not belong to app shop");
   }
+  const { json: refusal } = await world.post("/v1/jobs", { spec: commandSpec, inputs: [1] }, pass);
+  expect(refusal["detail"]).toContain("cannot run commands");
   expect(stateOf(world)).toEqual(before);
 });
 
