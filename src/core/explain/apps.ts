@@ -13,6 +13,12 @@ export function unofferedText(state: State, job: Job, wall = state.wall): string
   return `${text} Deploy a version with an undo, which may be empty if nothing is left to reverse.`;
 }
 
+/** The task of a child that its parent waits for, and the command that explains the child. */
+export function childText(state: State, child: Job): string {
+  const isUnoffered = child.ended === "" && absenceText(state, child, state.wall) !== undefined;
+  return `${child.spec.task}${isUnoffered ? ", which no worker offers" : ""}: skein why ${child.id}`;
+}
+
 function isRemovedUndo({ definitions }: State, { spec }: Job): boolean {
   const original = undoneName(spec.task);
   return original !== undefined && !definitions.get(original)?.task.undo;

@@ -5,6 +5,7 @@ import { isLendable } from "../accounting.ts";
 import { workerOf } from "../columns.ts";
 import { words } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
+import { childText } from "./apps.ts";
 
 /** Says what a sleeping task waits for. Returns undefined if it is awake. */
 export function sleepText(state: State, job: Job, task: number): string | undefined {
@@ -18,7 +19,7 @@ export function sleepText(state: State, job: Job, task: number): string | undefi
   const lends = lent.length > 0 ? ` and has released ${lent.join(" and ")} in the meantime` : "";
   const [whom, which] =
     waits.size === 1 ? ["a child", "The child"] : [`${waits.size} children`, "The first"];
-  return `It is waiting for ${whom}${lends}. ${which} runs ${child.spec.task}: skein why ${child.id}`;
+  return `It is waiting for ${whom}${lends}. ${which} runs ${childText(state, child)}`;
 }
 
 export function heldText({ id, tasks, flow }: Job, task: number, time: number): string {

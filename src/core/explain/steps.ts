@@ -4,6 +4,7 @@ import { shellOperand } from "../../protocol/command-line.ts";
 import { shortId, timeLeft } from "../../protocol/text.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type OpenWait } from "../steps/steps.ts";
+import { childText } from "./apps.ts";
 
 const shownMax = 5;
 
@@ -32,7 +33,8 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
       return `Its step ${name} has failed, and is in a backoff ${until(wait)}. For its error: skein job get ${shortId(job.id)}`;
     }
     const child = state.jobs.get(wait.child);
-    return `It is suspended in step ${name} until its child finishes, and has no process. The child runs ${child?.spec.task}: skein why ${child?.id}`;
+    const runs = child ? ` The child runs ${childText(state, child)}` : "";
+    return `It is suspended in step ${name} until its child finishes, and has no process.${runs}`;
   });
   const more = waits.length - shownMax;
   return more > 0

@@ -101,7 +101,7 @@ test.each(["app", "admin"])(
     await expect.poll(queues).toEqual(["heavy", "heavy"]);
     await expect
       .poll(async () => JSON.stringify(await stage.admin.why(jobId, 0)), { timeout: 20_000 })
-      .toContain(`No worker offers \`${name}\``);
+      .toContain(`runs ${name}, which no worker offers`);
     await watched(access).worker.handle(convert).start();
     expect(await jobs.job(upload.name, id).result()).toEqual([2, [4, 6]]);
   },
