@@ -10,6 +10,7 @@ import { MemoryClaim } from "../../../src/master/api/http/request-memory.ts";
 import { Receipts } from "../../../src/master/api/resends/receipts.ts";
 import type { Archive } from "../../../src/master/storage/archive/archive.ts";
 import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
+import { userAgent } from "../../../src/protocol/headers/own-headers.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import type { Taker } from "../api.ts";
 import type { MasterLife } from "../master-life.ts";
@@ -144,7 +145,8 @@ export function callOf(method: string, key?: string) {
   const raw = {} as IncomingMessage;
   setBearer(raw, ownBearer);
   // These are all that the handlers read of a request.
-  const request = { method, raw, headers: { "idempotency-key": key } } as unknown as FastifyRequest;
+  const headers = { "idempotency-key": key, "user-agent": userAgent };
+  const request = { method, raw, headers } as unknown as FastifyRequest;
   // No handler here answers by itself.
   const reply = {} as never;
   const claim = new MemoryClaim(memory);

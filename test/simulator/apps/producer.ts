@@ -3,6 +3,7 @@
 
 import { handleDeleteJob } from "../../../src/master/api/deletion/delete-job.ts";
 import { asLeader } from "../../../src/master/api/http/final-answers.ts";
+import { JsonText } from "../../../src/master/api/http/handler.ts";
 import { handleChangeJob, handleRetryNamedJob } from "../../../src/master/api/named/by-id.ts";
 import { handleEnqueue } from "../../../src/master/api/named/enqueue.ts";
 import { findByCaller } from "../../../src/master/api/named/find.ts";
@@ -113,8 +114,11 @@ export class SimProducer {
     const bytes = Buffer.from(JSON.stringify({ jobs }));
     const call = { ...callOf("POST"), params: undefined, body: undefined, bytes };
     const items = await this.#caller.call(async ({ context, since }) => {
+      const body = await handleEnqueue(context, call);
       // It never sends its response by itself.
-      const answer = (await handleEnqueue(context, call)) as { items: Item[] };
+      const answer = (body instanceof JsonText ? JSON.parse(String(body.text)) : body) as {
+        items: Item[];
+      };
       for (const [i, ref] of jobs.entries()) {
         const item = answer.items[i] ?? world.fail("a member of an enqueue has no answer");
         if (!("jobId" in item)) continue;
