@@ -23,9 +23,13 @@ const probeMs = 1_000;
 export async function checkOwnCluster(asked: ClusterChoice, env: Environment): Promise<void> {
   if (asked.temporary === true) return;
   const refuse = (why: string, advice: string) =>
-    new SkeinError("unreachable", `connect() has no address, and starts no cluster because ${why}.`, {
-      hint: advice,
-    });
+    new SkeinError(
+      "unreachable",
+      `connect() has no address, and starts no cluster because ${why}.`,
+      {
+        hint: advice,
+      },
+    );
   if (asked.temporary === false)
     throw refuse("temporary is false", "Set SKEIN_URL, or pass the url option.");
   const reason = reasonToDoubt(asked, env);

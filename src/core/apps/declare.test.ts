@@ -54,11 +54,11 @@ test("a pass declares tasks only for the app of its own task", () => {
   const [named, submitted] = [enqueue(cluster, "order"), cluster.submit({ task: "order" })];
   const declare = ({ number: job }: typeof named, app: string) =>
     cluster.ask({ kind: "declareTasks", app, tasks, actor: { name: "ann", pass: { job } } });
-  expect([declare(named, "bank"), declare(submitted, "shop"), declare(named, "shop")]).toMatchObject([
-    { code: "forbidden" },
-    { code: "forbidden" },
-    { declared: ["fax"] },
-  ]);
+  expect([
+    declare(named, "bank"),
+    declare(submitted, "shop"),
+    declare(named, "shop"),
+  ]).toMatchObject([{ code: "forbidden" }, { code: "forbidden" }, { declared: ["fax"] }]);
 });
 
 test("a declaration replaces an earlier one, but not the definition of a worker", () => {

@@ -46,7 +46,9 @@ describe.each([
     expect((await world.post(path, bodyOf(["none", "odrer"]))).json).toMatchObject({
       code: "unknown_task",
       detail: expect.stringMatching(/^All 2 jobs were rejected.*"none"/),
-      items: ["none", "odrer"].map((task) => ({ problem: { detail: expect.stringMatching(task) } })),
+      items: ["none", "odrer"].map((task) => ({
+        problem: { detail: expect.stringMatching(task) },
+      })),
     });
   });
 

@@ -48,7 +48,13 @@ const resultReadsMax = 16;
 const headers = { "cache-control": "no-store", "x-accel-buffering": "no" };
 
 export function linesOverHttp(context: ApiContext, reply: FastifyReply, status = 200): StreamLines {
-  const options = { reply, status, type: "application/x-ndjson", headers, whenStopped: "end" } as const;
+  const options = {
+    reply,
+    status,
+    type: "application/x-ndjson",
+    headers,
+    whenStopped: "end",
+  } as const;
   if (reply.request.headers.accept !== pulsedLinesType)
     return (produce) => streamResponse(context, options, produce);
   const pulsed = { ...options, headers: { ...headers, ...pulseHeaders } };
