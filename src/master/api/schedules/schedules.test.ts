@@ -45,7 +45,7 @@ test.each([
 
 test("a line and a zone that an older version has stored keep their times, with a warning", async () => {
   const line = { cron: "0 9 */2 * MON", spec: commandSpec };
-  expect((await put(line)).json).toMatchObject({ cron: "0 9 */2 * +MON" });
+  await put({ ...line, cron: "0 9 */2 * +MON" });
   const newer = await readState(world.master, ({ schedules }) => schedules.get("s")?.settings);
   if (!newer) throw new Error("The schedule was not stored.");
   const settings = { ...newer, timing: cron(line.cron, "BST"), fingerprint: "older" };

@@ -17,7 +17,9 @@ test.each([
   ["5/15 0/6 1/1 * *", "5-59/15 0-23/6 1-31/1 * *"],
   ["0 22-2 * November-Feb FRI-MON", "0 22,23,0,1,2 * NOV,DEC,JAN,FEB FRI,SAT,SUN,MON"],
   ["0 9 * April Monday-friday", "0 9 * APR MON-FRI"],
-  ["0 0 1-7 * */7", "0 0 1-7 * +*/7"],
+  ["0 0 1-7 * +*/7", "0 0 1-7 * +*/7"],
+  ["0 0 9 * * 2", "0 0 9 * * 2"],
+  ["0 15 10 ? * FRI#3", "0 15 10 ? * FRI#3"],
   ["0 0 1 * MON", "0 0 1 * MON"],
   ["0 0/5 14 ? * FRIL *", "0 0-59/5 14 ? * FRIL"],
   ["Mon..Fri *-*-* 09:30:00", "30 9 * * MON-FRI"],
@@ -38,6 +40,11 @@ test("a line may name its zone, or an interval", () => {
 test.each([
   ["H/15 H(2-4) * * *", "UTC", '"*/15 2 * * *"'],
   ["0 0 9 ? * 2 *", "UTC", "MON-FRI"],
+  ["0 15 10 ? * 6#3", "UTC", '"0 15 10 ? * FRI#3"'],
+  ["0 15 10 ? * 6L", "UTC", '"0 15 10 ? * FRIL"'],
+  ["0 9 ? * 2-6 *", "UTC", '"0 9 ? * MON-FRI"'],
+  ["0 9 ? * 2-6", "UTC", '"0 9 ? * MON-FRI"'],
+  ["0 0 */2 * MON", "UTC", '"0 0 */2 * +MON"'],
   ["0 12 * * ? *", "UTC", '"0 12 * * ?"'],
   ["*/90 * * * *", "UTC", "--every"],
   ["TZ=Asia/Tokyo 0 9 * * *", "UTC", "Specify only one"],
@@ -49,8 +56,7 @@ test.each([
   expect(() => read(line, zone)).toThrow(expect.objectContaining({ code: "invalid", hint }));
 });
 
-test("a line that Quartz would read differently keeps its meaning, with a warning", () => {
-  expect(read("0 0 9 ? * 2")).toEqual(cron("0 0 9 ? * 2", "UTC"));
+test("a stored line that Quartz would read differently has a warning", () => {
   expect(warningOf(cron("0 0 9 ? * 2", "UTC"))).toContain("In Quartz");
 });
 
@@ -72,8 +78,10 @@ test("a line runs when cron would run it, and what Croner reads already is left 
   const property = fc.property(field(0, 23), field(1, 31), field(0, 6), (hour, day, weekday) => {
     const line = `0 ${hour.text} ${day.text} * ${weekday.text}`;
     if (Cron.validate(line).valid) expect(spelledOut(line)).toBe(line);
-    const timing = read(line);
     const needsBoth = day.text.startsWith("*") || weekday.text.startsWith("*");
+    const isAmbiguous = needsBoth && day.text !== "*" && weekday.text !== "*";
+    if (isAmbiguous) expect(() => read(line)).toThrow("either day field");
+    const timing = read(isAmbiguous ? `0 ${hour.text} ${day.text} * +${weekday.text}` : line);
     const isDue = (date: Date) => {
       const days = [
         day.values.includes(date.getUTCDate()),

@@ -36,7 +36,7 @@ export function readCronLine(line: string, timezone: string | undefined): Timing
   const [, every] = /^@every (.+)$/i.exec(text) ?? /^rate\((.+)\)$/.exec(text) ?? [];
   if (every !== undefined) return { kind: "every", everyMs: parseDuration(every, "@every") };
   checkNotJenkins(text);
-  const cron = withBothDays(spelledOut(fromSystemd(text) ?? withoutYear(text)));
+  const cron = spelledOut(fromSystemd(text) ?? withoutYear(text));
   return { kind: "cron", cron, timezone: zones[0] ?? "UTC" };
 }
 
@@ -90,19 +90,30 @@ function fromSystemd(text: string): string | undefined {
 function withoutYear(text: string): string {
   const words = text.split(" ");
   if (words.length !== 7 || words[6] !== "*") return text;
-  const line = words.slice(0, 6).join(" ");
-  if (!numbersWeekdays(words[5] ?? "")) return line;
-  throw invalid(
-    text,
-    "uses numeric days of the week, where 1 means Sunday in Quartz but Monday in cron",
-    nameThem,
-  );
+  const problem = numberedWeekdays(words.slice(0, 6));
+  if (problem) throw new SkeinError("invalid", problem.what, { hint: problem.hint });
+  return words.slice(0, 6).join(" ");
 }
 
-const nameThem = "Use day names, such as MON-FRI.";
+/** Quartz and AWS count the days of the week from Sunday, which is 1. The step of a range and the number after # are no days. */
+function withQuartzNames(field: string): string {
+  return field.replace(/(?<=^|[,+-])\d+/g, (day) => nameOfWeekday(Number(day) - 1) ?? day);
+}
 
-function numbersWeekdays(field: string): boolean {
-  return /(?:^|[,+-])\d/.test(field);
+function nameOfWeekday(day: number): string | undefined {
+  return weekdays[day]?.slice(0, 3).toUpperCase();
+}
+
+/** For a line that may be Quartz's or AWS's. Its last word is the day of the week. */
+function numberedWeekdays(words: readonly string[]): CronProblem | undefined {
+  const field = words.at(-1) ?? "";
+  if (!/(?:^|[,+-])\d/.test(field)) return undefined;
+  const named = JSON.stringify([...words.slice(0, -1), withQuartzNames(field)].join(" "));
+  return {
+    what: `${JSON.stringify(words.join(" "))} has numeric days of the week, where 1 means Sunday in Quartz and on AWS, but Monday in cron.`,
+    hint: `Use day names, such as MON-FRI. In Quartz and on AWS, it means ${named}.`,
+    refuses: true,
+  };
 }
 
 /** Rewrites only what Croner would refuse: "Monday", the step "5/15", and the range "22-2". */
@@ -139,7 +150,7 @@ function itemSpelledOut(typed: string, { min, max, names = [] }: Field): string 
   return values.map((n) => names[n - min]?.slice(0, 3).toUpperCase() ?? n).join(",");
 }
 
-/** In cron, both day fields must match if one begins with "*". Croner needs a "+" for that if it has a step. */
+/** In cron, both day fields must match if one begins with "*". Croner needs a "+" for that if it has a step, as in BullMQ and Kubernetes. */
 function withBothDays(cron: string): string {
   const words = cron.split(" ");
   const [day = "*", , weekday = "*"] = words.slice(-3);
@@ -162,23 +173,18 @@ export function cronDoubt(cron: string): CronProblem | undefined {
   const text = JSON.stringify(cron);
   const both = withBothDays(cron);
   if (both !== cron) {
-    const what = `${text} runs if either day field matches, whereas cron requires both to match.`;
+    const what = `${text} runs if either day field matches in BullMQ and Kubernetes, but only if both match in cron.`;
     return {
       what,
       hint: `Use "${both}" to require both, or replace the * with a range to match either.`,
       refuses: true,
     };
   }
-  if (words.length !== 6) return undefined;
-  if (words[2] === "?" || words[4] === "?") {
+  if (words.length === 6 && (words[2] === "?" || words[4] === "?")) {
+    const line = [...words.slice(0, 4), withQuartzNames(words[4] ?? "")].join(" ");
     const what = `${text} ends with a year, as on AWS, but Skein reads the first of six fields as seconds.`;
-    return {
-      what,
-      hint: `Omit the year: "${words.slice(0, 5).join(" ")}". ${nameThem}`,
-      refuses: true,
-    };
+    return { what, hint: `Omit the year, and name any days: "${line}".`, refuses: true };
   }
-  if (words[3] !== "?" || !numbersWeekdays(words[5] ?? "")) return undefined;
-  const what = `In ${text}, day of the week 1 means Monday, as in cron. In Quartz it means Sunday.`;
-  return { what, hint: nameThem, refuses: false };
+  // Quartz and AWS require a ? beside a day of the week, and cron has none.
+  return words.includes("?") ? numberedWeekdays(words) : undefined;
 }
