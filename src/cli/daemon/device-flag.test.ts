@@ -40,3 +40,17 @@ test("skein up gives no device to two workers", () => {
   expect(deviceWords({ device: ["gpu=0"], workers: 1 })).toEqual(["--device", "gpu=0"]);
   expect(() => deviceWords({ device: ["gpu=0"], workers: 2 })).toThrow("exactly one worker");
 });
+
+test.each([
+  ["gpu=0,1", { CUDA_VISIBLE_DEVICES: "2,3" }, "gpu 0"],
+  ["gpu=2,4", { HIP_VISIBLE_DEVICES: "2,3" }, "gpu 4"],
+  ["gpu=0", { CUDA_VISIBLE_DEVICES: "" }, "gpu 0"],
+  ["fpga=b", { SKEIN_DEVICES_FPGA: "a" }, "fpga b"],
+])("--device %s is refused with %j", (text, env, outside) => {
+  expect(() => devicesOf({ device: [text] }, env)).toThrow(`${outside} is outside`);
+});
+
+test("a worker may offer a part of its allocation, and devices of other kinds", () => {
+  const devices = devicesOf({ device: ["gpu=3", "fpga=0"] }, { CUDA_VISIBLE_DEVICES: "2, 3" });
+  expect(devices).toEqual({ gpu: ["3"], fpga: ["0"] });
+});

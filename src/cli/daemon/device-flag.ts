@@ -1,7 +1,7 @@
 // The option that names a worker's devices.
 
 import type { Command } from "commander";
-import { devicesFault, devicesHint } from "../../protocol/compute/devices.ts";
+import { devicesFault, devicesHint, deviceVariable } from "../../protocol/compute/devices.ts";
 import type { Devices } from "../../protocol/model/workers.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
@@ -15,7 +15,9 @@ export function deviceOption(command: Command): Command {
   return command.option("--device <kind=names>", text, collected);
 }
 
-export function devicesOf({ device }: DeviceFlag): Devices | undefined {
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export function devicesOf({ device }: DeviceFlag, env: Environment = {}): Devices | undefined {
   if (!device) return undefined;
   const kinds = new Map<string, string[]>();
   for (const text of device) {
@@ -30,12 +32,29 @@ export function devicesOf({ device }: DeviceFlag): Devices | undefined {
   const devices = Object.fromEntries(kinds);
   const fault = devicesFault(devices, {});
   if (fault) throw usageError(fault, devicesHint);
+  checkAllocation(devices, env);
   return devices;
 }
 
+/** Tasks get these variables overwritten, so a name that the worker was not given would be somebody else's device. */
+function checkAllocation(devices: Devices, env: Environment): void {
+  for (const [kind, names] of Object.entries(devices)) {
+    const ofVendors = kind === "gpu" ? ["CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"] : [];
+    for (const variable of [...ofVendors, deviceVariable(kind)]) {
+      const allocated = env[variable]?.split(",").map((name) => name.trim());
+      const outside = allocated && names.find((name) => !allocated.includes(name));
+      if (outside === undefined) continue;
+      throw usageError(
+        `The device ${kind} ${outside} is outside this worker's allocation, ${variable}=${JSON.stringify(env[variable])}.`,
+        `Pass only names from that list to --device. If the worker may use other devices, unset ${variable}.`,
+      );
+    }
+  }
+}
+
 /** Checks the option, and returns it as words for the command line of `skein worker`. */
-export function deviceWords(flags: DeviceFlag & { readonly workers: number }): string[] {
-  if (devicesOf(flags) && flags.workers !== 1) {
+export function deviceWords(flags: DeviceFlag & { readonly workers: number }, env?: Environment): string[] {
+  if (devicesOf(flags, env) && flags.workers !== 1) {
     const hint =
       "Omit --workers. Start each additional worker with its own devices: skein worker --id w2 --device gpu=1";
     throw usageError(

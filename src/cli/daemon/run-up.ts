@@ -109,7 +109,7 @@ function wordsForMasters(options: UpOptions, { io }: Cli): string[] {
   return [...spaceWords(options), ...storeWords(options), ...hosts, ...cap];
 }
 
-function wordsForWorkers(options: UpOptions): string[] {
+function wordsForWorkers(options: UpOptions, env?: Cli["io"]["env"]): string[] {
   // A cluster that is confined to one network must not serve its data on the others.
   const listen = typeof options.listen === "string" ? ["--listen", options.listen] : [];
   const grace = options.grace === undefined ? [] : ["--grace", `${graceMsOf(options)}ms`];
@@ -118,7 +118,7 @@ function wordsForWorkers(options: UpOptions): string[] {
     ...sandboxWords(options),
     ...limitWords(options),
     ...prepareWords(options),
-    ...deviceWords(options),
+    ...deviceWords(options, env),
     ...offerWords(options),
     ...takesWords(options),
     ...lifetimeWords(options),
@@ -155,7 +155,7 @@ class Up {
       firstId: joinedId ?? defaultMasterId(this.#dataDir, options.journal),
       workerWords: [
         ...(options.workerWords ?? []),
-        ...wordsForWorkers(withGrace(options, cli.io.env)),
+        ...wordsForWorkers(withGrace(options, cli.io.env), cli.io.env),
       ],
       listening: options,
       masterWords: [

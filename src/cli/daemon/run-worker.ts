@@ -229,7 +229,7 @@ function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
     cli.say(`${cli.err.symbols.fail} ${visibleMessage(parkedText(notice))}`);
   return {
     amounts: amountsOf(options),
-    devices: devicesOf(options),
+    devices: devicesOf(options, cli.io.env),
     labels: options.label ?? {},
     sandbox: sandboxOf(options, cli.io.env),
     app: app && { ...app, onOutput: relay?.onOutput ?? appOutput(cli, { json, warn: log.warn }) },
@@ -260,7 +260,7 @@ export async function checkWorkerFlags(options: WorkerFlags, cli: Cli): Promise<
   lifetimeOf(options);
   prepareOf(options);
   graceMsOf(withGrace(options, cli.io.env));
-  const [amounts, devices] = [amountsOf(options), devicesOf(options)];
+  const [amounts, devices] = [amountsOf(options), devicesOf(options, cli.io.env)];
   checkOffer({ id, pool, labels, amounts, devices, sandbox, app: appOf(options) });
 }
 
