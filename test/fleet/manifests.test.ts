@@ -38,6 +38,17 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
     await expect(renderChart([value])).rejects.toThrow(remedy);
   });
 
+  test.for([
+    ["workers.labels.build=20270105", "build"],
+    ["workers.memory=3221225472", "memory"],
+    ["workers.amounts.licenses=1000000", "licenses"],
+    ["masters.cluster=20270105", "cluster"],
+    ["workers.replica=5", "replica"],
+    ["worker.replicas=5", "worker"],
+  ] as const)("refuses %s, which Helm could round or would ignore", async ([value, key]) => {
+    await expect(renderChart([value])).rejects.toThrow(new RegExp(`schema.*${key}`, "s"));
+  });
+
   test("makes no secret, and gives workers and gateways only their own token", async () => {
     const { all, container } = await renderChart();
     expect(new Set(all.map(({ kind }) => kind))).toEqual(

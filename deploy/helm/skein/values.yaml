@@ -1,3 +1,5 @@
+# Quote a name or label that looks like a number, or pass it with --set-string. Helm would round it.
+
 # Required: the image that you built from deploy/docker/Dockerfile, with its tag.
 image: ""
 imagePullSecrets: []
