@@ -7,6 +7,12 @@
 
 type Program = typeof import("./program.ts") & typeof import("./process/io.ts");
 
+// npm only warns about `engines`, and everything below would fail with a TypeError.
+if (typeof process.getBuiltinModule !== "function") {
+  console.error(`Skein needs Node 20.19, or 22.11 or later. This is ${process.version}.`);
+  process.exit(1);
+}
+
 const argv = process.argv.slice(2);
 // This comes before all loading, because a script may run `skein up &` and ask for the status at once.
 if (process.env["SKEIN_PASS_URL"] && ["up", "master", "join"].includes(argv[0] ?? "")) {

@@ -57,6 +57,17 @@ test("a protocol that is not spoken here is one warning, and nothing is sent", (
   expect(canExport(log, own, (name) => name)).toBe(true);
 });
 
+test("protobuf needs its own exporter", () => {
+  const { lines, log } = logged();
+  const env = { OTEL_TRACES_EXPORTER: "otlp", OTEL_EXPORTER_OTLP_PROTOCOL: "http/protobuf" };
+  const resolve = (name: string) => {
+    if (name.endsWith("-proto")) throw new Error("not found");
+    return name;
+  };
+  expect(canExport(log, env, resolve)).toBe(false);
+  expect(lines[0]).toContain("npm install @opentelemetry/exporter-trace-otlp-proto");
+});
+
 test("a resource's value may hold the sign that stands before it", () => {
   const env = { OTEL_RESOURCE_ATTRIBUTES: "token=YWJj==, team = a%20b,none" };
   expect(resourceOf("t", env)).toMatchObject({ token: "YWJj==", team: "a b" });

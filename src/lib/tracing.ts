@@ -1,9 +1,9 @@
 // Optional tracing through the OpenTelemetry API, which records nothing by itself. The user either registers
-// a provider or, for masters and slots, names an exporter in the environment. The latter loads the two
-// packages below.
+// a provider or, for masters and slots, names an exporter in the environment. The latter loads the SDK and
+// one of the exporters below.
 //
 // - Without tracing, nothing is loaded, and the only cost is checking one global.
-// - Tracing never stops a process or fails a request. A missing package is logged once.
+// - Tracing never stops a process or fails a request. A missing package and the first failed export are logged.
 
 import type { Context, Span, SpanOptions } from "@opentelemetry/api";
 import { createRequire } from "node:module";
@@ -67,7 +67,10 @@ export interface TraceExporter extends AsyncDisposable {
 }
 
 const sdk = "@opentelemetry/sdk-trace-node";
-const exporter = "@opentelemetry/exporter-trace-otlp-http";
+const exporters = new Map([
+  ["http/json", "@opentelemetry/exporter-trace-otlp-http"],
+  ["http/protobuf", "@opentelemetry/exporter-trace-otlp-proto"],
+]);
 const flushMs = 1_000;
 const nothing: TraceExporter = { flush: async () => {}, async [Symbol.asyncDispose]() {} };
 
@@ -95,7 +98,7 @@ export function startExport(
   if (!wantsExport(env) || Reflect.get(globalThis, registered)?.trace) return nothing;
   if (!canExport(log, env)) return nothing;
   try {
-    return load(service, env);
+    return load(service, log, env);
   } catch (error) {
     log.warn("failed to export traces", { error });
     return nothing;
@@ -114,11 +117,10 @@ export function canExport(
     log.warn(`trace export disabled: OTEL_TRACES_EXPORTER is "${kind}", only otlp is supported`);
     return false;
   }
-  const protocols = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"] as const;
-  const protocol = protocols.find((name) => (env[name] ?? "") !== "");
-  if (protocol !== undefined && env[protocol] === "grpc") {
-    const hint = "Specify the collector's HTTP port, usually 4318, and unset the protocol.";
-    log.warn(`trace export disabled: ${protocol} is "grpc", only HTTP is supported`, { hint });
+  const { variable, protocol, exporter } = protocolOf(env);
+  if (exporter === undefined) {
+    const hint = "Specify the collector's HTTP port, usually 4318, and http/json or http/protobuf.";
+    log.warn(`trace export disabled: ${variable} is "${protocol}", which is not supported`, { hint });
     return false;
   }
   const missing = [sdk, exporter].filter((name) => !isThere(name, resolve));
@@ -126,6 +128,13 @@ export function canExport(
   const hint = `npm install ${missing.join(" ")} alongside skein, or unset OTEL_*`;
   log.warn(`trace export disabled: ${missing.join(" and ")} not installed`, { hint });
   return false;
+}
+
+function protocolOf(env: Environment) {
+  const variables = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"];
+  const variable = variables.find((name) => (env[name] ?? "") !== "") ?? "";
+  const protocol = env[variable]?.trim().toLowerCase() ?? "http/json";
+  return { variable, protocol, exporter: exporters.get(protocol) };
 }
 
 function isThere(name: string, resolve: (name: string) => string): boolean {
@@ -137,17 +146,17 @@ function isThere(name: string, resolve: (name: string) => string): boolean {
   }
 }
 
-function load(service: string, env: Environment): TraceExporter {
+function load(service: string, log: Log, env: Environment): TraceExporter {
   const { NodeTracerProvider, BatchSpanProcessor } = require(sdk) as Sdk;
   const { OTLPTraceExporter } = require(
-    exporter,
+    protocolOf(env).exporter ?? "",
   ) as typeof import("@opentelemetry/exporter-trace-otlp-http");
   const delay = env["OTEL_BSP_SCHEDULE_DELAY"];
   const provider = new NodeTracerProvider({
     resource: toResource(resourceOf(service, env)),
     spanProcessors: [
       // A slot may be killed at any moment, so spans are sent promptly.
-      new BatchSpanProcessor(new OTLPTraceExporter(), {
+      new BatchSpanProcessor(loggingFirstFailure(new OTLPTraceExporter(), log), {
         scheduledDelayMillis: delay ? Number(delay) : flushMs,
       }),
     ],
@@ -160,6 +169,25 @@ function load(service: string, env: Environment): TraceExporter {
   return {
     flush: () => within(provider.forceFlush()),
     [Symbol.asyncDispose]: () => within(provider.shutdown()),
+  };
+}
+
+type SpanExporter = ConstructorParameters<Sdk["BatchSpanProcessor"]>[0];
+
+/** The SDK reports failures only to a global handler, which is silent by default and belongs to the user's program. */
+function loggingFirstFailure(exporter: SpanExporter, log: Log): SpanExporter {
+  let hasLogged = false;
+  return {
+    export: (spans, done) =>
+      exporter.export(spans, (result) => {
+        if (result.error && !hasLogged) {
+          hasLogged = true;
+          const hint = "Check the collector's address. Some collectors need OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf.";
+          log.warn("failed to export traces", { error: result.error, hint });
+        }
+        done(result);
+      }),
+    shutdown: () => exporter.shutdown(),
   };
 }
 

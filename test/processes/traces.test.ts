@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { afterEach, expect, onTestFailed, test, vi } from "vitest";
 import { Collector } from "./collector.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
@@ -50,6 +52,30 @@ test("a traced submit is one trace: submit, queued, attempt, and what the task's
     expect(attemptIds).toContain(parentSpanId);
     expect(service).toBe("skein-slot");
   }
+});
+
+test("the master sends protobuf if asked to, and logs only the first export that fails", async () => {
+  const types: (string | undefined)[] = [];
+  await using collector = createServer((request, response) => {
+    types.push(request.headers["content-type"]);
+    response.writeHead(415).end();
+  });
+  await once(collector.listen(0, "127.0.0.1"), "listening");
+  await using cluster = await ProcessCluster.start({
+    workers: 1,
+    env: () => ({
+      OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${collector.address().port}`,
+      OTEL_EXPORTER_OTLP_PROTOCOL: "http/protobuf",
+    }),
+  });
+  await using skein = await cluster.connect();
+  vi.stubEnv("TRACEPARENT", traceparent);
+  await until(async () => {
+    await skein.run(traced, false);
+    return types.length > 4 && cluster.stderr.includes("failed to export traces");
+  });
+  expect(new Set(types)).toEqual(new Set(["application/x-protobuf"]));
+  expect(cluster.stderr.match(/failed to export traces/g)).toHaveLength(1);
 });
 
 test("without an exporter a traced submit hands its context on, and nothing is said about it", async () => {

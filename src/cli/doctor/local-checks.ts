@@ -6,13 +6,11 @@ import { limits } from "../../protocol/limits.ts";
 import { duration, plural, sizeText } from "../../protocol/text.ts";
 import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 
-const nodeMin = [20, 19] as const;
-
 export function checkNode(version: string): Finding {
   const [major = 0, minor = 0] = version.replace(/^v/, "").split(".").map(Number);
-  const old = major < nodeMin[0] || (major === nodeMin[0] && minor < nodeMin[1]);
-  if (!old) return ok("node", version);
-  const why = `Skein needs Node ${nodeMin.join(".")} or newer.`;
+  const isSupported = major > 22 || (major === 22 && minor >= 11) || (major === 20 && minor >= 19);
+  if (isSupported) return ok("node", version);
+  const why = "Skein needs Node 20.19, or 22.11 or later.";
   return bad("node", `${version} is too old`, why, "Install a newer Node: https://nodejs.org");
 }
 
