@@ -23,6 +23,8 @@ export interface Customer {
   readonly payout?: Payout;
   /** Whether the undos have the default policy. Otherwise they give up as early as their tasks. */
   readonly hasLastingUndos?: boolean;
+  /** The build under test knows neither `undoRetry` nor `changes`, and behaves as those would ask. */
+  readonly isOnOldBuild?: true;
   /** With "inputKeys", the concurrency key comes from this. Each order sends it as a number or as a string. */
   readonly account?: number | string;
   readonly drawing?: DrawingName;
@@ -140,7 +142,8 @@ export function drawCustomer(name: string, random: Random, without: readonly str
   const recovering = has(customer, "steps")
     ? withRecoveries(withAll, random.fork("recoveries"), without)
     : withAll;
-  return withOutcomes(recovering, random.fork("outcomes"), without);
+  const whole = withOutcomes(recovering, random.fork("outcomes"), without);
+  return without.includes("newOptions") ? { ...whole, isOnOldBuild: true } : whole;
 }
 
 function withDrawing(customer: Customer, random: Random): Customer {
@@ -337,7 +340,8 @@ export function optionsOf(customer: Customer, givesKey = false): NamedJobOptions
 
 /** The policy of an order's undo, or with `attempts` of a child's. */
 export function undoRetryOf(customer: Customer, attempts = customer.attempts) {
-  return customer.hasLastingUndos ? undefined : { undoRetry: retryOf({ ...customer, attempts }) };
+  if (customer.hasLastingUndos || customer.isOnOldBuild) return undefined;
+  return { undoRetry: retryOf({ ...customer, attempts }) };
 }
 
 function retryOf(customer: Customer) {

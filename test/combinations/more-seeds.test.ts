@@ -17,7 +17,7 @@ test("the same seeds find the wrong results of 0.8.0", async () => {
   using release = installRelease("0.8.0");
   const results = await runSeeds(seedsFrom(1, 200), {
     build: release.folder,
-    without: ["orderedKey", ...addedAfter090],
+    without: ["orderedKey", "newOptions", ...addedAfter090],
   });
   const found = new Set(results.flatMap(({ faults }) => faults.map(({ kind }) => kind)));
   expect(found).toEqual(
@@ -31,6 +31,8 @@ test("the same seeds find the wrong results of 0.8.0", async () => {
       "billed twice",
       "stale update",
       "retried out of order",
+      "cancel ignored",
+      "undo stopped",
     ]),
   );
 });

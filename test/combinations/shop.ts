@@ -41,7 +41,7 @@ export function shopTasks(caller: Caller, providers: Providers, given: Customer)
     ...((drawing && { input: schemaOf(drawing) }) as object | undefined),
     ...keysOf(given),
     timeouts: { run: "3s" },
-    ...(caller.version > 1 && { changes: { added: addedSteps(given) } }),
+    ...(caller.version > 1 && !given.isOnOldBuild && { changes: { added: addedSteps(given) } }),
     run: (customer: Customer, ctx: Context) => book(shop, customer, ctx),
   } as const;
   const tasks = [
