@@ -109,7 +109,7 @@ function callsOf(
 function bulkCallsOf(client: Client) {
   return {
     deleteJobs: () => client.deleteJobs({ filter: "state:failed" }),
-    cancelJobs: () => client.cancelJobs({ filter: "state:waiting" }),
+    cancelJobs: () => client.cancelJobs({ filter: "state:ready" }),
     retryJobs: () => client.retryJobs({ filter: "state:failed" }),
     releaseJobs: () => client.releaseJobs({ filter: "state:parked" }),
   };

@@ -23,12 +23,11 @@ const labels = { kind: "labels" } as const;
 const words = (...all: readonly string[]) => ({ kind: "word", words: all }) as const;
 const flag = words("true", "false");
 
-/** The phases that `state:` accepts. `running` and `open` were released as states, which include more jobs. */
-export const phaseWords = jobPhases.filter((phase) => phase !== "running" && phase !== "open");
-
-/** `unfinished` is any state but the three final ones. */
+/** `unfinished` is any state but the three final ones. `waiting` is shown only in JSON. */
 export const jobStateWords = [...new Set([...jobPhases, ...jobStates, "unfinished"])];
-export const taskStateWords = [...new Set([...shownTaskStates, ...phaseWords])];
+export const taskStateWords = [...new Set([...shownTaskStates, ...jobPhases])].filter(
+  (word) => word !== "open",
+);
 
 export const filterFields = {
   jobs: {
@@ -77,10 +76,8 @@ export function isTerm(field: string, ...values: readonly string[]): string {
   return `${field}${sign}${values.map(valueText).join(",")}`;
 }
 
-/** The filter term for exactly the jobs that are shown in a state. `state:running` and `state:open` match more. */
 export function stateTerm(state: string): string {
-  const isWider = [jobStates, jobPhases].every((all) => all.some((one) => one === state));
-  return isTerm(isWider ? "phase" : "state", state);
+  return isTerm("state", state);
 }
 
 /** Leaves out the jobs that a retry has replaced, unless the filter says which of them it wants. */

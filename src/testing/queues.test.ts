@@ -167,9 +167,12 @@ test("jobs and tasks are counted, filtered and cancelled by the state that peopl
     if (state === "retrying") expect(why.verdict).toMatch(/retried in (2h|1h 59m)\./);
   }
   const shown = async (filter: string) => (await find(filter)).map(shownState).toSorted();
-  // The released values keep their meaning, also beside a new one.
   expect(await shown("state:waiting")).toEqual(["blocked", "delayed", "ready", "suspended"]);
-  expect(await shown("state:running,ready")).toEqual(["held", "ready", "retrying"]);
+  expect(await shown("state:running,ready")).toEqual(["ready"]);
+  expect(await shown("!state:running")).toEqual(await shown("state:unfinished"));
+  const cancel = (state: string) => client.cancelJobs({ filter: `queue:${queue} state:${state}` });
+  expect(await cancel("running,open")).toMatchObject({ matched: 0 });
+  await expect(cancel("waiting")).rejects.toThrow("workflows that have begun");
   const { running } = await client.overview();
   expect(running.filter((job) => job.queue === queue)).toEqual([]);
   const cancelled = await client.cancelJobs({ filter: `queue:${queue} state:suspended,held` });

@@ -154,7 +154,7 @@ export class Fuzzer {
       code: () => ({ kind: "command", argv: ["no-such-program", this.#draws.text()] }),
       inputs: () => [this.#draws.text(), -0].slice(random.between(0, 1)),
       payloads: () => undefined,
-      filter: oneOf("task:a state:waiting", "task:b state:cancelled"),
+      filter: oneOf("task:a state:ready,delayed", "task:b state:cancelled"),
       expectedCount: () => undefined,
       dryRun: oneOf(false),
       after: () => [{ job: job(), on: "ended" }],

@@ -34,7 +34,7 @@ export function Overview() {
   useCli([
     { does: "Cluster summary", command: "skein status" },
     { does: "Live view", command: "skein watch" },
-    { does: "Running jobs", command: "skein job list --filter phase:running" },
+    { does: "Running jobs", command: "skein job list --state running" },
     { does: "Workers", command: "skein worker list" },
   ]);
   if (overview.error && !overview.data)

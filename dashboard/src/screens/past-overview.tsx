@@ -16,7 +16,7 @@ export function PastOverview() {
   const status = useStatus().data;
   useCli([
     { does: "Cluster summary", command: "skein status" },
-    { does: "Running jobs", command: "skein job list --filter phase:running" },
+    { does: "Running jobs", command: "skein job list --state running" },
     { does: "Workers", command: "skein worker list" },
   ]);
   if (!status) return <Loading what="the overview" />;

@@ -160,8 +160,7 @@ function ofCluster(client: Client, cli: Cli): Source {
       if (view.jobs.unfinished <= view.running.length) waiting = [];
       else if (cli.io.stdout.isTTY && turn % waitingEvery === 0) {
         const limit = sizeOf(cli.io.stdout).rows;
-        // A job that is retrying or held has the state `running`.
-        const filter = "state:open,waiting,running";
+        const filter = "state:unfinished";
         waiting = (await client.jobs({ filter, limit }, { signal })).items;
       }
       const services = view.services ? await servicesOf(client, signal) : undefined;

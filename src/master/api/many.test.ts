@@ -56,7 +56,7 @@ describe("a bulk cancel", () => {
     expect(problem(await cancel({ filter: " " }))).toContain("422 invalid filter: an empty filter");
     expect((await cancel({})).status).toBe(422);
     expect(problem(await cancel({ filter: "stat:open" }))).toContain("Did you mean state?");
-    expect((await cancel({ filter: "state:waiting", expected: 1 })).status).toBe(422);
+    expect((await cancel({ filter: "state:ready", expected: 1 })).status).toBe(422);
     expect((await list("/v1/jobs", { filter: "state:cancelled" })).json["total"]).toBe(0);
   });
 });

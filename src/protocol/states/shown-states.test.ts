@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { stateTerm } from "../filter-fields.ts";
 import { countsText, shownCounts, shownState } from "./shown-states.ts";
 
 test("the views of a master that sends no phase get the best word that is known", () => {
@@ -35,10 +34,3 @@ test("a job's counts name every task once", () => {
   );
 });
 
-test("a state whose released filter matches more jobs is filtered by its phase", () => {
-  expect(["ready", "running", "failed"].map(stateTerm)).toEqual([
-    "state:ready",
-    "phase:running",
-    "state:failed",
-  ]);
-});

@@ -121,7 +121,7 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
     ["order=A-1207", "this label has this value; short for label.order=A-1207"],
   ],
   state: [["state:ready,retrying", "in one of these states, or state:unfinished"]],
-  phase: [["phase:running", "running now; state:running also finds jobs between their attempts"]],
+  phase: [["phase:running", "the same as state:running"]],
   replaced: [["replaced:false", "no retry has taken over its work"]],
   retried: [["retried:true", "it has its only retry, as a named job does"]],
   error: [["error:3fa9c2d17b", "failed with this kind of error; click an error to add it"]],

@@ -22,6 +22,7 @@ import { BulkTry } from "../resends/bulk-try.ts";
 import {
   listJobs,
   liveStates,
+  names,
   matchingJobs,
   orderOf,
   type Match,
@@ -189,6 +190,12 @@ export async function fittingJobs(
   }
   const now = context.clock.wall();
   const asked = parseFilter("jobs", filter, now);
+  if (asked.some((term) => term.field === "state" && names(term, ["waiting"]))) {
+    const message = "filter: state:waiting also matches workflows that have begun and are suspended.";
+    throw new SkeinError("invalid", message, {
+      hint: "Name the states that the list shows, such as state:ready,delayed,blocked.",
+    });
+  }
   // "No job matches" would mislead a submitter who asks for the jobs of another name.
   const { scope } = bearer;
   for (const term of scope ? [] : asked) {

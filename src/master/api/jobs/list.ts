@@ -11,7 +11,7 @@ import { isChild, isPacked, mayHaveLabel, mayHaveValue } from "../../../core/pac
 import { mayMention, wholeJob, type JobTest } from "../../../core/packing/scanned.ts";
 import type { JobSettings, Kind, ScannedJob, State } from "../../../core/state.ts";
 import { fieldIs, holds, labelOf, type FieldValue, type Term } from "../../../protocol/filter.ts";
-import { labelPrefix, phaseWords } from "../../../protocol/filter-fields.ts";
+import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
@@ -194,7 +194,7 @@ export function splitStates(
   only: readonly JobState[],
 ): { readonly terms: readonly Term[]; readonly states: readonly JobState[] } {
   const onState = all.filter(({ field }) => field === "state");
-  const onPhase = onState.filter((term) => names(term, phaseWords));
+  const onPhase = onState.filter((term) => names(term, jobPhases));
   const allows = (term: Term, state: JobState) =>
     (onPhase.includes(term) && !isEndState(state)) || holds([term], () => stateWords(state));
   return {
@@ -203,17 +203,14 @@ export function splitStates(
   };
 }
 
-function names(term: Term, words: readonly string[]): boolean {
+export function names(term: Term, words: readonly string[]): boolean {
   return term.kind === "is" && term.values.some((value) => words.includes(value));
 }
 
-/** The values of `state:` that match a job. */
+/** The values of `state:` that match a job. `running` and `open` mean the phase, because that is what a list shows. */
 function stateWords(state: JobState, phase?: JobPhase): string[] {
-  return isEndState(state) ? [state] : [state, ...phaseStateWords(phase)];
-}
-
-function phaseStateWords(phase: JobPhase | undefined): string[] {
-  return ["unfinished", ...phaseWords.filter((word) => word === phase)];
+  if (isEndState(state)) return [state];
+  return ["unfinished", ...(phase ? [phase] : []), ...(state === "waiting" ? [state] : [])];
 }
 
 interface JobMatches {
@@ -393,12 +390,12 @@ function countKinds({ kinds }: State, terms: readonly Term[]): PhaseCounts {
 
 /** Whether the term matches either all jobs of a phase or none. */
 function isOnPhase(term: Term): boolean {
-  if (term.field === "state") return !names(term, liveStates);
+  if (term.field === "state") return !names(term, ["waiting"]);
   return ["phase", "retried", "replaced"].includes(term.field);
 }
 
 function inPhase(phase: JobPhase): Record<string, FieldValue> {
-  return { phase, state: phaseStateWords(phase), retried: "false", replaced: "false" };
+  return { phase, state: ["unfinished", phase], retried: "false", replaced: "false" };
 }
 
 /** The fields that have the same value in all jobs of a kind. */

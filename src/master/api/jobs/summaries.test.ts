@@ -123,11 +123,11 @@ test("a waiting job is found by its label's value, whatever that looks like, and
 test.each(["", "queue:mail", "label.*=a", "state:failed,waiting", "asks:false", "asks:true"])(
   "the counts for the filter '%s' are the totals of its lists",
   async (filter) => {
-    const { total, states } = routes.jobCounts.answer.parse(
-      await filtered("/v1/jobs:counts", filter),
+    const { total, states, phases } = routes.jobCounts.answer.parse(
+      (await world.get(`/v1/jobs:counts?phases=true&filter=${encodeURIComponent(filter)}`)).json,
     );
     expect(total).toBe((await listed(filter)).length);
-    for (const [state, count] of Object.entries(states)) {
+    for (const [state, count] of Object.entries({ ...states, ...phases })) {
       expect([state, count]).toEqual([state, (await listed(`${filter} state:${state}`)).length]);
     }
   },
