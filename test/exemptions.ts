@@ -81,7 +81,7 @@ export const exemptions = {
   ],
   "deployed since": [
     "reference/apps.md",
-    "So it does if the function has thrown an error of its own and no call would run again, unless a newer version has been deployed since.",
+    "The same applies if the function has thrown an error of its own and no call would run again, unless a newer version has been deployed since.",
   ],
   "open branch": [
     "reference/apps.md",

@@ -17,6 +17,7 @@ const foreign: ReadonlySet<string> = new Set([
   "src/lib/files/no-space.ts", // the operating system
   "src/lib/proc.ts", // Linux
   "src/master/api/http/validation.ts", // zod
+  "src/master/storage/archive/error-kinds.ts", // the errors of users' tasks and libraries
   "src/protocol/data/values.ts", // V8
   "src/sdk/bundling/bundle.ts", // esbuild
   "src/worker/health.ts", // the operating system
