@@ -120,7 +120,9 @@ export function canExport(
   const { variable, protocol, exporter } = protocolOf(env);
   if (exporter === undefined) {
     const hint = "Specify the collector's HTTP port, usually 4318, and http/json or http/protobuf.";
-    log.warn(`trace export disabled: ${variable} is "${protocol}", which is not supported`, { hint });
+    log.warn(`trace export disabled: ${variable} is "${protocol}", which is not supported`, {
+      hint,
+    });
     return false;
   }
   const missing = [sdk, exporter].filter((name) => !isThere(name, resolve));
@@ -182,7 +184,8 @@ function loggingFirstFailure(exporter: SpanExporter, log: Log): SpanExporter {
       exporter.export(spans, (result) => {
         if (result.error && !hasLogged) {
           hasLogged = true;
-          const hint = "Check the collector's address. Some collectors need OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf.";
+          const hint =
+            "Check the collector's address. Some collectors need OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf.";
           log.warn("failed to export traces", { error: result.error, hint });
         }
         done(result);

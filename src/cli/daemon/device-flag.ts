@@ -53,7 +53,10 @@ function checkAllocation(devices: Devices, env: Environment): void {
 }
 
 /** Checks the option, and returns it as words for the command line of `skein worker`. */
-export function deviceWords(flags: DeviceFlag & { readonly workers: number }, env?: Environment): string[] {
+export function deviceWords(
+  flags: DeviceFlag & { readonly workers: number },
+  env?: Environment,
+): string[] {
   if (devicesOf(flags, env) && flags.workers !== 1) {
     const hint =
       "Omit --workers. Start each additional worker with its own devices: skein worker --id w2 --device gpu=1";

@@ -33,4 +33,3 @@ test("a job's counts name every task once", () => {
     "2 ready, 6 running, 1 sleeping, 1 blocked, 5 retrying, 4 suspended, 3 held, 1,000 succeeded",
   );
 });
-

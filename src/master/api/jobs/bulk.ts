@@ -191,7 +191,8 @@ export async function fittingJobs(
   const now = context.clock.wall();
   const asked = parseFilter("jobs", filter, now);
   if (asked.some((term) => term.field === "state" && names(term, ["waiting"]))) {
-    const message = "filter: state:waiting also matches workflows that have begun and are suspended.";
+    const message =
+      "filter: state:waiting also matches workflows that have begun and are suspended.";
     throw new SkeinError("invalid", message, {
       hint: "Name the states that the list shows, such as state:ready,delayed,blocked.",
     });
