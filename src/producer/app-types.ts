@@ -1,6 +1,6 @@
 // Reads the names, inputs, results, events and emitted values of tasks from the type of the module that exports them.
 
-import type { JobToEnqueue, NamedCallOptions, NamedJob } from "../client/named/types.ts";
+import type { JobToEnqueue, NamedJob, NamedSendOptions } from "../client/named/types.ts";
 import type { PlainResult } from "../client/named/types.ts";
 import type { Task } from "../sdk/task.ts";
 
@@ -95,14 +95,14 @@ interface SendsDeclared<Events> {
 
 /** An omitted value arrives as true. */
 type ValueAnd<Value> = true extends Value
-  ? [value?: Value, options?: NamedCallOptions]
-  : InputAnd<Value, NamedCallOptions>;
+  ? [value?: Value, options?: NamedSendOptions]
+  : InputAnd<Value, NamedSendOptions>;
 
 interface SendsUndeclared<Reserved> {
   /** Gives the job an event that no other task declares. Returns "accepted", "duplicate" or "late". */
   send<Name extends string>(
     name: Name extends Reserved ? `${Name} is declared by another task, but not by this one` : Name,
     value?: unknown,
-    options?: NamedCallOptions,
+    options?: NamedSendOptions,
   ): ReturnType<NamedJob["send"]>;
 }

@@ -20,6 +20,7 @@ export type {
   NamedJobOptions,
   NamedResultOptions,
   NamedRetryOptions,
+  NamedSendOptions,
   SqlOptions,
   SqlStatement,
 } from "../client/named/types.ts";

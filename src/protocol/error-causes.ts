@@ -27,7 +27,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   key_expired:
     "Only a client's recent keys are retained. This key is too old for the master to determine whether its request was applied.",
   conflict:
-    "The object exists but is in the wrong state. For example, an unfinished job cannot be retried, and a live worker cannot be removed.",
+    "The object exists but is in the wrong state. For example, an unfinished job cannot be retried, and a live worker cannot be removed. An id or an event that is repeated with other content is a conflict too.",
   count_differs:
     "A bulk change specifies how many jobs its filter should match. The actual count differs, so nothing was changed.",
   job_closed:

@@ -24,6 +24,35 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
   expect((await ran(run)).enqueued.map(({ input }) => input)).toEqual(["a", "a", 1, 2]);
 });
 
+test.each([
+  ["another input", { input: { a: 2 } }, "conflict"],
+  ["another time", { delay: "2h" }, "conflict"],
+  ["another tenant, even with keepFirst", { tenant: "globex", keepFirst: true }, "conflict"],
+  ["another input and keepFirst", { input: 2, keepFirst: true }, "duplicate"],
+  ["another order of keys", { input: { b: 2, a: 1 } }, "duplicate"],
+])("the same id with %s has one outcome in every attempt", async (_, other, outcome) => {
+  const first = {
+    task: "mail",
+    id: "7",
+    input: { a: 1, b: 2 },
+    tenant: "acme",
+    delay: "1h",
+  } as const;
+  const outcomes: string[] = [];
+  const { enqueued } = await ran(async ({ attempt }) => {
+    await jobs.enqueueMany([first]);
+    const second = jobs.enqueueMany([Object.assign({}, first, other)]);
+    outcomes.push(
+      await second.then(
+        () => "duplicate",
+        ({ code }) => code,
+      ),
+    );
+    if (attempt === 1) throw new Error("planned");
+  });
+  expect([outcomes, enqueued.length]).toEqual([[outcome, outcome], 1]);
+});
+
 test("a replay gets the first answers of its enqueues", async () => {
   const { result, enqueued } = await ran(async (ctx) => {
     const answers = [await jobs.enqueue("mail", 1), await jobs.enqueue("mail", 2, { id: "2" })];

@@ -41,7 +41,7 @@ export class MemoryProducers {
     this.producer = new TaskProducer({
       isRepeat: records.records.length > 0,
       receipts,
-      seedsJobs: false,
+      seedsJobs: true,
       step: () => originOfCode(this.#bursts),
       ...this.#effects,
       delayEnd: (change) => change,

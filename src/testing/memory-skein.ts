@@ -9,9 +9,10 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { checkInputSize } from "../protocol/apps/input-size.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { SkeinError, toProblem } from "../protocol/errors.ts";
 import type { Skein } from "../sdk/index.ts";
 import type { TaskProducer } from "../worker/slots/calls/task-producer.ts";
+import { conflictWith, type Sent } from "./memory-ids.ts";
 
 const inMemory = new WeakSet<Skein>();
 
@@ -19,11 +20,13 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
   const jobs = new NamedJobs(async ({ path, body = "" }) => {
     if (path !== "/v1/enqueue") throw noCluster("read or change a job");
     // `NamedJobs` wrote it, and gave each job an id.
-    const sent = JSON.parse(body) as { jobs: JobToEnqueue[] };
+    const sent = JSON.parse(body) as { jobs: Sent[] };
     for (const { input = null } of sent.jobs)
       checkInputSize(Buffer.byteLength(JSON.stringify(input)));
-    const items = sent.jobs.map(({ callKey: _random, ...job }) => {
+    const items = sent.jobs.map(({ callKey: _random, seed, ...job }) => {
       const known = enqueued.findIndex(({ task, id }) => task === job.task && id === job.id);
+      const conflict = conflictWith(enqueued[known], job, seed);
+      if (conflict) return { problem: toProblem(conflict) };
       const number = known < 0 ? enqueued.push(job) : known + 1;
       const jobId = (number + 1).toString(16).padStart(16, "0");
       return { id: job.id, jobId, created: known < 0, state: "waiting" };

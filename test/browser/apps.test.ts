@@ -179,7 +179,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     // The outcome outlasts the button.
     await button(page, "Send “paid”").first().waitFor({ state: "detached" });
     await inDialog(page, "The event was delivered.");
-    expect(sent).toEqual([`{"value":["it's",9007199254740993],"task":0}`]);
+    expect(sent).toEqual([`{"value":["it's",9007199254740993],"task":0,"keepFirst":true}`]);
     const { result } = await dashboard.client.task(job, 0);
     expect(result).toMatchObject(["it's", { of: "9007199254740993" }]);
   });

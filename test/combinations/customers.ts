@@ -333,7 +333,7 @@ export function optionsOf(customer: Customer, givesKey = false): NamedJobOptions
     queue: name,
     retry: retryOf(customer),
     ...(has(customer, "unique") && { unique: name, overlap }),
-    ...(has(customer, "reuseId") && { id: name, reuseId: true }),
+    ...(has(customer, "reuseId") && { id: name, reuseId: true, keepFirst: true }),
     ...((givesKey || !has(customer, "inputKeys")) && concurrencyOf(customer, keyOf(customer))),
   };
 }

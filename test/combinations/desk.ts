@@ -174,7 +174,7 @@ export class Desk {
       ledger.push(entry);
       this.unacknowledged.add(entry);
       const { outcome } = await cluster.client
-        .sendEvent(job, "deposit", { value: key })
+        .sendEvent(job, "deposit", { value: key, keepFirst: true })
         .catch(lateIfGone);
       this.unacknowledged.delete(entry);
       report.say(`    ${order.id} deposit ${key.slice(0, 6)} to ${job.slice(0, 6)}: ${outcome}`);

@@ -80,6 +80,7 @@ const everyCall = {
   deleted: [true, false],
   plain: [["a", "1"]],
   sent: ["accepted", "duplicate"],
+  conflicts: ["conflict", "conflict"],
   paid: { cents: 5 },
   failed: "RangeError: out of stock",
   retried: true,

@@ -52,7 +52,10 @@ async function expectStoredData(skein: Skein): Promise<void> {
   const { client } = skein;
   const jobs = createProducer({ skein });
   const greeting = await jobs.job("greet", "g1").view();
-  const repeat = await jobs.enqueue("greet", { name: "again" }, { id: "g1" });
+  const other = jobs.enqueue("greet", { name: "again" }, { id: "g1" });
+  await expect(other).rejects.toThrow("belongs to a job with another input");
+  const { input } = await client.task(greeting.id, 0);
+  const repeat = await jobs.enqueue("greet", input, { id: "g1" });
   expect(repeat).toMatchObject({ jobId: greeting.id, created: false, state: "succeeded" });
   expect(await jobs.job("greet", "g1").result()).toBe("old hello Zoë");
   expect((await client.jobLogs(greeting.id)).items).toMatchObject([{ text: "greeting Zoë" }]);

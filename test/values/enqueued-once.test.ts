@@ -333,6 +333,50 @@ describe("between the steps of a workflow", () => {
   });
 });
 
+describe("an enqueue with an id", () => {
+  const codeOf = (call: Promise<unknown>) =>
+    call.then(
+      () => "no error",
+      ({ code }) => code,
+    );
+
+  test("finds its own job after a removal, although its input changes", async () => {
+    const given: Program = async (_, run) => {
+      const { id } = await send("other", { id: `${queue}/${run}` });
+      await jobs.job("mail", id).cancel();
+      await send(run, { id: queue });
+    };
+    expect(await mailsOf(twice(given))).toEqual([1]);
+  });
+
+  test("conflicts with the job of another call in every try", async () => {
+    const codes: string[] = [];
+    const given: Program = async () => {
+      await send(1, { id: queue });
+      codes.push(await codeOf(send(2, { id: queue })));
+    };
+    expect([await mailsOf(twice(given)), codes]).toEqual([[1], ["conflict", "conflict"]]);
+  });
+
+  test("does not get another tenant's job when the retry's list is shorter", async () => {
+    const codes: string[] = [];
+    const given: Program = async (_, run) => {
+      if (run === 1) await send(1, { id: queue, tenant: "acme" });
+      codes.push(await codeOf(send(1, { id: queue, tenant: "globex" })));
+    };
+    await mailsOf(twice(given));
+    expect(codes).toEqual(["conflict", "conflict"]);
+  });
+
+  test("conflicts with its own job if the try has cancelled that first", async () => {
+    const given: Program = async () => {
+      await jobs.job("mail", queue).cancel().catch(Boolean);
+      return codeOf(send(1, { id: queue }));
+    };
+    expect(await (await start(twice(given))).result()).toBe("conflict");
+  });
+});
+
 test("a task without steps records nothing if it succeeds", async () => {
   const counts: number[] = [];
   await mailsOf(async (ctx) => {

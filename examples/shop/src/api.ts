@@ -11,10 +11,11 @@ const api = new Hono();
 
 /**
  * The id makes this safe to repeat, but only while Skein keeps the job. The database remembers
- * longer, so call this only for an order whose state is still "new".
+ * longer, so call this only for an order whose state is still "new". The payment handler does not
+ * know `payWithin`, so without `keepFirst` its call would conflict with the first.
  */
 function begin({ id, seller, customer }: Order, payWithin = "3d") {
-  const options = { id: String(id), tenant: seller, labels: { customer } };
+  const options = { id: String(id), keepFirst: true, tenant: seller, labels: { customer } };
   return jobs.enqueue("order", { id, payWithin }, options);
 }
 
@@ -53,10 +54,11 @@ api.post("/payments", async (c) => {
   if (!order) return c.notFound();
   // The server may have died between storing the order and enqueueing it.
   if (order.state === "new") await begin(order);
-  const sent = await jobs.job("order", String(order.id)).send("paid", { id }).catch(ignoreRemoved);
+  const job = jobs.job("order", String(order.id));
+  const sent = await job.send("paid", { id }, { keepFirst: true }).catch(ignoreRemoved);
   const wasPaid = order.state === "paid" || order.state === "refunded";
   const outcome = sent ?? (wasPaid ? "duplicate" : "late");
-  if (outcome === "late") await jobs.enqueue("refund", { id }, { id });
+  if (outcome === "late") await jobs.enqueue("refund", { id }, { id, keepFirst: true });
   return c.json({ outcome });
 });
 
@@ -80,8 +82,10 @@ api.delete("/customers/:name", async (c) => {
 
 api.onError((error, c) => {
   console.error(error);
-  const isTransient = error instanceof SkeinError && error.code === "outcome_unknown";
-  return c.json({ error: error.message }, isTransient ? 503 : 500);
+  const code = error instanceof SkeinError && error.code;
+  // Another seller has an order with this number.
+  if (code === "conflict") return c.json({ error: error.message }, 409);
+  return c.json({ error: error.message }, code === "outcome_unknown" ? 503 : 500);
 });
 
 serve({ fetch: api.fetch, hostname: "127.0.0.1", port: Number(process.env.PORT) }, ({ port }) =>

@@ -25,6 +25,7 @@ import { checkCache } from "../../protocol/compute/cache.ts";
 interface EnqueueFlags extends ClusterOptions, JobOptions {
   readonly id?: string;
   readonly reuseId?: boolean;
+  readonly keepFirst?: boolean;
   readonly at?: string;
   readonly encoding?: string;
   readonly wait?: boolean;
@@ -38,7 +39,8 @@ const about = `Enqueue a job by task name, and print the job id.
 
 The task comes from createWorker or from --app. The input is plain JSON.
 Anything else is sent as a string, and "-" reads the input from stdin.
-With --id, the command is idempotent: it returns the existing job with that id.`;
+With --id, the command is idempotent: an equal repeat returns the existing job.
+Another input, tenant or time is a conflict, and so is a cancelled job.`;
 
 export function defineEnqueue(enqueue: Command, cli: Cli): void {
   described(enqueue, about, [
@@ -50,8 +52,9 @@ export function defineEnqueue(enqueue: Command, cli: Cli): void {
   enqueue
     .argument("<task>", "the name of a task that an app exports")
     .argument("[input]", "the task's input")
-    .option("--id <id>", "your own id for the job; duplicates are not enqueued")
+    .option("--id <id>", "your own id for the job; an equal repeat is not enqueued")
     .option("--reuse-id", "with --id: enqueue again if the job with that id has finished")
+    .option("--keep-first", "with --id: return that job even if it differs or was cancelled")
     .option("--at <time>", 'earliest start time: "2027-03-01 09:00"')
     .option(...encodingFlag)
     .option("-w, --wait", "wait for the job, and print its result as JSON")
@@ -105,11 +108,19 @@ function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
   if (flags.overlap === "skip" && (flags.wait || flags.waitTimeout !== undefined)) {
     throw usageError("--overlap skip may leave no job to wait for.", "Specify only one of them.");
   }
-  const { id, reuseId, at } = flags;
+  const { id, reuseId, keepFirst, at } = flags;
   if (reuseId && id === undefined) throw usageError("--reuse-id requires --id.", "Specify the id.");
+  if (keepFirst && id === undefined)
+    throw usageError("--keep-first requires --id.", "Specify the id.");
   // "now" travels as the word, so that the leader's clock decides.
   const isDated = at !== undefined && at !== "now";
-  return { ...settings, id, reuseId, at: isDated ? parseDatedTime(at, "--at", cli.io.now()) : at };
+  return {
+    ...settings,
+    id,
+    reuseId,
+    keepFirst,
+    at: isDated ? parseDatedTime(at, "--at", cli.io.now()) : at,
+  };
 }
 
 function existsText(task: string, { jobId, skipped, state }: Enqueued): string {

@@ -84,10 +84,14 @@ function changedText(
   return priority === undefined ? due : `${due}, and ${rank}`;
 }
 
+interface SendFlags extends ClusterOptions {
+  readonly keepFirst?: boolean;
+}
+
 export function defineSend(send: Command, cli: Cli): void {
   const about =
     "Send an event to a job, which reads it with ctx.waitFor.\n" +
-    "The exit code is 1 if the event arrives too late.";
+    "The exit code is 1 if the event arrives too late. Repeating it with another value is a conflict.";
   described(send, about, [
     "skein job send 4f2a approved",
     `skein job send 4f2a paid '{"cents": 1999}'`,
@@ -96,33 +100,33 @@ export function defineSend(send: Command, cli: Cli): void {
     jsonOption(send)
       .argument("<job>", "job id or a prefix of it, with /TASK if it has several tasks")
       .argument("<event>", "the name that the task waits for")
-      .argument("[value]", "JSON or text (default: true)"),
-  ).action(
-    async (word: string, name: string, text: string | undefined, options: ClusterOptions) => {
-      const [, prefix = word, task] = /^(.+)\/(\d+)$/.exec(word) ?? [];
-      const id = jobArgument(prefix);
-      const { exactJson, oneInput } = await import("../inputs/one-input.ts");
-      const reading = { isCommand: false, say: (notice: string) => cli.say(notice) };
-      const value = exactJson(text === undefined || oneInput(text, reading), "The value");
-      const body = `{"value":${value.text}${task === undefined ? "" : `,"task":${Number(task)}`}}`;
-      const client = await cli.client(options);
-      // `sendEvent` would round a 64-bit integer. The route's response is trusted, as it is there.
-      const { outcome } = (await client.request(
-        { method: "POST", path: pathOf("sendEvent", { job: id, name }), body },
-        { signal: cli.io.signal },
-      )) as Awaited<ReturnType<Client["sendEvent"]>>;
-      if (outcome === "late") cli.exitCode = exitCodes.failed;
-      if (options.json) return cli.json({ outcome });
-      const { ok, warn } = cli.err.symbols;
-      const [job, event] = [shortId(id), JSON.stringify(name)];
-      const said = {
-        accepted: `${ok} Job ${job} received the event ${event}.`,
-        duplicate: `${warn} Job ${job} already received the event ${event}; the first value is kept.`,
-        late: `${warn} The event ${event} arrived too late: the wait has timed out, or job ${job} has finished.`,
-      };
-      cli.sayNext(said[outcome], ["see", `skein job get ${job}`]);
-    },
-  );
+      .argument("[value]", "JSON or text (default: true)")
+      .option("--keep-first", "succeed even if the job has this event with another value"),
+  ).action(async (word: string, name: string, text: string | undefined, options: SendFlags) => {
+    const [, prefix = word, task] = /^(.+)\/(\d+)$/.exec(word) ?? [];
+    const id = jobArgument(prefix);
+    const { exactJson, oneInput } = await import("../inputs/one-input.ts");
+    const reading = { isCommand: false, say: (notice: string) => cli.say(notice) };
+    const value = exactJson(text === undefined || oneInput(text, reading), "The value");
+    const target = task === undefined ? "" : `,"task":${Number(task)}`;
+    const body = `{"value":${value.text}${target}${options.keepFirst ? ',"keepFirst":true' : ""}}`;
+    const client = await cli.client(options);
+    // `sendEvent` would round a 64-bit integer. The route's response is trusted, as it is there.
+    const { outcome } = (await client.request(
+      { method: "POST", path: pathOf("sendEvent", { job: id, name }), body },
+      { signal: cli.io.signal },
+    )) as Awaited<ReturnType<Client["sendEvent"]>>;
+    if (outcome === "late") cli.exitCode = exitCodes.failed;
+    if (options.json) return cli.json({ outcome });
+    const { ok, warn } = cli.err.symbols;
+    const [job, event] = [shortId(id), JSON.stringify(name)];
+    const said = {
+      accepted: `${ok} Job ${job} received the event ${event}.`,
+      duplicate: `${warn} Job ${job} already received the event ${event}; the first value is kept.`,
+      late: `${warn} The event ${event} arrived too late: the wait has timed out, or job ${job} has finished.`,
+    };
+    cli.sayNext(said[outcome], ["see", `skein job get ${job}`]);
+  });
 }
 
 export function defineDelete(remove: Command, cli: Cli): void {

@@ -106,8 +106,9 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     send: async (name, given, options) => {
       const to = `/events/${segment(name, "An event's name")}`;
       const value = toPlain(given, `The value of event ${name}`);
+      const { keepFirst } = options ?? {};
       type Sent = { readonly outcome: Awaited<ReturnType<NamedJob["send"]>> };
-      return (await change<Sent>("POST", to, { value }, options)).outcome;
+      return (await change<Sent>("POST", to, { value, keepFirst }, options)).outcome;
     },
     delete: (options) => line().track(remove(options)),
   };

@@ -1,6 +1,7 @@
 // Validates a caller's arguments before anything is sent. Callers in every language send the same plain JSON, so
 // a value that JSON would destroy is rejected.
 
+import { checkKeepFirst } from "../../protocol/apps/keep-first.ts";
 import { checkPlain, toPlain } from "../../protocol/data/plain-json.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { activeTraceparent } from "./active-trace.ts";
@@ -23,6 +24,7 @@ export function checkedJob(
   const { task, input: given, id, at, after, ...settings } = job;
   checkSegment(task, `A task's name${which}`);
   if (id !== undefined) checkSegment(id, `A job's id${which}`);
+  checkKeepFirst(settings.keepFirst, id);
   const input = toPlain(given, `The input of ${task}${which}`);
   checkPlain(settings, `An option of ${task}${which}`);
   const traceparent = settings.traceparent ?? activeTraceparent();

@@ -46,13 +46,14 @@ export type ScheduleTiming = (
 /** The options of each run of a producer's schedule. They override those of its task's definition. */
 export type NamedScheduleOptions = Omit<
   EnqueueOptions,
-  "id" | "reuseId" | "callKey" | "at" | "delay" | "after" | "overlap" | "traceparent"
+  "id" | "reuseId" | "keepFirst" | "callKey" | "at" | "delay" | "after" | "overlap" | "traceparent"
 >;
 
 /** The compiler checks this against the type above, which spells out the names for the SDK's reference. */
 const singleOptions: Record<Exclude<keyof EnqueueOptions, keyof NamedScheduleOptions>, true> = {
   id: true,
   reuseId: true,
+  keepFirst: true,
   callKey: true,
   at: true,
   delay: true,

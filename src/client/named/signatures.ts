@@ -32,7 +32,7 @@ export const selectionNames = {
 
 const job = copied({
   ...without(jobNames, "environment", "cache"),
-  ...names("id", "reuseId", "callKey", "at", "traceparent"),
+  ...names("id", "reuseId", "keepFirst", "callKey", "at", "traceparent"),
 });
 
 /** The arguments of the same names overwrite these. */
@@ -60,7 +60,7 @@ export const namedJobSignatures = {
   cancel: [call],
   retry: [{ ...names("fromStart", "again", "from", "later", "force"), ...call }],
   change: [ifUnknown("validate", names("at", "priority")), call],
-  send: ["scalar", "data", call],
+  send: ["scalar", "data", { keepFirst: true, ...call }],
   delete: [call],
   stream: [streamNames],
 } as const satisfies Signatures<NamedJob>;

@@ -2,6 +2,7 @@
 //
 // - A row is known by a random id, because a restored sequence would repeat its numbers. `place` only orders rows.
 // - The type `json` keeps the caller's text. `jsonb` would refuse a zero character, and reorder the keys.
+// - `retry` is -infinity for a new row, and infinity for one that is set aside, which only an operator makes due again.
 // - A change to the function reaches existing databases only through `migrate`.
 
 import type { Database } from "./database.ts";
@@ -81,6 +82,8 @@ export interface OutboxRow {
 /** The number of refused rows, and the oldest of them. */
 export interface RefusedRows extends Pick<OutboxRow, "task" | "ageMs"> {
   readonly rows: number;
+  /** How many of them are not retried. */
+  readonly setAside: number;
   readonly code: string;
   readonly error: string;
 }
@@ -171,6 +174,7 @@ export class OutboxTable {
     return this.#database.bulk<WaitingRow>(sql`
       select distinct on (task, id) task, id, error from ${this.#table}
       where convert_to(task || ' ' || id, 'UTF8') in (select decode(unnest(array[${names}]), 'hex'))
+        and retry < 'infinity'
       order by task, id, error is not null, place`);
   }
 
@@ -180,21 +184,24 @@ export class OutboxTable {
     await this.#database.write(sql`delete from ${this.#table} where row_id = any (${ids})`);
   }
 
-  /** A row in `behind` is retried together with the row that it maps to, and any other after a minute. */
+  /** A row in `behind` is retried together with the row that it maps to, one in `setAside` never, and any other after a minute. */
   async refuse(
     rows: ReadonlyMap<string, { code: string; message: string; hint: string }>,
     behind?: ReadonlyMap<string, string>,
+    setAside?: ReadonlySet<string>,
   ): Promise<void> {
     if (rows.size === 0) return;
     const values = [...rows].map(([row, { code, message, hint }]) => {
       // A message may quote the caller, and not every database can store every character.
       const error = `${message} ${hint}`.slice(0, errorCharsMax).replaceAll(/[^ -~]/g, "?");
-      return { id: row, code, error, ahead: behind?.get(row) };
+      return { id: row, code, error, ahead: behind?.get(row), aside: setAside?.has(row) };
     });
     await this.#database.write(sql`
       update ${this.#table} set code = refused.code, error = refused.error, retry = coalesce(
+        case when refused.aside then 'infinity'::timestamptz end,
         (select retry from ${this.#table} other where other.row_id = refused.ahead), now() + interval '1 minute')
-      from json_to_recordset(${unlogged(JSON.stringify(values))}::json) refused (id uuid, code text, error text, ahead uuid)
+      from json_to_recordset(${unlogged(JSON.stringify(values))}::json)
+        refused (id uuid, code text, error text, ahead uuid, aside boolean)
       where row_id = refused.id`);
   }
 
@@ -214,14 +221,15 @@ export class OutboxTable {
         min(place) as "firstPlace", (array_agg(row_id::text order by retry desc))[1] as "lastRow"
       from ${this.#table}
         left join json_to_recordset(${JSON.stringify(keyFields)}::json) keyed (task text, field text) using (task)
-      where retry > '-infinity' and place < ${place}
+      where isfinite(retry) and place < ${place}
         and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2, 3`);
   }
 
   async refused(): Promise<RefusedRows | undefined> {
     const refused = sql`from ${this.#table} where retry > '-infinity'`;
     const [oldest] = await this.#database.bulk<RefusedRows>(sql`
-      select (select count(*) ${refused}) as rows, task, code, error, ${ageMs} ${refused} order by place limit 1`);
+      select (select count(*) ${refused}) as rows, (select count(*) ${refused} and retry = 'infinity') as "setAside",
+        task, code, error, ${ageMs} ${refused} order by place limit 1`);
     return oldest;
   }
 }

@@ -1,4 +1,4 @@
-// Decides whether a repeated call has the same input or event value as the first (I25).
+// Decides whether a repeated call has the same input or event value as the first (I26).
 
 import { JsonNumber, parseExact } from "./exact-json.ts";
 

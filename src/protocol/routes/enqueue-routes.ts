@@ -27,6 +27,7 @@ type OptionName =
   | "id"
   | "reuseId"
   | "callKey"
+  | "keepFirst"
   | "at"
   | "traceparent";
 
@@ -36,7 +37,7 @@ export const enqueuedJobSchema = z
     input: z.unknown().meta({ description: "Any JSON value. Defaults to null." }),
     id: z.union([z.string(), z.int()]).meta({
       description:
-        "A caller-assigned id. While the job is retained, enqueuing the same id returns that job. Without an id, a repeated request creates a second job, unless it has an Idempotency-Key.",
+        "A caller-assigned id. While the job is retained, an equal enqueue returns that job. Another input, tenant or time is a conflict, and so is a cancelled job. Without an id, a repeated request creates a second job, unless it has an Idempotency-Key.",
     }),
     reuseId: z.boolean().meta({
       description: "If the job that has this id has finished, a new job takes over the id.",
@@ -44,6 +45,10 @@ export const enqueuedJobSchema = z
     callKey: name.meta({
       description:
         "Only for reuseId: a key that is unique to this call. A repeat with the same key returns its job even if that has finished.",
+    }),
+    keepFirst: z.boolean().meta({
+      description:
+        "Returns the job that has this id instead of a conflict, unless it belongs to another tenant.",
     }),
     at,
     ...recordOf(durationOptions, "name", ({ description }) => duration.meta({ description })),

@@ -83,6 +83,10 @@ const recordSchema = z.object({
 const event = {
   /** Any JSON but null, which `ctx.waitFor` returns for a timeout. It defaults to true. */
   value: z.unknown().optional(),
+  keepFirst: z.boolean().optional().meta({
+    description:
+      "If the job has this event with another value, the outcome is `duplicate` instead of the error `conflict`.",
+  }),
 };
 const sentSchema = z.object({ outcome: z.enum(eventOutcomes) });
 

@@ -54,6 +54,7 @@ export const scheduleSettingsSchema = z.strictObject({
   /** Instead of `options`: the same settings, written as in an enqueue. */
   enqueueOptions: enqueuedJobSchema
     .omit({ task: true, input: true, id: true, reuseId: true, callKey: true, seed: true })
+    .omit({ keepFirst: true })
     .omit({ ...refusedNames, at: true, delay: true, overlap: true, traceparent: true })
     .optional(),
   /** Each run has one task for each input. The default is one task with the input null. */

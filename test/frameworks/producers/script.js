@@ -8,7 +8,7 @@ const seen = {};
 
 const square = jobs.job("square", id);
 const first = await jobs.enqueue("square", 3, { id, at: new Date(Date.now() + 3_600_000) });
-const second = await jobs.enqueue("square", 4, { id });
+const second = await jobs.enqueue("square", 4, { id, keepFirst: true });
 seen.created = [first.created, second.created, first.jobId === second.jobId];
 seen.early = await square.result({ timeout: 1 }).catch(code);
 await square.change({ at: new Date() });
@@ -19,7 +19,8 @@ seen.deleted = [await square.delete(), await square.delete()];
 await jobs.enqueueMany(["order", "count", "refuse"].map((task) => ({ task, id })));
 seen.plain = await jobs.job("count", id).result();
 const order = jobs.job("order", id);
-seen.sent = [await order.send("paid", { cents: 5 }), await order.send("paid", { cents: 6 })];
+seen.sent = [await order.send("paid", { cents: 5 }), await order.send("paid", { cents: 6 }, { keepFirst: true })];
+seen.conflicts = [await jobs.enqueue("order", 1, { id }).catch(code), await order.send("paid").catch(code)];
 seen.paid = await order.result();
 
 const refuse = jobs.job("refuse", id);

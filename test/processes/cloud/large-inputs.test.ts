@@ -169,7 +169,7 @@ test.for(["SQLite", "PostgreSQL"])(
       .toBe("object");
     // A store keeps every upload for an hour.
     if (!postgres) await expect.poll(files).not.toContain(nameOf(2));
-    expect(await jobs.enqueue("length", "", { id: "2" })).toMatchObject({ created: false });
+    expect(await jobs.enqueue("length", inputs[2], { id: "2" })).toMatchObject({ created: false });
     expect(await jobs.job("length", "2").result()).toBe(inputs[2]?.length);
     const queue = jobs.queue("default");
     const { next: after } = await queue.list({ limit: 1 });

@@ -349,6 +349,23 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     await expect.poll(problems).not.toMatch(/outbox/);
   });
 
+  test("a conflicting row is set aside and reported, and blocks no ordered key or lookup", async () => {
+    const concurrency = { key: "aside", hold: true };
+    await resultOf(await run(jobs.sql("echo", "first", { id: "aside", concurrency })));
+    await run(jobs.sql("echo", "second", { id: "aside", concurrency }));
+    await expect.poll(problems).toMatch(/set aside 1 whose id.*conflict.*another input/);
+    const next = await run(jobs.sql("echo", "next", { concurrency }));
+    expect(await resultOf(next)).toBe("next");
+    await jobOf("aside").delete();
+    await expect(jobOf("aside").view()).rejects.toMatchObject({ code: "not_found" });
+    const revived = await db.query(
+      `update "user".outbox set retry = now() where retry = 'infinity'`,
+    );
+    expect(revived.rowCount).toBe(1);
+    expect(await resultOf("aside")).toBe("second");
+    await expect.poll(problems).not.toMatch(/outbox/);
+  });
+
   test("a transaction of an hour holds up no other job, its own runs once, and delays count from the call", async () => {
     const long = await session();
     await long.query("begin isolation level serializable");

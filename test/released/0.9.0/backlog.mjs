@@ -44,7 +44,8 @@ async function write() {
 
 async function read() {
   assert.equal((await jobs.queue("mail").counts()).delayed, 2_501);
-  assert.equal((await jobs.enqueue("greet", "other", { id: "later-007" })).created, false);
+  await assert.rejects(jobs.enqueue("greet", "other", { id: "later-007" }), { code: "conflict" });
+  assert.equal((await jobs.enqueue("greet", "guest 7", { id: "later-007", delay: "1800d" })).created, false);
   const { labels, tenant, priority, created, due } = await jobs.job("greet", "labeled").view();
   const days = Math.round((Date.parse(due) - Date.parse(created)) / 86_400_000);
   assert.deepEqual([labels, tenant, priority, days], [{ city: "Łódź" }, "acme", 3, 1_800]);
@@ -53,8 +54,9 @@ async function read() {
   assert.equal(await result("greet", "later-007"), "new hello guest 7");
 
   assert.deepEqual(await waitsOf("stay-paid"), ["deadline", "paid"]);
-  const send = (name) => jobs.job("stay", "stay-paid").send(name, 42);
-  assert.deepEqual([await send("coupon"), await send("wish"), await send("paid")], ["late", "duplicate", "accepted"]);
+  const send = (name, value = 42) => jobs.job("stay", "stay-paid").send(name, value);
+  await assert.rejects(send("wish"), { code: "conflict" });
+  assert.deepEqual([await send("coupon"), await send("wish", "sea view"), await send("paid")], ["late", "duplicate", "accepted"]);
   assert.deepEqual(await result("stay", "stay-paid"), ["Zoë", "old", null, 42, "sea view", "new"]);
   await jobs.job("stay", "stay-cancelled").cancel();
   await assert.rejects(result("stay", "stay-cancelled"), { code: "task_failed" });

@@ -20,6 +20,12 @@ export function startsAnew({ task, id }: CallerRef): boolean {
   return hashText(`${task} ${id}`) % 3 === 0;
 }
 
+export interface Asked {
+  readonly input: { readonly n: number };
+  readonly tenant?: string | null;
+  readonly keepFirst?: boolean;
+}
+
 export class IdChecker {
   readonly refs = new Map<number, CallerRef>();
   readonly deleted = new Set<number>();
@@ -36,6 +42,7 @@ export class IdChecker {
   readonly #callKeys = new Map<number, string>();
   /** By its value, the job that has accepted an event with a key. */
   readonly #accepted = new Map<string, number>();
+  readonly #creators = new Map<string, Asked>();
   readonly #calledNew = new Set<string>();
   readonly #changes = new Set<string>();
   /** The cluster time before which a changed job does not start. */
@@ -150,6 +157,18 @@ export class IdChecker {
     world.check(!isNew || !this.#calledNew.has(id), `I1: job ${job} is called new twice`);
     if (isNew) this.#calledNew.add(id);
     else counts.repeatedIds++;
+  }
+
+  /** Every call has its own `n`. A job whose creator has lost the response is not checked. */
+  matches(call: Asked, { jobId, created }: EnqueuedView): void {
+    if (created) this.#creators.set(jobId, call);
+    const first = this.#creators.get(jobId) ?? call;
+    const isSame =
+      first.tenant === call.tenant && (call.keepFirst || first.input.n === call.input.n);
+    this.#apps.world.check(
+      isSame,
+      `I26: call ${call.input.n} gets the job of call ${first.input.n}`,
+    );
   }
 
   foundForReuse(callKey: string, { jobId, state, created }: EnqueuedView): void {

@@ -17,14 +17,14 @@ import { keyText } from "../checker.ts";
 import type { SimApps } from "../world.ts";
 import { isRepeated, SimCaller, type Route } from "./caller.ts";
 import { callOf } from "./context.ts";
-import { startsAnew } from "./id-checker.ts";
+import { startsAnew, type Asked } from "./id-checker.ts";
 import { emptyFlow, eventNames } from "./plans.ts";
 
 const tasks = ["order", "order", "order", "mail", "mail", "legacy", "fresh"];
 /** The refusals that a correct cluster has for a producer. */
 const expected = new Set(["not_found", "conflict", "key_expired", "archive_gone", "not_yet"]);
 
-type Member = CallerRef & { readonly callKey?: string };
+type Member = CallerRef & Asked & { readonly callKey?: string };
 type Item = EnqueuedView | { readonly problem: { readonly code: string } };
 
 export class SimProducer {
@@ -79,6 +79,7 @@ export class SimProducer {
     return Array.from({ length: random.pick([1, 1, 4]) }, () => ({
       ...this.#drawRef(),
       input: { n: ++this.#n, run: 0, flow: random.hex(8) },
+      keepFirst: this.#n % 3 !== 0,
       tenant: random.pick(tenants) || null,
       delay: random.pick([null, null, 3_000]),
       priority: random.pick([null, null, 1]),
@@ -123,6 +124,7 @@ export class SimProducer {
         const item = answer.items[i] ?? world.fail("a member of an enqueue has no answer");
         if (!("jobId" in item)) continue;
         checker.ids.found(ref, since, item.jobId, item.created);
+        checker.ids.matches(ref, item);
         if (ref.callKey !== undefined) checker.ids.foundForReuse(ref.callKey, item);
       }
       return answer.items;
@@ -130,7 +132,7 @@ export class SimProducer {
     const open = jobs.filter((_, i) => {
       const item = items[i];
       if (!item || !("problem" in item)) return false;
-      if (item.problem.code === "unknown_task" || item.problem.code === "not_yet") return false;
+      if (["unknown_task", "not_yet", "conflict"].includes(item.problem.code)) return false;
       world.check(isRepeated(item.problem), `an enqueue gets ${item.problem.code}`);
       return true;
     });
@@ -155,7 +157,9 @@ export class SimProducer {
     const key = reusesIds ? this.#key() : undefined;
     // Both routes have the same handler.
     const params = { ...to, name } as CallerRef & { name: string };
-    const call = { ...callOf("POST", key), params, body: { value } };
+    const keepFirst = this.#n % 2 === 0;
+    const call = { ...callOf("POST", key), params, body: { value, keepFirst } };
+    const event = { name, value: JSON.stringify(value) };
     let job = 0;
     const route: Route<void> = async ({ context, asked }) => {
       const target = () => {
@@ -165,8 +169,13 @@ export class SimProducer {
       try {
         // It never sends its response by itself.
         const { outcome } = (await handleSendEvent(context, call)) as { outcome: EventOutcome };
-        checker.steps.told(target(), { name, value: JSON.stringify(value) }, outcome);
+        checker.steps.told(target(), event, outcome);
+        if (outcome === "duplicate" && !keepFirst) checker.steps.compared(target(), event, true);
         if (key && outcome === "accepted") checker.ids.accepted(value, target());
+      } catch (error) {
+        if (error instanceof SkeinError && error.code === "conflict")
+          checker.steps.compared(target(), event, false);
+        throw error;
       } finally {
         job = target();
       }

@@ -294,6 +294,18 @@ export class StepChecker {
     counts[`${outcome}Events`]++;
   }
 
+  /** A gap in the archive leaves nothing to compare with, which is a conflict too. */
+  compared(
+    job: number,
+    { name, value }: Pick<StepRecord, "name" | "value">,
+    isSame: boolean,
+  ): void {
+    const first = this.#flowOf(job).records.get(`event ${name}`);
+    const isTrue = first !== undefined && (first.value === value) === isSame;
+    const isExcused = !isSame && this.#apps.hasReadGap;
+    this.#check(isTrue || isExcused, `I26: the event ${name} of job ${job} is compared wrongly`);
+  }
+
   #flowOf(job: number): Flow {
     let flow = this.#flows.get(job);
     if (flow) return flow;

@@ -205,7 +205,8 @@ interface Enqueued extends Wanted {
 
 async function enqueue(wanted: Wanted, options: CopiedOptions | undefined): Promise<Enqueued> {
   const { task, id, json } = wanted;
-  const member = { task, id, input: parseExact(json), ...options };
+  // The outcome shows the input that an existing job keeps, which says more than a conflict.
+  const member = { task, id, input: parseExact(json), ...options, keepFirst: true };
   // The client's own method would round a long integer. The response is trusted, as it is there.
   const { items } = (await client.request({
     method: "POST",

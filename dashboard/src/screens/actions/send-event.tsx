@@ -99,7 +99,7 @@ async function send({ job, task, name }: Target, json: string): Promise<Sent> {
   const { outcome } = (await client.request({
     method: "POST",
     path: pathOf("sendEvent", { job, name }),
-    body: `{"value":${json},"task":${task}}`,
+    body: `{"value":${json},"task":${task},"keepFirst":true}`,
   })) as Awaited<ReturnType<Client["sendEvent"]>>;
   if (outcome !== "duplicate") return { outcome, json };
   // The outcome is known, so a failed read must not fail the request.

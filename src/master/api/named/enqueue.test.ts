@@ -170,7 +170,7 @@ test("a job without an id is found by its own", async () => {
 
 test("a repeat gets the first job, in one request, from the state and from the archive", async () => {
   const [first, twin] = await enqueue(
-    ...[1, 2].map((input) => ({ task: "order", id: "7", input })),
+    ...[1, 1].map((input) => ({ task: "order", id: "7", input })),
   );
   const jobId = first?.jobId ?? "";
   expect(twin).toEqual({ ...first, created: false });
@@ -431,7 +431,9 @@ test("a member with reuseId is not answered with the ended job that an earlier m
   const { jobId } = await order("7", reuse("a"));
   await fail(jobId);
   const members = [{}, reuse("a"), reuse("b"), reuse("c")];
-  const items = await enqueue(...members.map((more) => ({ task: "order", id: "7", ...more })));
+  const items = await enqueue(
+    ...members.map((more) => ({ task: "order", id: "7", input: 1, ...more })),
+  );
   expect(items.map((item) => [item.jobId === jobId, item.created])).toEqual([
     [true, false],
     [true, false],

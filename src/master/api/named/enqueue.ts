@@ -11,8 +11,10 @@ import { findKey } from "../../../core/jobs/keys.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
+import type { PassAttempt } from "../../../protocol/access/token.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
+import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import { keyFieldsOf } from "../../../protocol/apps/input-keys.ts";
 import { enqueueRoutes, type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { withCause } from "../../../core/steps/causes.ts";
@@ -37,13 +39,14 @@ import { earlierOutcome } from "./earlier-job.ts";
 import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
+import { changing, isSameCall, judgeRepeats, type Repeat } from "./repeats.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
 
 type Answer = EnqueuedView | SkeinError;
 
 interface Sender {
-  readonly actor: Actor;
+  readonly actor: Actor & { readonly pass?: PassAttempt };
   /** The body and the header of a request. */
   readonly bytes?: Uint8Array;
   readonly traceparent?: string | string[] | undefined;
@@ -66,6 +69,8 @@ interface PendingEnqueue extends CallerRef {
   upstream: ResolvedAfter | undefined;
   /** The ended job whose id it takes over, or 0. */
   reuses: number;
+  /** The job that keeps its id, even if the answer is a conflict. */
+  found: EnqueuedView | undefined;
   answer: Answer | undefined;
 }
 
@@ -153,7 +158,7 @@ export async function enqueueMembers(
   return answers;
 }
 
-/** Of the members with one id, only the first is decided, and the others get its answer. */
+/** Of the members with one id, only the first is decided, and the others repeat its job. */
 async function answerMembers(
   context: ApiContext,
   sender: Sender,
@@ -171,16 +176,25 @@ async function answerMembers(
   await answerAll(context, sender, [...firsts.values()], term);
   // An ended job is no answer for a member with `reuseId`, so that one gets its own turn.
   const later = new Map<number, Member>();
+  const twins = new Map<number, Repeat>();
   const answers = places.map((place, i) => {
     if (place instanceof SkeinError) return place;
     const [member, answer] = [members[i], present(place.answer, "the response for a member")];
-    if (place.member === member || answer instanceof SkeinError) return answer;
-    // The job of an earlier try has ended since, but was the answer for both members.
-    if (answer.created && sender.thisTry?.createdBefore) return { ...answer, created: false };
-    if (!(member instanceof SkeinError) && member?.reusesId && isEndState(answer.state))
-      later.set(i, member);
-    return { ...answer, created: false };
+    const job = answer instanceof IdConflict ? place.found : answer;
+    if (place.member === member || !member || member instanceof SkeinError) return answer;
+    if (!job || job instanceof SkeinError) return answer;
+    const found = { ...job, created: false };
+    // The job of an earlier try may have ended since, but was the answer for both members.
+    const wasFresh = job.created && Boolean(sender.thisTry?.createdBefore);
+    if (member.reusesId && isEndState(job.state) && !wasFresh) later.set(i, member);
+    else if (!job.skipped && (job !== answer || !isSameCall(member, place.member)))
+      twins.set(i, { member, found, hasCreated: () => job.created });
+    return found;
   });
+  if (twins.size > 0) {
+    const judged = await judgeRepeats(context, [...twins.values()], sender.actor.pass);
+    for (const [n, i] of [...twins.keys()].entries()) answers[i] = present(judged[n], "an answer");
+  }
   if (later.size === 0) return answers;
   sender.thisTry?.nextRound();
   // The first round may have created jobs, so a failure must not be the response (I25).
@@ -197,7 +211,7 @@ function pendingOf(member: Member, index: number, { thisTry }: Sender): PendingE
   const id = given ?? jobId;
   const name = known ?? IdLocks.nameOf({ task, id });
   // oxfmt-ignore
-  return { task, id, name, index, member, jobId, thisTry, upstream: undefined, reuses: 0, answer: undefined };
+  return { task, id, name, index, member, jobId, thisTry, upstream: undefined, reuses: 0, found: undefined, answer: undefined };
 }
 
 /** A repeat of a job in the state takes no lock, so an id that many requests name does not line them up. */
@@ -215,7 +229,9 @@ async function answerAll(
     const repeats = hasWaited ? inState(context, rest) : noRepeats;
     return decideAll(context, sender, { all: rest, repeats, term });
   });
-  await (live.size === 0 ? deciding : Promise.all([deciding, answerRepeats(context, [...live])]));
+  await (live.size === 0
+    ? deciding
+    : Promise.all([deciding, answerRepeats(context, sender, live)]));
   // Their jobs have ended meanwhile.
   const open = all.filter(({ answer }) => !answer);
   if (open.length === 0) return;
@@ -275,7 +291,8 @@ async function decideAll(
     (one) =>
       isOpen(one) && one.reuses === 0 && one.member.id !== undefined && master.archive.mayHave(one),
   );
-  if (doubtful.length > 0) await answerFrom(doubtful, findArchived(master, doubtful));
+  if (doubtful.length > 0)
+    await answerFrom(context, sender, doubtful, findArchived(master, doubtful));
   const fresh = all.filter(isOpen);
   const dependent = fresh.filter(({ member }) => member.own?.after?.length);
   if (dependent.length > 0) await Promise.all(dependent.map((one) => findUpstream(context, one)));
@@ -298,44 +315,50 @@ async function decideAll(
         if (wanted.answer) done();
         else send(context, sender, wanted, { term, done });
       }
-      if (sequence && wanted.answer instanceof SkeinError)
-        (stopped ??= new Map()).set(sequence, wanted.answer);
+      const { answer } = wanted;
+      if (sequence && answer instanceof SkeinError && !(answer instanceof IdConflict))
+        (stopped ??= new Map()).set(sequence, answer);
     }
   });
   sender.onQueued?.(unanswered.length);
-  await (live.size === 0 ? decided : Promise.all([decided, answerRepeats(context, [...live])]));
+  await (live.size === 0 ? decided : Promise.all([decided, answerRepeats(context, sender, live)]));
 }
 
 /** The job that was seen in the state may not have been durable, and may have left since. */
-async function answerRepeats(
-  { master }: ApiContext,
-  repeats: readonly PendingEnqueue[],
-): Promise<void> {
-  const finding = findAll(master, repeats).then((jobs) => {
+async function answerRepeats(context: ApiContext, sender: Sender, live: Locked["repeats"]) {
+  const repeats = [...live];
+  const finding = findAll(context.master, repeats).then((jobs) => {
     return new Map(repeats.map((wanted, i) => [wanted, jobs[i]]));
   });
-  await answerFrom(repeats, finding);
-  const message = "The job with this id was just removed. Retry the request.";
-  for (const one of repeats) {
-    if (one.reuses === 0) one.answer ??= new SkeinError("stalled", message, { retryAfter: 0 });
-  }
+  await answerFrom(context, sender, repeats, finding);
+  for (const one of repeats) if (one.reuses === 0) one.answer ??= changing("was just removed");
 }
 
 /** Answers those whose id has a job that keeps it. If the lookup fails, all get its error. */
 async function answerFrom(
+  context: ApiContext,
+  { actor, thisTry }: Sender,
   some: readonly PendingEnqueue[],
   finding: Promise<ReadonlyMap<PendingEnqueue, FoundJob | undefined>>,
 ): Promise<void> {
   const found = await finding.catch(asAnswer);
+  if (found instanceof SkeinError) {
+    for (const wanted of some) wanted.answer = found;
+    return;
+  }
+  const repeats: (Repeat & { readonly wanted: PendingEnqueue })[] = [];
   for (const wanted of some) {
-    if (found instanceof SkeinError) wanted.answer = found;
-    else {
-      const job = found.get(wanted);
-      if (!job) continue;
-      if (takesOver(wanted, job)) wanted.reuses = job.number;
-      else conclude(wanted, { id: wanted.id, jobId: job.id, created: false, state: job.state });
+    const job = found.get(wanted);
+    if (job && takesOver(wanted, job)) wanted.reuses = job.number;
+    else if (job) {
+      wanted.found = { id: wanted.id, jobId: job.id, created: false, state: job.state };
+      const hasCreated = (jobId: string) => thisTry?.hasCreated(wanted, jobId) ?? false;
+      repeats.push({ wanted, member: wanted.member, found: wanted.found, hasCreated });
     }
   }
+  const answers = await judgeRepeats(context, repeats, actor.pass);
+  for (const [i, { wanted }] of repeats.entries())
+    conclude(wanted, present(answers[i], "the answer for a repeat"));
 }
 
 async function findUpstream(context: ApiContext, wanted: PendingEnqueue): Promise<void> {

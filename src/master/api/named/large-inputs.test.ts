@@ -61,9 +61,16 @@ test("the refusal of an input or an event for its size is final", async () => {
 });
 
 test("large and small jobs keep their order, and a duplicate or an unknown task stores nothing", async () => {
-  await enqueue({ id: "a", input: large("a") }, { id: "b" }, { id: "a", input: large("b") });
+  await enqueue(
+    { id: "a", input: large("a") },
+    { id: "b" },
+    { id: "a", input: large("b"), keepFirst: true },
+  );
   expect(
-    await enqueue({ id: "b", input: large("c") }, { task: "none", input: large("d") }),
+    await enqueue(
+      { id: "b", input: large("c"), keepFirst: true },
+      { task: "none", input: large("d") },
+    ),
   ).toMatchObject([{ created: false }, { problem: { code: "unknown_task" } }]);
   const jobs = world.master.loop.peek((state) => [...state.jobs.values()]);
   expect(jobs.map(({ callerId }) => callerId)).toEqual(["a", "b"]);
@@ -156,7 +163,14 @@ test("beyond --archive, the oldest inputs are freed, unless their jobs wait, hav
   await expect.poll(stored).toHaveLength(4);
   for (const [name, job] of Object.entries(jobs))
     expect(typeof (await inputOf(job)), name).toBe(name === "old" ? "object" : "string");
-  expect(await enqueue({ id: "d" })).toMatchObject([{ created: false, state: "succeeded" }]);
+  expect(await enqueue({ id: "d", input: large("d") })).toMatchObject([
+    { created: false, state: "succeeded" },
+  ]);
+  const [other] = await enqueue({ id: "d", input: large("x") });
+  expect(other?.problem).toMatchObject({
+    code: "conflict",
+    detail: expect.stringContaining("no longer stored"),
+  });
 });
 
 test("a schedule takes an input as large as an enqueue does", async () => {

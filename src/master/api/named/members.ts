@@ -7,6 +7,7 @@ import type { PartInput } from "../../../core/jobs/create.ts";
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { OutboxRow } from "../../../journal/postgres/outbox.ts";
 import { checkCallerId } from "../../../protocol/apps/caller-id.ts";
+import { checkKeepFirst } from "../../../protocol/apps/keep-first.ts";
 import { checkNames } from "../../../protocol/calls/check-call.ts";
 import { enqueuedJobSchema } from "../../../protocol/routes/enqueue-routes.ts";
 import { givenSchema } from "../../../protocol/apps/given-options.ts";
@@ -39,8 +40,12 @@ export interface Member {
   readonly id: string | undefined;
   readonly reusesId: boolean;
   readonly callKey: string | undefined;
+  readonly keepsFirst: boolean;
   readonly input: MemberInput;
   readonly atWall: number | undefined;
+  /** Whether `atWall` comes from a delay, which counts from `calledWall`. */
+  readonly isDelay: boolean;
+  readonly calledWall: number;
   /** The options that make its kind. Members with the same ones have the same object. */
   readonly policy: GivenOptions;
   /** The options that differ between most jobs, if it has any. */
@@ -217,8 +222,11 @@ function readMember(member: unknown, exact: unknown, { wall, policies, isLong }:
     id,
     reusesId,
     callKey,
+    keepsFirst: "keepFirst" in member && keepsFirst(id, member),
     input: inputOf(exact["input"] ?? null, exact !== member),
     atWall: timeOf(member, wall),
+    isDelay: (member["delay"] ?? null) !== null,
+    calledWall: wall,
     policy: policy ? policyOf(policy, policies) : noOptions,
     own: own && ownOf(own),
     traceparent: typeof traceparent === "string" ? traceparent : undefined,
@@ -235,12 +243,29 @@ function reuseOf({ reuseId = null, callKey = null }: Fields): Pick<Member, "reus
   throw invalid("callKey is invalid.", "Use up to 128 letters, digits and _ . : @ # -.");
 }
 
-/** The task and the id are part of it, so that no caller can give its job the keys of another. */
+function keepsFirst(id: string | undefined, { keepFirst = null }: Fields): boolean {
+  if (keepFirst !== null && typeof keepFirst !== "boolean")
+    throw invalid("keepFirst must be true or false.", "Pass the id itself as the option id.");
+  checkKeepFirst(keepFirst, id);
+  return keepFirst === true;
+}
+
+/**
+ * The task and the id are part of it, so that no caller can give its job the keys of another. What follows a dot in
+ * the seed gives the job other keys, and still identifies the same call.
+ */
 function causeOf(task: string, id: string | undefined, { seed = null }: Fields) {
   if (seed === null) return undefined;
-  if (id !== undefined && typeof seed === "string" && namePattern.test(seed))
-    return hash("sha256", `${task} ${seed} ${id}`, "base64url").slice(0, causeChars);
+  if (id !== undefined && typeof seed === "string" && namePattern.test(seed)) {
+    const call = callOfCause(seed);
+    const digest = hash("sha256", `${task} ${call} ${id}`, "base64url");
+    return digest.slice(0, causeChars) + seed.slice(call.length);
+  }
   throw invalid("seed is invalid, or the job has no id.", "Omit it, because only workers need it.");
+}
+
+export function callOfCause(cause: string): string {
+  return cause.split(".", 1)[0] ?? "";
 }
 
 function idOf(id: unknown): string | undefined {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { dropCallerId } from "../../../core/ids/caller-ids.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
@@ -25,7 +26,11 @@ async function drain(world: ApiWorld, all: readonly (readonly [id: string, optio
   const term = master.loop.peek((state) => state.term);
   const drained = await enqueueRows(context, { refusedGroups: async () => [] }, rows, term);
   return rows.map(({ row }) =>
-    drained.done.includes(row) ? "job" : drained.refused.get(row)?.code,
+    drained.done.includes(row)
+      ? "job"
+      : drained.setAside?.has(row)
+        ? "aside"
+        : drained.refused.get(row)?.code,
   );
 }
 
@@ -50,3 +55,30 @@ test.each([
   ]);
   expect(outcomes).toEqual(["job", code, "conflict", "job", "job", "conflict"]);
 });
+
+test.each([false, true])(
+  "a conflicting row is set aside, and its ordered key goes on (retired: %s)",
+  async (gone) => {
+    await using world = await ApiWorld.open();
+    await world.register("w1", { cpu: 1_000 }, manifestOf(["book"]));
+    const { json } = await world.post("/v1/enqueue", {
+      jobs: [{ task: "book", id: "7", input: 2, delay: "1h" }],
+    });
+    const [{ jobId }] = json["items"] as [{ jobId: string }];
+    await world.post(`/v1/jobs/${jobId}/cancel`, {});
+    if (gone) {
+      world.master.loop.peek((state) => {
+        for (const job of state.jobs.values()) dropCallerId(state, job);
+      });
+      world.retire(jobId);
+    }
+    const outcomes = await drain(world, [
+      ["7", ordered("k")],
+      ["8", ordered("k")],
+      ["8", ordered("k", { tenant: "other" })],
+      ["7", ordered("k", { keepFirst: true })],
+      ["9", ordered("k")],
+    ]);
+    expect(outcomes).toEqual(["aside", "job", "aside", "job", "job"]);
+  },
+);

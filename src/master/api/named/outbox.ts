@@ -3,6 +3,7 @@
 import { receiptFor } from "../../../core/ids/outbox.ts";
 import { databaseOf } from "../../../journal/postgres/database.ts";
 import { OutboxTable, type OutboxRow } from "../../../journal/postgres/outbox.ts";
+import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName } from "../../../protocol/model/cluster.ts";
 import { CommittedJobs } from "../../controllers/outbox/committed-jobs.ts";
@@ -69,6 +70,7 @@ export async function enqueueRows(
   const order = master.loop.peek((state) => new RowOrder(state, read, groups));
   const done: string[] = [];
   const refused = new Map<string, SkeinError>();
+  const setAside = new Set<string>();
   let failure: SkeinError | undefined;
   for (const part of order.parts()) {
     const members = part.map((one, place) => {
@@ -84,7 +86,8 @@ export async function enqueueRows(
       if (!error) done.push(one.row.row);
       else if (isOfCluster(error)) failure = error;
       else refused.set(one.row.row, error);
+      if (error instanceof IdConflict) setAside.add(one.row.row);
     }
   }
-  return { done, refused, behind: order.behind, lookupMs, failure };
+  return { done, refused, setAside, behind: order.behind, lookupMs, failure };
 }

@@ -3,6 +3,7 @@
 
 import type { State } from "../../../core/state.ts";
 import type { OutboxRow, RefusedGroup } from "../../../journal/postgres/outbox.ts";
+import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import { keysOfInput } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { Sequence } from "../../deciding/loop/sequence.ts";
@@ -96,7 +97,7 @@ export class RowOrder {
   /** Takes the error that the enqueue has given a row, which may be that of an earlier one. Returns the row's own. */
   outcomeOf({ row, member }: ReadRow, error: SkeinError): SkeinError {
     const line = this.#lines.get(row);
-    if (!line) return error;
+    if (!line || error instanceof IdConflict) return error;
     const { refusal } = line;
     line.refusal ??= error;
     if (!refusal || member instanceof SkeinError) return error;

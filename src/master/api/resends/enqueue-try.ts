@@ -12,6 +12,7 @@ import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import type { Member } from "../named/members.ts";
 import { deletedJobs } from "./deleted-jobs.ts";
 import { isCreatedBy, markedId } from "./marked-ids.ts";
 import { isOfCall, requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
@@ -21,7 +22,7 @@ interface Wanted extends CallerRef {
   readonly name: string;
   /** Its position in the request. */
   readonly index: number;
-  readonly member: { readonly id: string | undefined; readonly reusesId: boolean };
+  readonly member: Pick<Member, "id" | "reusesId" | "input" | "own">;
 }
 
 /** Jobs without an id share a record of keys, which takes less memory than one each. */
@@ -88,7 +89,7 @@ export class EnqueueTry {
 
   /** Returns an earlier try's outcome, if a lookup of the id might not show it. */
   recall(state: State, wanted: Wanted): EnqueuedView | undefined {
-    const known = this.#receipts.enqueues.get(this.#creatorOf(wanted.name));
+    const known = this.#receipts.enqueues.get(this.#receiptOf(wanted));
     if (known?.created) this.createdBefore++;
     if (known) return known;
     const former = [...this.#receipts.formerJobs(wanted), ...deletedJobs(state, wanted)];
@@ -100,13 +101,13 @@ export class EnqueueTry {
 
   /** Takes what this try has done or found, and returns the outcome. Call it before the id's lock is released. */
   conclude(wanted: Wanted, found: EnqueuedView): EnqueuedView {
-    const { name, member } = wanted;
+    const { member } = wanted;
     const isOwn = !found.created && this.hasCreated(wanted, found.jobId);
     if (isOwn) this.createdBefore++;
     const { jobId, state } = found;
     const outcome = isOwn ? { id: member.id ?? jobId, jobId, created: true, state } : found;
     const showsInJob = outcome.created && member.id !== undefined && !member.reusesId;
-    if (!showsInJob) this.#receipts.enqueues.set(this.#creatorOf(name), outcome);
+    if (!showsInJob) this.#receipts.enqueues.set(this.#receiptOf(wanted), outcome);
     return outcome;
   }
 
@@ -119,6 +120,11 @@ export class EnqueueTry {
     const { pass } = this.#call.bearer;
     const name = JSON.stringify([this.#sender, pass, this.#round]);
     return `keyed/${hash("sha256", name, "base64url")}`;
+  }
+
+  /** A request may have had two jobs with one id, and the resend of the second must not get the outcome of the first. */
+  #receiptOf({ name, member: { input, own } }: Wanted): string {
+    return `${this.#creatorOf(name)}\n${input.part.sum} ${own?.tenant ?? ""}`;
   }
 
   #creatorOf(name: string): string {

@@ -393,7 +393,9 @@ describe("a request that repeats a user's own key", () => {
         mine,
       )();
     await send({ ...a, input: 1, delay: "1h" });
-    expect(await send({ ...a, input: 2 })).toMatchObject({ items: [{ created: false }] });
+    expect(await send({ ...a, input: 2, keepFirst: true })).toMatchObject({
+      items: [{ created: false }],
+    });
     await send({ input: 1 });
     const event = (value: number) => request("POST", `${pathOf("a")}/events/x`, { value }, mine)();
     await event(1);

@@ -2,9 +2,9 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { EventOutcome } from "../../../protocol/model/steps.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { propose } from "../../deciding/loop/propose.ts";
+import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
@@ -14,6 +14,7 @@ import { jobIsGone } from "../jobs/lookup.ts";
 import { checkReserve } from "../jobs/submit.ts";
 import { findNamedJob } from "../named/find.ts";
 import { pinOf } from "../named/pin.ts";
+import { isSameWithin, jsonIn } from "../named/stored-json.ts";
 import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
 
 export async function handleSendEvent(
@@ -30,9 +31,20 @@ export async function handleSendEvent(
   checkReserve(master);
   const request = { kind: "sendEvent", job: found, task, name, value, pin, actor } as const;
   const { outcome, job } = await propose(master, request, value.length + 512);
-  const final = outcome === "ended" ? await afterEnd(master, job, task ?? 0, name) : outcome;
-  if (final === "late" && !isFromOwnClient(call.request)) throw lateEvent(name);
-  return { outcome: final };
+  const late = () => {
+    if (isFromOwnClient(call.request)) return { outcome: "late" } as const;
+    throw lateEvent(name);
+  };
+  if (outcome === "accepted") return { outcome };
+  if (outcome === "late") return late();
+  if (outcome === "duplicate" && body.keepFirst) return { outcome };
+  // The sender may be repeating an event whose answer was lost, and must not refund what the job has used (Q4).
+  const records = await master.archive.steps(job, task ?? 0, 0);
+  const first = records.find((one) => one.type === "event" && one.name === name);
+  if (!first && outcome === "ended")
+    return checkComplete(master, job, task ?? 0, records).then(late);
+  if (!body.keepFirst) await checkSameValue(context, name, first?.value, value);
+  return { outcome: "duplicate" };
 }
 
 function lateEvent(name: string): SkeinError {
@@ -41,21 +53,40 @@ function lateEvent(name: string): SkeinError {
   return new SkeinError("conflict", message, { hint, outcome: "late" });
 }
 
-/** The sender may be repeating an event whose answer was lost, and must not refund what the job has used (Q4). */
-async function afterEnd(
+/** `first` is undefined if the archive lacks the record. @throws SkeinError `conflict` (I26) */
+async function checkSameValue(
+  context: ApiContext,
+  name: string,
+  first: string | undefined,
+  value: string,
+) {
+  const stored = first && (await jsonIn(context, first));
+  if (stored && isSameWithin(context, stored, value)) return;
+  const which = stored
+    ? "with another value"
+    : "whose value is no longer stored, and cannot be compared with this one";
+  throw new SkeinError(
+    "conflict",
+    `The job already has an event ${JSON.stringify(name)} ${which}.`,
+    {
+      hint: "A job receives each name once, so give every event its own name, such as paid:2. If this call repeats the first, pass keepFirst: true.",
+    },
+  );
+}
+
+/** An event that the records of an ended task lack is late only if none is missing. @throws SkeinError `archive_gone` */
+async function checkComplete(
   master: Master,
   job: number,
   task: number,
-  name: string,
-): Promise<EventOutcome> {
+  records: readonly ArchivedStep[],
+): Promise<void> {
   const { archive } = master;
-  const records = await archive.steps(job, task, 0);
-  if (records.some((one) => one.type === "event" && one.name === name)) return "duplicate";
   const [row] = await archive.job(job);
   if (!row) throw jobIsGone();
   const hasHole = records.some(({ n }, i) => n !== i + 1);
   const mayLack = hasHole || (await mayLackLast(master, job, task));
-  if (!mayLack && !(await mayHaveLivedInGap(master, row))) return "late";
+  if (!mayLack && !(await mayHaveLivedInGap(master, row))) return;
   const message = `Job ${row.id} has finished, and may have received this event: the archive is missing batches ${rangesText(archive.lacks)}.`;
   const hint =
     "Do not assume that it was lost. Resend it once `skein status` no longer reports the gap.";

@@ -19,6 +19,8 @@ export interface Drained {
   /** The rows whose jobs are durable. */
   readonly done: readonly string[];
   readonly refused: ReadonlyMap<string, SkeinError>;
+  /** Those of them whose id has another job. A retry would create theirs at whatever time that job is removed. */
+  readonly setAside?: ReadonlySet<string>;
   /** For a row that was refused only to keep the order of its ordered key, the row that it is retried with. */
   readonly behind?: ReadonlyMap<string, string>;
   /** How long it took to look for such rows. */
@@ -160,9 +162,9 @@ export class OutboxDrain {
     this.#lastReadMs = readMs;
     if (rows.length === 0) return isIdle ? Math.max(restMs, restTickMs) : restMs;
     this.#usedAt = began;
-    const { done, refused, behind, lookupMs = 0, failure } = await enqueue(rows, term);
+    const { done, refused, setAside, behind, lookupMs = 0, failure } = await enqueue(rows, term);
     await table.remove(done);
-    await table.refuse(refused, behind);
+    await table.refuse(refused, behind, setAside);
     if (failure) throw failure;
     if (refused.size > 0 && !this.#refused) this.#countAt = 0;
     if (isFull) return 0;

@@ -211,7 +211,9 @@ const stalls: Row[] = [
     "a misspelled outbox row (given)",
     "bad 1 OutboxWaits",
     hosted,
-    outbox({ refused: { rows: 1, task: "mial", ageMs: 0, code: "not_found", error: "" } }),
+    outbox({
+      refused: { rows: 1, setAside: 0, task: "mial", ageMs: 0, code: "not_found", error: "" },
+    }),
   ],
   ["a locked outbox row (given)", "bad 1 OutboxWaits", hosted, outbox({ failure: "lock timeout" })],
   [

@@ -1,6 +1,6 @@
 // Finds rows of the outbox that do not become jobs (I9). Their transactions have committed, so no caller is told.
 
-import { age, plural } from "../../../protocol/text.ts";
+import { age, count, plural } from "../../../protocol/text.ts";
 import type { OutboxFacts } from "../../controllers/outbox/drain.ts";
 import { asTrouble, bad, patient, type Problem } from "./problem.ts";
 
@@ -12,8 +12,12 @@ export function ofOutbox({ schema, refused, failure }: OutboxFacts): Problem[] {
     ];
   }
   if (!refused) return [];
-  const { rows, task, ageMs, code, error } = refused;
-  const what = `The leader rejected ${plural(rows, "row")} in ${schema}.outbox and will retry every minute. If a row is wrong, delete it from that table.`;
+  const { rows, setAside, task, ageMs, code, error } = refused;
+  const retried =
+    setAside === 0
+      ? "will retry every minute"
+      : `has set aside ${count(setAside)} whose id belongs to another job${setAside < rows ? ", and will retry the rest every minute" : ""}`;
+  const what = `The leader rejected ${plural(rows, "row")} in ${schema}.outbox and ${retried}. If a row is wrong, delete it from that table.`;
   return [
     trouble(
       `${what} The oldest is for ${task}, is ${age(ageMs)} old, and failed with ${code}: ${error}`,

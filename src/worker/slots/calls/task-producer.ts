@@ -2,10 +2,12 @@
 //
 // - A job without an id gets its key as the id, and one with `reuseId` gets it as the call key. The leader then
 //   recognizes a repeat as it does a resend, also after a crash, and at no cost to the first try.
+// - The key is also the job's seed, by which the leader tells a repeat from a conflicting call with the same id (I26).
 // - An enqueue that has a receipt is not sent again.
 // - Between a workflow's steps, an enqueue is part of the history. A change to a job has a receipt there too, because a
 //   replay that repeated only the cancel before an enqueue would cancel the new job.
 
+import { randomUUID } from "node:crypto";
 import { unlessAborted } from "../../../lib/abort.ts";
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { capture } from "../../../protocol/data/capture.ts";
@@ -39,6 +41,8 @@ type Send = (jobs: readonly JobToEnqueue[]) => Promise<readonly Enqueued[]>;
 /** One try of a step, or the code outside steps. */
 interface Scope {
   readonly step: string;
+  /** An earlier try of the step has enqueued in this attempt. */
+  readonly isRetry?: boolean;
   checkpoint?: number;
   keys?: CallKeys | undefined;
 }
@@ -46,6 +50,8 @@ interface Scope {
 interface Member {
   readonly index: number;
   readonly job: JobToEnqueue;
+  /** It is the same for all members with one identity, and `key` is not. */
+  readonly digest: string;
   readonly key: string;
   /** The jobs of earlier tries that the task has cancelled in order to enqueue them again. */
   replaced?: string[];
@@ -58,6 +64,7 @@ export class TaskProducer {
   readonly #tries = new WeakMap<object, Scope>();
   /** The enqueues whose calls have thrown, which the task may make again. */
   readonly #thrown = new Set<string>();
+  readonly #steps = new Set<string>();
   #declared = 0;
   readonly #removals = new Removals();
 
@@ -112,7 +119,8 @@ export class TaskProducer {
   #scope(): Scope {
     const step = this.#attempt.step();
     if (!step) return this.#outside;
-    const scope = this.#tries.get(step) ?? { step: step.name };
+    const scope = this.#tries.get(step) ?? { step: step.name, isRetry: this.#steps.has(step.name) };
+    this.#steps.add(step.name);
     this.#tries.set(step, scope);
     return scope;
   }
@@ -139,18 +147,29 @@ export class TaskProducer {
     });
     const keys = ofScope.take(jobs, digests);
     const name = scope.step === outsideSteps ? nameOfCall(jobs, keys) : undefined;
-    const members = jobs.map((job, index): Member => ({ index, job, key: keys[index] ?? "" }));
+    const members = jobs.map((job, index): Member => {
+      return { index, job, digest: digests[index] ?? "", key: keys[index] ?? "" };
+    });
     const isIdempotent = jobs.every(({ id, reuseId }) => id !== undefined && !reuseId);
     const declaring = name === undefined ? undefined : this.#declare(name, isIdempotent);
     try {
       const verdict = declaring && (await declaring);
       if (verdict && "skipped" in verdict) return members.map(skippedAnswer);
-      return await this.#attempt.delayEnd(this.#answer(scope.step, members, send, signal));
+      const { seedsJobs, isRepeat, delayEnd } = this.#attempt;
+      const mayFindUnseeded = verdict !== undefined || (!seedsJobs && (isRepeat || scope.isRetry));
+      const sending = mayFindUnseeded ? keepingFirst(send) : send;
+      return await delayEnd(this.#answer(scope.step, members, sending, signal));
     } catch (error) {
       if (name) this.#thrown.add(name);
       if (name) this.#attempt.failed(name, error);
-      const failed = members.filter(({ answer }) => !answer).map(({ index }) => index);
-      ofScope.giveBack(digests, keys, failed);
+      const failed = members.filter(({ answer }) => !answer);
+      if (isConflict(error))
+        for (const one of failed) this.#attempt.receipts.add(scope.step, conflictKey(one), "");
+      ofScope.giveBack(
+        digests,
+        keys,
+        failed.map(({ index }) => index),
+      );
       throw error;
     }
   }
@@ -163,8 +182,10 @@ export class TaskProducer {
   async #answer(step: string, members: Member[], send: Send, signal: AbortSignal | undefined) {
     const { receipts, isRepeat } = this.#attempt;
     if (isRepeat) await unlessAborted(this.#readReceipts(), signal);
-    if (this.#removals.isEmpty)
-      for (const one of members) one.answer = answerIn(receipts.find(one.key), one);
+    for (const one of this.#removals.isEmpty ? members : []) {
+      const answer = answerIn(receipts.find(one.key), one);
+      if (answer && receipts.find(conflictKey(one)) === undefined) one.answer = answer;
+    }
     for (let open = members.filter(({ answer }) => !answer); open.length > 0;) {
       const sent = open;
       const take = (answers: readonly (Enqueued | Error | undefined)[]) =>
@@ -189,12 +210,13 @@ export class TaskProducer {
   #withKey({ job, key: first, replaced }: Member): JobToEnqueue {
     const key = replaced ? digestOf(`${first}+${replaced.length}`) : first;
     // A job that replaces a deleted one has the same key, but must not lose its effects to that one.
-    const isSeeded = this.#attempt.seedsJobs && this.#removals.isEmpty;
+    const seed = this.#removals.isEmpty ? key : `${key}.${randomUUID()}`;
     return {
       ...job,
-      id: job.id === undefined ? key : job.id,
+      // `keepFirst` without an id must still be refused.
+      id: job.id === undefined && !job.keepFirst ? key : job.id,
       ...(job.reuseId && { callKey: job.callKey ?? key }),
-      ...(isSeeded && { [jobSeed]: key }),
+      ...(this.#attempt.seedsJobs && { [jobSeed]: seed }),
     };
   }
 
@@ -208,8 +230,9 @@ export class TaskProducer {
     if (!found || found instanceof Error) return false;
     const { job, replaced } = member;
     const isOwn = job.id === undefined && !found.skipped;
+    // Under another key, a job whose id cannot be taken over gets its conflict.
     if (
-      (isOwn || job.reuseId) &&
+      (!found.skipped || job.reuseId) &&
       this.#removals.covers(found) &&
       !replaced?.includes(found.jobId)
     ) {
@@ -275,6 +298,31 @@ export class TaskProducer {
       throw error;
     }
   }
+}
+
+/**
+ * For a repeat whose earlier tries had no seed, so that the leader takes their jobs for those of another call. A master
+ * of 0.11.0 rejects `keepFirst`, but reports no conflict either.
+ */
+function keepingFirst(send: Send): Send {
+  return (jobs) =>
+    send(jobs).catch((error: unknown) => {
+      if (!isConflict(error)) throw error;
+      return send(jobs.map((job) => ({ ...job, keepFirst: true })));
+    });
+}
+
+/** The error may come from another copy of Skein. */
+function isConflict(error: unknown): boolean {
+  return Reflect.get(Object(error), "code") === "conflict";
+}
+
+/**
+ * Marks an id that has had a conflict. Its receipt must not answer a later try, whose list may begin with the job of
+ * another tenant.
+ */
+function conflictKey({ digest }: Member): string {
+  return digestOf(`${digest} conflict`);
 }
 
 /** The call's name in the history. An empty list has no effect, and the call itself refuses an invalid task name. */

@@ -147,7 +147,7 @@ function withId<Job extends JobOptions>(job: Job): Job {
   const random = randomUUID().replaceAll("-", "");
   return {
     ...job,
-    id: job.id === undefined ? random : job.id,
+    id: job.id === undefined && !job.keepFirst ? random : job.id,
     ...(job.reuseId && { callKey: job.callKey ?? random }),
   };
 }

@@ -1,0 +1,183 @@
+// Decides whether an enqueue whose id has a job is a duplicate or a conflict (I26). It compares the call with what is
+// stored anyway, so a new job pays nothing for it, and jobs of earlier releases are compared too.
+
+import { inputsOf } from "../../../core/parts.ts";
+import type { Job, JobSettings } from "../../../core/state.ts";
+import type { PassAttempt } from "../../../protocol/access/token.ts";
+import { IdConflict, isTimeOf, type Difference } from "../../../protocol/apps/id-conflict.ts";
+import { keysOfInput } from "../../../protocol/apps/input-keys.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import type { KeySource } from "../../../protocol/model.ts";
+import { outboxName } from "../../../protocol/model/cluster.ts";
+import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { callOfCause, type Member } from "./members.ts";
+import { isSameWithin, jsonIn, unreadable } from "./stored-json.ts";
+
+export interface Repeat {
+  readonly member: Member;
+  /** The answer if it is a duplicate. */
+  readonly found: EnqueuedView;
+  /** Whether an earlier try of this request has created the job with this `jobId`. */
+  readonly hasCreated: (jobId: string) => boolean;
+}
+
+type KnownJob = Pick<Job, "number" | "id"> & { readonly spec: JobSettings };
+
+/** Each may hold a large input in memory. */
+const repeatsAtOnce = 16;
+const utf8 = new TextDecoder();
+
+/** Returns the answer for each. `pass` is the attempt that has sent them. */
+export async function judgeRepeats(
+  context: ApiContext,
+  repeats: readonly Repeat[],
+  pass: PassAttempt | undefined,
+): Promise<(EnqueuedView | SkeinError)[]> {
+  const judge = async (repeat: Repeat) => {
+    const { member, found } = repeat;
+    try {
+      const difference = await differenceOf(context, repeat, pass);
+      return difference ? new IdConflict({ task: member.task, id: found.id }, difference) : found;
+    } catch (error) {
+      return error instanceof SkeinError ? error : unreadable(error);
+    }
+  };
+  const answers: (EnqueuedView | SkeinError)[] = [];
+  for (let from = 0; from < repeats.length; from += repeatsAtOnce)
+    answers.push(...(await Promise.all(repeats.slice(from, from + repeatsAtOnce).map(judge))));
+  return answers;
+}
+
+/** Whether two members of a request with one id ask for exactly the same. */
+export function isSameCall(a: Member, b: Member): boolean {
+  const isSameInput = Buffer.compare(a.input.part.bytes, b.input.part.bytes) === 0;
+  const areSame = a.own?.tenant === b.own?.tenant && a.atWall === b.atWall;
+  return isSameInput && areSame && a.keepsFirst === b.keepsFirst;
+}
+
+async function differenceOf(
+  context: ApiContext,
+  repeat: Repeat,
+  pass: PassAttempt | undefined,
+): Promise<Difference | undefined> {
+  const { member, found } = repeat;
+  const job = liveJob(context, found.jobId) ?? (await archivedJob(context, found.jobId));
+  if (!job) throw changing("was just removed");
+  if (!(await isOfTenant(context, job, member))) return "tenant";
+  if (member.keepsFirst || mayBeOwnUnseeded(context, job, member, pass)) return undefined;
+  // A task's repeated try may compute another input, such as one with the current time (I24).
+  if (isOfCall(job, member)) return undefined;
+  const difference = await contentDifference(context, job, repeat);
+  if (!difference) return undefined;
+  const first = await firstRunOf(context, job);
+  if (isOfCall(first, member)) return undefined;
+  if (difference !== "cancelled" && difference !== "time") return difference;
+  // The call has had its effect, whatever has become of its job since.
+  const hasKey = member.callKey !== undefined && member.callKey === job.spec.callKey;
+  return hasKey || repeat.hasCreated(first.id) ? undefined : difference;
+}
+
+function isOfCall({ spec: { origin } }: KnownJob, { cause }: Member): boolean {
+  return Boolean(origin && cause && callOfCause(origin.seed) === callOfCause(cause));
+}
+
+async function contentDifference(
+  context: ApiContext,
+  job: KnownJob,
+  { member, found }: Repeat,
+): Promise<Difference | undefined> {
+  const line = await lineOf(context, job);
+  if (line !== utf8.decode(member.input.part.bytes)) {
+    const stored = line && (await jsonIn(context, line));
+    if (!stored) return "unknownInput";
+    if (!isSameWithin(context, stored, jsonOf(member))) return "input";
+  }
+  if (found.state === "cancelled") return "cancelled";
+  const live = liveJob(context, job.id);
+  // A bulk cancel ends its jobs over several batches.
+  if (live?.stopping && live.ended === "") throw changing("is being cancelled");
+  return live && (await waitsForOtherTime(context, live, member)) ? "time" : undefined;
+}
+
+/** A deploy may have changed where the task takes its tenant from, so one rule is applied to both inputs. */
+async function isOfTenant(context: ApiContext, job: KnownJob, member: Member): Promise<boolean> {
+  const { task, tenant, keysFrom } = job.spec;
+  const defined = context.master.loop.peek(({ definitions }) => definitions.get(task)?.task);
+  const source = keysFrom?.tenant ?? defined?.keysFrom?.tenant;
+  const asked = member.own?.tenant ?? (source && tenantIn(source, jsonOf(member)));
+  if (tenant !== undefined || !source) return asked === tenant;
+  const stored = await jsonIn(context, (await lineOf(context, job)) ?? "");
+  return asked === tenantIn(source, stored ?? "");
+}
+
+function tenantIn(tenant: KeySource, json: string): string | undefined {
+  const keys = keysOfInput({ task: "", keysFrom: { tenant } }, json);
+  return "message" in keys ? undefined : keys.tenant;
+}
+
+/**
+ * The SDK of a stored bundle, or of a worker of 0.11.0, sends an enqueue again in every replay, and has no seed that
+ * shows it. So a repeated attempt of a function gets any job that an earlier one may have created.
+ */
+function mayBeOwnUnseeded(
+  { master }: ApiContext,
+  { number }: KnownJob,
+  { cause }: Member,
+  pass: PassAttempt | undefined,
+): boolean {
+  if (!pass || cause !== undefined) return false;
+  const sender = master.loop.peek(({ jobs }) => jobs.get(pass.job)?.spec);
+  if (!sender || sender.code.kind === "command") return false;
+  return sender.retryOf !== null || (pass.attempt > 1 && number > pass.job);
+}
+
+/** A time matters only until the job starts. A retry and a debounce set it themselves. */
+async function waitsForOtherTime(context: ApiContext, job: Job, member: Member) {
+  const { atWall, calledWall, isDelay } = member;
+  const { id, spec, createdWall } = job;
+  if (atWall === undefined || job.startedWall !== 0 || job.ended !== "") return false;
+  if (spec.retryOf !== null || spec.delayMaxMs !== undefined) return false;
+  const time = { atWall, calledWall, isDelay };
+  // A transaction may commit any time after its call.
+  const lateMs = spec.by === outboxName ? Infinity : undefined;
+  if (isTimeOf(job, time, lateMs)) return false;
+  // The job may have been moved. Until it ends, the archive has it as it was created.
+  const created = await archivedJob(context, id);
+  if (!created || created.ended !== null) return false;
+  return !isTimeOf({ createdWall, delayMs: created.spec.delayMs }, time, lateMs);
+}
+
+/** Returns the oldest job of a chain of retries that is still retained. */
+async function firstRunOf(context: ApiContext, job: KnownJob): Promise<KnownJob> {
+  const { retryOf } = job.spec;
+  const before = retryOf && (liveJob(context, retryOf) ?? (await archivedJob(context, retryOf)));
+  return before ? firstRunOf(context, before) : job;
+}
+
+/** The state drops the input when the job ends. Returns undefined if the archive lacks it too. */
+async function lineOf(context: ApiContext, { id, number }: KnownJob): Promise<string | undefined> {
+  const live = liveJob(context, id);
+  const line =
+    (live && inputsOf(live, 0)) ?? (await context.master.archive.inputs(number, 0, 1)).bytes;
+  return line.length > 0 ? utf8.decode(line) : undefined;
+}
+
+function jsonOf({ input: { large, part } }: Member): string {
+  return utf8.decode(large?.bytes ?? part.bytes);
+}
+
+function liveJob({ master }: ApiContext, id: string): Job | undefined {
+  return master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0));
+}
+
+async function archivedJob({ master }: ApiContext, id: string): Promise<JobJson | undefined> {
+  const [row] = await master.archive.job(id);
+  return row && decodeJob(row.json);
+}
+
+export function changing(what: string): SkeinError {
+  const message = `The job with this id ${what}. Retry the request.`;
+  return new SkeinError("stalled", message, { retryAfter: 0 });
+}
