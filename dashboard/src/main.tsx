@@ -1,12 +1,11 @@
 // The dashboard's entry point. Read next: routes.tsx, api/queries.ts, shell/shell.tsx.
 
-import { QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";
+import { QueryClient, QueryClientProvider } from "@tanstack/react-query";
 import { RouterProvider } from "@tanstack/react-router";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
-import { isUnauthorized } from "./api/client.ts";
 import { noteLoggedOut } from "./api/logged-out.ts";
-import { onLogin, reopen } from "./api/session.ts";
+import { onSessionChange, reopen } from "./api/session.ts";
 import { router } from "./routes.tsx";
 import { applyTheme, currentTheme } from "./shell/theme.ts";
 import "./style/base.css";
@@ -23,16 +22,17 @@ import "./style/apps.css";
 
 applyTheme(currentTheme());
 // The new session may be another person's, with another role.
-onLogin(reopen);
+onSessionChange((isLoggedIn) =>
+  isLoggedIn ? reopen() : noteLoggedOut({ why: "You have logged out in another tab." }),
+);
 
 const queries = new QueryClient({
-  queryCache: new QueryCache({
-    onError: (error) => {
-      if (isUnauthorized(error)) noteLoggedOut();
-    },
-  }),
-  // The client already retries and fails over.
-  defaultOptions: { queries: { retry: false, staleTime: 500, refetchOnWindowFocus: true } },
+  defaultOptions: {
+    // The client already retries and fails over.
+    queries: { retry: false, staleTime: 500, refetchOnWindowFocus: true, networkMode: "always" },
+    // By default, an action of an offline browser would wait in silence, and take effect whenever it is online again.
+    mutations: { networkMode: "always" },
+  },
 });
 
 const root = document.querySelector("#root");

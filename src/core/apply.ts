@@ -12,6 +12,7 @@ import { applyKeysForgotten } from "./jobs/keys.ts";
 import { applyLeading } from "./masters/lead.ts";
 import { applyWorkerLost } from "./workers/lose-worker.ts";
 import { applyMoved } from "./masters/move-journal.ts";
+import { applySessionEnded } from "./tokens/ended-sessions.ts";
 import { applyStorageSeen } from "./masters/storage.ts";
 import { applyNameSet } from "./data/names.ts";
 import { applyForgotten, applyKeptLonger, applyPayloadsFreed } from "./data/payloads.ts";
@@ -162,6 +163,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyTokenMade(state, entry, effects);
     case "tokenEnded":
       return applyTokenEnded(state, entry, effects);
+    case "sessionEnded":
+      return applySessionEnded(state, entry);
     case "keyed":
       return applyKeyed(state, entry, effects);
     case "asked":

@@ -357,6 +357,8 @@ function describeRest(state: State): string {
     ...(state.pin === null ? [] : [state.pin]),
     ...(state.moved === null ? [] : [state.moved.cluster, state.moved.prefix, state.moved.index]),
     ...Object.entries(state.storage ?? {}),
+    ...state.endedSessions.byId,
+    ...(state.endedSessions.throughWall === 0 ? [] : [state.endedSessions.throughWall]),
     ...storedPaces(state),
     ...(state.deleting.size === 0 ? [] : [["deleting", ...state.deleting]]),
     ...state.keyPauses,

@@ -40,6 +40,7 @@ import type { AttemptFacts } from "../protocol/outcome-block.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
 import type { WorkerProbed } from "./retries/records.ts";
 import type { LossNarrowed } from "./losses/loss.ts";
+import type { SessionEnded } from "./tokens/session-table.ts";
 import type { ParkingEntry } from "./parking/parking.ts";
 
 export type { RequestKey };
@@ -626,6 +627,7 @@ export type Entry =
   | AttemptOverdue
   | TokenMade
   | TokenEnded
+  | SessionEnded
   | Keyed
   | Asked
   | Moved

@@ -43,6 +43,7 @@ import type { CancelJobRequest, CancelTaskRequest } from "./jobs/stop.ts";
 import { close, part } from "./jobs/create.ts";
 import type { CloseRequest, PartRequest, SubmitRequest } from "./jobs/create.ts";
 import { checkToken } from "./tokens/token-table.ts";
+import { endSession, type EndSessionRequest } from "./tokens/ended-sessions.ts";
 import { endTokens, join, makeToken } from "./tokens/tokens.ts";
 import type { EndTokensRequest, JoinRequest, MakeTokenRequest } from "./tokens/tokens.ts";
 import { drain, workerNews, type DrainRequest, type WorkerNewsRequest } from "./workers/worker.ts";
@@ -139,6 +140,7 @@ type Command =
   | MakeTokenRequest
   | JoinRequest
   | EndTokensRequest
+  | EndSessionRequest
   | SetKeyRequest
   | MoveJournalRequest
   | VouchForStorageRequest
@@ -238,6 +240,7 @@ export interface Answers {
   readonly makeToken: ReturnType<typeof makeToken>;
   readonly join: ReturnType<typeof join>;
   readonly endTokens: ReturnType<typeof endTokens>;
+  readonly endSession: Answer;
   readonly setKey: Answer;
   readonly moveJournal: Answer;
   readonly vouchForStorage: Answer;
@@ -339,6 +342,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return join(turn, request);
     case "endTokens":
       return endTokens(turn, request);
+    case "endSession":
+      return endSession(turn, request);
     case "setKey":
       return setKey(turn, request);
     case "vouchForStorage":

@@ -26,6 +26,7 @@ import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
 import type { Losses } from "./losses/loss.ts";
 import type { Parking, ParkingIndex } from "./parking/parking.ts";
+import type { EndedSessions } from "./tokens/session-table.ts";
 
 export interface State {
   readonly journalId: string;
@@ -44,6 +45,7 @@ export interface State {
   readonly masters: Map<string, MasterRecord>;
   /** Tokens and invitations by the hash of their secret, oldest first. It includes those that have ended. */
   readonly tokens: Map<string, Token>;
+  readonly endedSessions: EndedSessions;
   /** The pin of the cluster's key, once a leader has listened for other machines. */
   pin: string | null;
   /** Where the journal has moved to, and the index of the batch that says so. */
@@ -794,6 +796,7 @@ export function createState(journalId: string): State {
     elections: [],
     masters: new Map(),
     tokens: new Map(),
+    endedSessions: { byId: new Map(), throughWall: 0 },
     pin: null,
     moved: null,
     storage: null,

@@ -404,7 +404,7 @@ export interface ErrorDetails {
   readonly files?: readonly CommandFile[];
   /** With `key_reused`: the layers of that job's environment. */
   readonly layers?: readonly Layer[];
-  /** With `unauthorized`: the token was revoked or has expired, so retrying will not help. */
+  /** The token, session or login was revoked or has expired, so retrying will not help. */
   readonly ended?: true;
   /** With `unreachable`: the connection was closed, so retrying will not help. */
   readonly closed?: true;

@@ -21,6 +21,8 @@ export const overviewSchema = z.object({
   term: z.int(),
   /** The master that responded. */
   master: z.string(),
+  /** Another master leads, and only that one can judge the cluster's health. */
+  standby: z.literal(true).optional(),
   /** Tasks finished per second, over the last five seconds. */
   rates: z.object({ succeeded: z.number(), failed: z.number() }),
   tasks: z.object({ waiting: z.int(), assigned: z.int() }),

@@ -143,10 +143,19 @@ export async function paste(page: Page, text: string): Promise<void> {
   await page.getByRole("button", { name: "Log in" }).click();
 }
 
-export function launchBrowser(): Promise<Browser> {
+/** The headers with which anybody could use the page's session. */
+export async function sessionOf(page: Page): Promise<Record<string, string>> {
+  const cookies = await page.context().cookies();
+  return {
+    cookie: cookies.map(({ name, value }) => `${name}=${value}`).join("; "),
+    "skein-page": (await page.evaluate(() => localStorage.getItem("skein-page-key"))) ?? "",
+  };
+}
+
+export function launchBrowser(...args: string[]): Promise<Browser> {
   return chromium.launch({
     executablePath: findLightChromium() ?? "",
-    args: ["--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu"],
+    args: ["--no-sandbox", "--disable-dev-shm-usage", "--disable-gpu", ...args],
   });
 }
 

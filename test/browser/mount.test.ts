@@ -118,7 +118,7 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
     },
   );
 
-  test("polls a running job's log, and says when the login has expired", async () => {
+  test("polls a running job's log", async () => {
     const body = JSON.stringify({ jobs: [{ task: "express-count", id: "1" }] });
     await dashboard.client.request({ method: "POST", path: "/v1/enqueue", body });
     const { id } = await dashboard.client.namedJob("express-count", "1");
@@ -134,10 +134,35 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
     expect(all).toEqual(all.map((_, at) => `line ${at + 1}`));
     expect(await page.locator(".log").getByRole("note").count()).toBe(0);
     expect(await dashboard.complained()).toEqual([]);
-
-    await page.context().clearCookies();
-    await page.getByText("your login has expired").waitFor();
   });
+
+  test.for(frameworks)(
+    "in %s, a page whose login has ended says so, and continues after the next login",
+    async (framework) => {
+      const page = await open(framework, "/admin/jobs?filter=tenant:globex");
+      await rowsOf(page).getByRole("link").first().click();
+      const retry = page.getByRole("button", { name: "Retry 1 task" });
+      await retry.waitFor();
+      const url = origins.get(framework) ?? "";
+      const become = (value: string) =>
+        page.context().addCookies([{ name: "session", value, url }]);
+      const banner = page.getByRole("button", { name: "Reload to log in" });
+      // The application's middleware redirects the first, and `authorize` refuses the second.
+      for (const session of ["expired", "guest"]) {
+        await become(session);
+        await banner.waitFor();
+        await retry.click();
+        await page
+          .getByRole("alert")
+          .getByText("your login has probably ended. Log in again, and reload the page.")
+          .waitFor();
+        await become("admin");
+        await banner.waitFor({ state: "detached" });
+      }
+      expect(await page.getByText("Retry of").count()).toBe(0);
+      await dashboard.complained();
+    },
+  );
 
   test("shows the hint of a job's error, of a step's error and of a refusal", async () => {
     const page = await open("express", "/admin/jobs?filter=tenant:globex");

@@ -111,14 +111,19 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
         "main button:not(.copy, .chip, [role=tab]), main [type=checkbox]",
       );
       for (const text of await offered.allInnerTexts()) buttons.add(text);
-      const urls = asked.slice(before).map(String);
+      const urls = asked
+        .slice(before)
+        .filter(({ pathname }) => pathname !== "/v1/masters")
+        .map(String);
       repeated.push(...urls.filter((url, at) => url.includes("/v1/") && urls.indexOf(url) < at));
     }
     const calls = asked.filter(({ pathname }) => pathname.startsWith("/v1/"));
     const ofNow = calls.filter(({ searchParams }) => searchParams.get("at") !== night.at);
     expect(calls.length - ofNow.length).toBeGreaterThan(20);
-    // Who is logged in is decided now.
-    expect([...new Set(ofNow.map(({ pathname }) => pathname))]).toEqual(["/v1/whoami"]);
+    // Who is logged in, and which masters the page can fail over to, is decided now. Only the latter is polled.
+    expect(new Set(ofNow.map(({ pathname }) => pathname))).toEqual(
+      new Set(["/v1/whoami", "/v1/masters"]),
+    );
     expect(repeated).toEqual([]);
     // The last one is the dialog's button for closing.
     expect([...buttons]).toEqual(["What did it wait for?", "dailies", ""]);
@@ -199,7 +204,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     const alert = page.getByRole("alert");
     await go(page, "/workers?at=2020-01-01T00:00:00Z");
     await alert.getByText(/history on .* begins/).waitFor();
-    await alert.getByText("Specify a later time").waitFor();
+    await alert.getByText("Choose a later time, or open the dashboard of another master").waitFor();
     await go(page, then(`/jobs/${night.later}`));
     await alert.getByText("after the requested time").waitFor();
     await follow(page, "Show the current state");

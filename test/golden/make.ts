@@ -115,6 +115,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "queueSet", v: 4, ...kept, settings: { ...settings, stallAfterMs: 120_000 } });
   tellOfHosted(state, (turn) => made.push(encodeTurn(made.at(-1) ?? last, turn)));
   add(term, { kind: "storageSeen", v: 1, identity: { inode: "4243540", birth: "1799177226676" } });
+  add(term, { kind: "sessionEnded", v: 1, id: "q0fX", untilWall: state.wall + 9, throughWall: 1 });
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });
   add(term, { kind: "resigned", v: 1, to: "m2", digest: digestOf(state) });

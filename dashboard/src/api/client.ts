@@ -15,15 +15,13 @@ import { isSecure, mayUse, sessionHeader } from "./roaming.ts";
 const sendToMaster: Transport = async (request) => {
   const header = await sessionHeader(request.url);
   const response = await onlyFromMaster(await pageTransport(() => header)(request));
-  // The client takes a 401 from a master that it has learned for a wrong address, and would not report it.
+  // The client would take a 401 from a learned master for a wrong address. But only this cluster lets the page read one.
   const refusal = response.status === 401 ? errorIn(response, await response.text()) : undefined;
-  if (refusal?.details.ended) noteLoggedOut(refusal.message);
+  if (refusal) noteLoggedOut({ why: refusal.details.ended && refusal.message });
   return response;
 };
 
-const send: Transport = isMounted
-  ? async (request) => onlyFromMaster(await mountedTransport(request))
-  : sendToMaster;
+const send = isMounted ? mountedTransport : sendToMaster;
 
 /** A transport that records which master responds and what time its clock shows. */
 const watched: Transport = async (request) => {
@@ -32,7 +30,7 @@ const watched: Transport = async (request) => {
     const response = await send(request);
     const index = response.header("skein-index");
     noteDate(response.header("date"), asked, Date.now());
-    // The application itself responds if the login has expired, or the masters are down.
+    // The application itself responds if the masters are down.
     if (isMounted && index === undefined) freshness.missed();
     else freshness.heard(new URL(request.url).host, Number(index) || 0);
     return response;

@@ -13,6 +13,8 @@ export interface Fresh {
   readonly tick: ClusterEventData["tick"] | undefined;
   /** When the masters stopped responding. Undefined while one responds. */
   readonly cutSince: number | undefined;
+  /** The application that has mounted the page no longer admits it. */
+  readonly isTurnedAway?: boolean;
 }
 
 let now: Fresh = { at: 0, master: "", index: 0, tick: undefined, cutSince: undefined };
@@ -36,7 +38,8 @@ export const freshness = {
     // Update the display at most twice a second.
     if (same && (ticks || heardAt - now.at < 500)) return;
     const at = ticks ? now.at : heardAt;
-    set({ ...now, at, master, index: Math.max(now.index, index), cutSince: undefined });
+    const reached = { cutSince: undefined, isTurnedAway: false };
+    set({ ...now, ...reached, at, master, index: Math.max(now.index, index) });
   },
   /** Records a tick, in which the master reports the age of its own state. */
   ticked: (tick: ClusterEventData["tick"]): void => {
@@ -46,6 +49,10 @@ export const freshness = {
   },
   missed: (): void => {
     if (now.cutSince === undefined) set({ ...now, cutSince: Date.now() });
+  },
+  turnedAway: (): void => {
+    if (!now.isTurnedAway)
+      set({ ...now, cutSince: now.cutSince ?? Date.now(), isTurnedAway: true });
   },
   /** Restarts the silence timer when a stream is opened. */
   listens: (): void => {

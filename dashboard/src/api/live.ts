@@ -14,7 +14,6 @@ import { eventTopics } from "../../../src/protocol/event.ts";
 import { client, isUnauthorized } from "./client.ts";
 import { freshness } from "./freshness.ts";
 import { isRefused, isHighChurn, refetchMsOfPages } from "./lists.ts";
-import { noteLoggedOut } from "./logged-out.ts";
 import { isMounted, mountedPollMs } from "./mount.ts";
 import { isPaused, subscribePaused } from "./pause.ts";
 
@@ -119,7 +118,7 @@ class Live {
         for await (const event of client.events({ topics: wanted, signal })) this.#take(event);
       } catch (error) {
         if (signal.aborted) return;
-        if (isUnauthorized(error)) return noteLoggedOut();
+        if (isUnauthorized(error)) return;
       }
       // oxlint-disable-next-line no-await-in-loop -- the same
       await new Promise((resolve) => setTimeout(resolve, reconnectMs));

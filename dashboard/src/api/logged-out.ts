@@ -1,18 +1,20 @@
-// Tracks whether a master has rejected this browser's session.
+// Tracks whether this browser's session is over.
 
-let loggedOut = false;
-let reason: string | undefined;
+export interface LoggedOut {
+  /** The master's sentence, if it has ended the session or its token. */
+  readonly why?: string | undefined;
+  /** The user has clicked Log out in this tab, which has yet to tell the cluster. */
+  readonly isLeaving?: true;
+}
+
+let state: LoggedOut | undefined;
 const listeners = new Set<() => void>();
 
-export const isLoggedOut = (): boolean => loggedOut;
+export const loggedOut = (): LoggedOut | undefined => state;
 
-/** The master's sentence, if the session's token has ended. */
-export const whyLoggedOut = (): string | undefined => reason;
-
-export function noteLoggedOut(why?: string): void {
-  if (loggedOut) return;
-  loggedOut = true;
-  reason = why;
+export function noteLoggedOut(how: LoggedOut = {}): void {
+  if (state) return;
+  state = how;
   for (const listener of listeners) listener();
 }
 

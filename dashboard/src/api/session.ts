@@ -1,6 +1,7 @@
 // The browser's session: a cookie that scripts cannot read, and a page key that only this origin can read.
 // See src/master/api/http/login.ts.
 
+import { loginPath, tunnelKeyPrefix } from "../../../src/protocol/access/browser-session.ts";
 import type { WhoamiView } from "../../../src/protocol/access/token-views.ts";
 import { parseToken } from "../../../src/protocol/access/token.ts";
 import { isSuccess, refusalIn, type Head } from "../../../src/protocol/responses.ts";
@@ -9,15 +10,23 @@ const keyName = "skein-page-key";
 const resendsMax = 30;
 const resendMsMax = 200;
 
+/** The key of the session that this tab is logging out. */
+let forgottenKey: string | undefined;
+
 export function pageKey(): string | undefined {
-  return localStorage.getItem(keyName) ?? undefined;
+  return forgottenKey ?? localStorage.getItem(keyName) ?? undefined;
+}
+
+/** Whether `skein ui` holds the session. */
+export function isTunnelled(): boolean {
+  return pageKey()?.startsWith(tunnelKeyPrefix) === true;
 }
 
 /** Redeems a one-time code. Throws the master's message if the code is invalid. */
 export async function logIn(code: string): Promise<void> {
   const headers = { "content-type": "application/json" };
   const request = { method: "POST", headers, body: JSON.stringify({ code }) };
-  localStorage.setItem(keyName, await keyIn(await send("/v1/login", request)));
+  localStorage.setItem(keyName, await keyIn(await send(loginPath, request)));
 }
 
 /** The routes of a login precede the auth check, so their responses have no Skein-Index, and only the key identifies them. */
@@ -106,15 +115,15 @@ export function reopen(): void {
   else location.reload();
 }
 
-/** Calls the listener when another tab logs in. All tabs share one session. */
-export function onLogin(listener: () => void): void {
+/** Calls the listener when another tab logs in or out. All tabs share one session. */
+export function onSessionChange(listener: (isLoggedIn: boolean) => void): void {
   addEventListener("storage", ({ key, newValue }) => {
-    if (key === keyName && newValue !== null) listener();
+    if (key === keyName) listener(newValue !== null);
   });
 }
 
-export async function logOut(): Promise<void> {
+/** The first half of a logout, which needs no master. The cookie opens nothing without the key. */
+export function forgetSession(): void {
+  forgottenKey = pageKey();
   localStorage.removeItem(keyName);
-  // This page's master may be dead. Its cookie then stays, but opens nothing without the key.
-  await fetch("/v1/logout", { method: "POST", signal: AbortSignal.timeout(3_000) }).catch(() => {});
 }

@@ -32,6 +32,7 @@ const teamKinds = { ...kinds, Audit: kindsOf("user.", "token.") };
 
 export function Events() {
   const { filter = "" } = useSearch({ from: "/events" });
+  const navigate = useNavigate();
   const events = useEvents(filter);
   const { rows, total, more } = usePages(events, idOf);
   const isTeam =
@@ -66,7 +67,7 @@ export function Events() {
           wraps
           onOpen={(event) => {
             const to = linkOf(event);
-            if (to !== undefined) location.assign(to);
+            if (to !== undefined) void navigate({ to });
           }}
           more={more}
           total={total}

@@ -2,8 +2,9 @@
 // token instead if the cluster has tokens for people.
 
 import { useQuery } from "@tanstack/react-query";
-import { useEffect, useState } from "react";
+import { useEffect, useState, type ReactNode } from "react";
 import { logIn, logInWithToken, reopen, takesTokens } from "../api/session.ts";
+import { LiveAddress } from "../ui/live-address.tsx";
 import { Command, messageOf } from "../ui/parts.tsx";
 
 export function Login() {
@@ -32,12 +33,18 @@ export function Login() {
   return <LoginNeeded why={trouble} />;
 }
 
-export function LoginNeeded({ why }: { readonly why?: string | undefined }) {
+export function LoginNeeded(props: {
+  readonly why?: string | undefined;
+  readonly children?: ReactNode;
+}) {
+  const { why, children } = props;
   const hasTokens = useQuery({ queryKey: ["takes tokens"], queryFn: takesTokens }).data === true;
   return (
     <main className="door" id="main">
       <h1>Skein</h1>
-      <p>{why ?? "This browser is not logged in to this master, or its session has expired."}</p>
+      <p>{why ?? "This browser is not logged in to this master, or its session has ended."}</p>
+      {children}
+      <LiveAddress />
       <p>On a machine that has {hasTokens ? "joined the cluster" : "the cluster’s token"}, run:</p>
       <p>
         <Command text="skein ui" />

@@ -11,14 +11,17 @@ import { useMoment } from "../api/moment.ts";
 import { isMounted, mountMode } from "../api/mount.ts";
 import { isPaused, setPaused, subscribePaused } from "../api/pause.ts";
 import { useMasters, useOverview, useStatusAt } from "../api/queries.ts";
-import { isLoggedOut, subscribeLogin, whyLoggedOut } from "../api/logged-out.ts";
-import { logOut } from "../api/session.ts";
+import { loggedOut, noteLoggedOut, subscribeLogin } from "../api/logged-out.ts";
+import { forgetSession } from "../api/session.ts";
 import { ActionProvider } from "../screens/actions/action-dialog.tsx";
 import { LoginNeeded } from "../screens/login.tsx";
+import { Logout } from "../screens/logout.tsx";
 import { Icon, type IconName } from "../ui/icons.tsx";
+import { LiveAddress } from "../ui/live-address.tsx";
 import { useNow } from "../ui/parts.tsx";
 import { CliDialog, CliProvider } from "../ui/cli.tsx";
 import { AsOfField } from "./as-of-field.tsx";
+import { Banner } from "./banners.tsx";
 import { HelpDialog } from "./help.tsx";
 import { keysAreOn, turnKeys, useKeys } from "./keys.ts";
 import { MomentProvider, PastBand, Screen } from "./past.tsx";
@@ -41,10 +44,10 @@ const places: readonly { to: string; name: string; icon: IconName; key: string }
 ];
 
 export function Shell() {
-  const loggedOut = useSyncExternalStore(subscribeLogin, isLoggedOut);
+  const out = useSyncExternalStore(subscribeLogin, loggedOut);
   const path = useRouterState({ select: (state) => state.location.pathname });
   if (path === "/login") return <Outlet />;
-  if (loggedOut) return <LoginNeeded why={whyLoggedOut()} />;
+  if (out) return out.isLeaving ? <Logout /> : <LoginNeeded why={out.why} />;
   return (
     <CliProvider>
       <MomentProvider>
@@ -82,6 +85,7 @@ function Frame() {
   return (
     <div className="frame">
       {isPast ? null : <Following />}
+      <InTouch isPast={isPast} />
       <a className="skip" href="#main">
         Skip to content
       </a>
@@ -102,6 +106,7 @@ function Frame() {
       </header>
       <div role="status" aria-live="polite" className="banners">
         {moment ? <PastBand moment={moment} /> : <Banner paused={paused} />}
+        <LiveAddress className="banner calm" />
       </div>
       <main id="main" tabIndex={-1}>
         <Screen />
@@ -152,8 +157,15 @@ function MountedFrame() {
 /** Follows the present for as long as it is mounted. */
 function Following() {
   useLive();
-  // Learn the other masters now, so that the client can fail over if this one dies.
-  useMasters();
+  return null;
+}
+
+/**
+ * Learns the other masters, so that the client can fail over if this one dies. A past view has no stream, so only
+ * these requests tell it that its session has ended.
+ */
+function InTouch({ isPast }: { readonly isPast: boolean }) {
+  useMasters({ inBackground: isPast });
   return null;
 }
 
@@ -172,13 +184,14 @@ function Account() {
           <bdi>{person.name}</bdi> <span className="dim">{person.role}</span>
         </span>
       ) : null}
-      <Tool
-        icon="out"
-        label="Log out"
-        onClick={() => void logOut().then(() => location.reload())}
-      />
+      <Tool icon="out" label="Log out" onClick={logOut} />
     </>
   );
+}
+
+function logOut(): void {
+  forgetSession();
+  noteLoggedOut({ isLeaving: true });
 }
 
 function Tool(props: {
@@ -279,33 +292,5 @@ function Freshness({ paused }: { readonly paused: boolean }) {
     <span className={`fresh ${paused || isStale ? "stale" : ""}`} title={title}>
       {word}
     </span>
-  );
-}
-
-/** A shorter outage gets no banner. */
-const bannerAfterMs = 2_500;
-
-function Banner({ paused }: { readonly paused: boolean }) {
-  const { cutSince, at } = useSyncExternalStore(freshness.subscribe, freshness.get);
-  const now = useNow();
-  const isCut = cutSince !== undefined && now - cutSince > bannerAfterMs;
-  return (
-    <>
-      {isCut ? (
-        <p className="banner">
-          <b>No master is reachable{isMounted ? ", or your login has expired" : ""}.</b>{" "}
-          {at === 0 ? "" : `What you see is ${duration(Math.max(0, now - at))} old. `}
-          The cluster may still be running. This page keeps retrying.
-        </p>
-      ) : null}
-      {paused && !isCut ? (
-        <p className="banner calm">
-          <b>Paused.</b> This page is not updating.{" "}
-          <button type="button" onClick={() => setPaused(false)}>
-            Resume
-          </button>
-        </p>
-      ) : null}
-    </>
   );
 }

@@ -9,6 +9,7 @@ import { age, count, shortId } from "../../../src/protocol/text.ts";
 import { visibleText } from "../../../src/protocol/visible-text.ts";
 import { toNow, useIsPast, useShownTime } from "../api/moment.ts";
 import { pastKey } from "../api/reads.ts";
+import { adviceOn } from "./advice.ts";
 import { exactTime, localTimes } from "./format.ts";
 import { Icon } from "./icons.tsx";
 
@@ -169,9 +170,9 @@ export function Empty({ why, children }: { readonly why: string; readonly childr
   );
 }
 
-/** The text of any error of the page. It includes the hint, which often is the only part that says what to do. */
+/** The text of any error of the page. It includes the advice, which often is the only part that says what to do. */
 export function messageOf(error: unknown): string {
-  if (error instanceof SkeinError && error.hint) return `${error.message} ${error.hint}`;
+  if (error instanceof SkeinError) return `${error.message} ${adviceOn(error)}`.trim();
   return error instanceof Error ? error.message : String(error);
 }
 

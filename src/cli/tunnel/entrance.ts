@@ -6,13 +6,13 @@
 
 import { createClient } from "../../client/client.ts";
 import type { Client } from "../../client/index.ts";
-import { openTunnel } from "../../lib/port/tunnel.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { withSkeinCode } from "../../protocol/errors.ts";
 import { reach } from "../../sdk/reach.ts";
 import { clientOf, type Cluster } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { openBrowserTunnel } from "./browser-tunnel.ts";
 import { LeaderWatch, sharedController } from "./leader-watch.ts";
 
 export interface DashboardAccess extends AsyncDisposable {
@@ -81,7 +81,9 @@ async function tunnelEntrance(cluster: Cluster, port: number, cli: Cli): Promise
   await leader.look(stop.signal);
   // Only the master that made a code knows it.
   const { code, expires } = await at(leader.address).loginCode();
-  const tunnel = await openTunnel({ port, dialer, leader, connectionsMax }).catch(withSkeinCode);
+  const tunnel = await openBrowserTunnel({ port, dialer, leader, connectionsMax }).catch(
+    withSkeinCode,
+  );
   session.origin = tunnel.origin;
   session.token = follower?.access.token;
   const following = leader.run(stop.signal);

@@ -1,5 +1,5 @@
-// Tracks which master the tunnel leads to. The tunnel does not read what it carries, and a host that loses
-// power closes no connection. So this asks `GET /leaderz` every second, which needs no token.
+// Tracks which master the tunnel leads to. A host that loses power closes no connection, so this
+// asks `GET /leaderz` every second, which needs no token.
 //
 // - The watch leaves a master only for one that answers. A slow network therefore cuts nothing.
 // - While no master leads, any master that answers will do, because it can show what is wrong.

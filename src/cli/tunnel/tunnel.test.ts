@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import { startMaster } from "../../master/master.ts";
 import type { RunningMaster } from "../../master/running-master.ts";
@@ -40,25 +40,21 @@ test("the tunnel adds no token, gives the session the user's role, and ends with
   expect(await ui.exited).toBe(0);
 });
 
-// A known fault. The page keeps sending its session to the port, which anybody on the machine may bind next.
-describe("after Ctrl-C", () => {
-  let whoami: unknown;
+// The page keeps sending its session to the port, which anybody on the machine may bind next.
+test("the session has ended with its tunnel, and never worked outside it", async () => {
+  const env = await envOf("viewer");
+  const stopped = await openUi(env);
+  const direct = `http://127.0.0.1:${new URL(first.url).port}/v1/whoami`;
+  expect(await stopped.get(direct)).toMatchObject({ status: 401 });
+  await stopped[Symbol.asyncDispose]();
+  await using next = await openUi(env);
+  expect(await next.get("/v1/whoami", stopped.session)).toMatchObject({ status: 401 });
+});
 
-  beforeEach(async () => {
-    const env = await envOf("viewer");
-    const stopped = await openUi(env);
-    await stopped[Symbol.asyncDispose]();
-    await using next = await openUi(env);
-    whoami = await next.get("/v1/whoami", stopped.session);
-  });
-
-  test("the page's session still has the user's role", () => {
-    expect(whoami).toMatchObject({ name: "ana", role: "viewer" });
-  });
-
-  test.fails("the session has ended with its tunnel", () => {
-    expect(whoami).toMatchObject({ status: 401 });
-  });
+test("a logout through the tunnel ends the session", async () => {
+  await using ui = await openUi(await envOf("viewer"));
+  await fetch(new URL("/v1/logout", ui.link), { method: "POST", headers: ui.session });
+  expect(await ui.get("/v1/whoami")).toMatchObject({ status: 401, ended: true });
 });
 
 test("with several masters on this machine, the tunnel follows the leader and says when none is left", async () => {
@@ -73,6 +69,21 @@ test("with several masters on this machine, the tunnel follows the leader and sa
   await expect.poll(() => ui.get("/v1/masters?strong=true")).toHaveProperty("items");
   await Promise.all([first, second].map(stop));
   await expect.poll(() => ui.io.text.stderr).toContain("No master is reachable");
+});
+
+test("a standby passes a logout on, because its page may be unable to use another master", async () => {
+  const second = await start("m2");
+  await expect
+    .poll(async () => (await run("master list", { env: here })).stdout)
+    .toContain("standing by");
+  const at = (master: RunningMaster, path: string) =>
+    `http://127.0.0.1:${new URL(master.url).port}${path}`;
+  const headers = { authorization: `Bearer ${first.token}` };
+  const made = await fetch(at(second, "/v1/login-codes"), { method: "POST", headers });
+  const session = await logIn(new URL(((await made.json()) as { url: string }).url));
+  const logout = await fetch(at(second, "/v1/logout"), { method: "POST", headers: session });
+  const whoami = await fetch(at(first, "/v1/whoami"), { headers: session });
+  expect([logout.status, await whoami.json()]).toMatchObject([200, { ended: true }]);
 });
 
 test("a port that is taken and a worker's token are refused in words", async () => {
@@ -111,13 +122,7 @@ async function openUi(env: Record<string, string>) {
   await expect.poll(() => io.pieces.length).toBeGreaterThan(0);
   expect(io.text.stdout, io.text.stderr).toContain("tunnelTo");
   const link = new URL((JSON.parse(io.text.stdout) as { url: string }).url);
-  const login = await fetch(new URL("/v1/login", link), {
-    method: "POST",
-    headers: { "content-type": "application/json", origin: link.origin },
-    body: JSON.stringify({ code: link.hash.slice(1) }),
-  });
-  const { key } = (await login.json()) as { key: string };
-  const session = { cookie: login.headers.get("set-cookie") ?? "", "skein-page": key };
+  const session = await logIn(link);
   return {
     io,
     link,
@@ -130,4 +135,14 @@ async function openUi(env: Record<string, string>) {
       await exited;
     },
   };
+}
+
+async function logIn(link: URL): Promise<Record<string, string>> {
+  const login = await fetch(new URL("/v1/login", link), {
+    method: "POST",
+    headers: { "content-type": "application/json", origin: link.origin },
+    body: JSON.stringify({ code: link.hash.slice(1) }),
+  });
+  const { key } = (await login.json()) as { key: string };
+  return { cookie: login.headers.get("set-cookie") ?? "", "skein-page": key };
 }

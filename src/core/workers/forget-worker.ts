@@ -63,7 +63,7 @@ export function forgetWorker(turn: Turn, request: ForgetWorkerRequest): Answer {
   if (!request.force && turn.blobs.holdsLast?.(worker.number)) {
     const { id } = worker.info;
     return refuse("conflict", `Worker ${id} may have the last copy of data that is still in use.`, {
-      hint: `Restart it. To discard that data instead: skein worker remove ${id} --force`,
+      hint: `Restart it. To discard that data instead, run \`skein worker remove ${id} --force\`.`,
     });
   }
   emit(turn, { kind: "workerForgotten", v: 1, worker: worker.number });

@@ -40,6 +40,12 @@ const word = /^[!#$%&'*+.^_`|~\w-]+$/;
 const target = /^\/[\x21-\xff]*$/;
 const fieldValue = /^[\t\x20-\x7e\x80-\xff]*$/;
 const methodsWithBody = new Set(["POST", "PUT", "PATCH"]);
+const ofOneHop = new Set(["connection", "keep-alive", "te", "transfer-encoding", "upgrade"]);
+
+/** The headers that a proxy passes on. */
+export function endToEnd(headers: HttpHeaders): HttpHeaders {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !ofOneHop.has(name)));
+}
 
 /** Returns text to be written as Latin-1. @throws InvalidRequest */
 export function encodeHead(request: HttpRequest, host: string): string {

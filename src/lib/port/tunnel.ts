@@ -1,12 +1,12 @@
 // A port on 127.0.0.1 whose connections are forwarded to the leader over TLS. It serves clients that can neither check a pin
-// nor find the leader: the browser of `skein ui`, and `curl` or `fetch` in a replica.
+// nor find the leader, such as `curl` or `fetch` in a replica.
 //
-// - The tunnel only carries bytes. It has no token, so it opens nothing to other users of this machine (D10).
+// - The tunnel only carries bytes. It has no token, so it opens nothing to other users of this machine.
 // - When another master leads, all connections are cut. Clients open new ones by themselves.
-// - A new connection waits for a master that answers, so a reload during a failover shows no error page.
+// - A new connection waits for a master that answers, so a short failover fails no client.
 
 import { once } from "node:events";
-import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Dialer } from "../tls/dialer.ts";
 import { endpointOf, handshakeRecord, whenConnected } from "../tls/opening.ts";
@@ -24,21 +24,25 @@ export interface TunnelOptions {
   /** It is read for each connection. `left` aborts when `address` changes. */
   readonly leader: { readonly address: string; readonly left: AbortSignal };
   readonly connectionsMax: number;
-  /** A connection that begins with TLS is forwarded unchanged, because a token with a pin travels in no other way. */
-  readonly passesTls?: boolean;
 }
 
-const waitMs = 10_000;
-const redialMs = 250;
+export const waitMs = 10_000;
+export const redialMs = 250;
 
-export async function openTunnel(options: TunnelOptions): Promise<Tunnel> {
+export function openTunnel(options: TunnelOptions): Promise<Tunnel> {
+  return listenAsTunnel(
+    createServer({ noDelay: true }, (near) => void carry(near, options)),
+    options,
+  );
+}
+
+export async function listenAsTunnel(server: Server, options: TunnelOptions): Promise<Tunnel> {
   const sockets = new Set<Socket>();
-  const server = createServer({ noDelay: true }, (near) => {
+  server.on("connection", (near) => {
     sockets.add(near);
     near.once("close", () => sockets.delete(near));
     // A client may reset a connection at any time, which closes the socket.
     near.on("error", () => {});
-    void carry(near, options);
   });
   server.maxConnections = options.connectionsMax;
   await once(server.listen(options.port, "127.0.0.1"), "listening").catch((cause: unknown) => {
@@ -57,9 +61,9 @@ export async function openTunnel(options: TunnelOptions): Promise<Tunnel> {
   };
 }
 
-async function carry(near: Socket, { dialer, leader, passesTls }: TunnelOptions): Promise<void> {
-  const isTls = passesTls === true && (await beginsWithTls(near));
-  const by = isTls ? { dial: dialBare } : dialer;
+async function carry(near: Socket, { dialer, leader }: TunnelOptions): Promise<void> {
+  // TLS is forwarded unchanged, because a token with a pin travels in no other way.
+  const by = (await beginsWithTls(near)) ? { dial: dialBare } : dialer;
   for (const endAt = performance.now() + waitMs; !near.destroyed && performance.now() < endAt;) {
     const { address, left } = leader;
     // The tunnel's owner notices a master that cannot be dialed, and finds another one.

@@ -3,6 +3,7 @@
 import type { IncomingMessage } from "node:http";
 import { hostname } from "node:os";
 import { present } from "../../core/invariants.ts";
+import type { SessionClaim } from "../../core/tokens/session-table.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model/cluster.ts";
@@ -18,6 +19,8 @@ export interface Bearer {
   readonly shared?: boolean;
   /** The CLI's derived token is not registered yet, so it cannot be revoked. */
   readonly isPending?: true;
+  /** Only a browser has this. */
+  readonly session?: SessionClaim;
   /** Only a pass has this. */
   readonly pass?: PassAttempt;
   /** The pass's task has ended, and its attempt is still finishing. */

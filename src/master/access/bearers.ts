@@ -5,6 +5,7 @@
 // - A token is unknown only after this master has read the journal to its end.
 
 import { actingName, tokenStatus } from "../../core/tokens/token-table.ts";
+import { isSessionEnded, type SessionClaim } from "../../core/tokens/session-table.ts";
 import type { Token } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { readState } from "../deciding/loop/propose.ts";
@@ -71,6 +72,10 @@ export class TokenAuthenticator {
     } as const;
     this.#durable.set(token, bearer);
     return bearer;
+  }
+
+  isLoggedOut(session: SessionClaim): boolean {
+    return this.#ports.loop.peek(({ endedSessions }) => isSessionEnded(endedSessions, session));
   }
 
   async #record(hash: string): Promise<Token | undefined> {

@@ -10,12 +10,14 @@
 
 import type { FastifyInstance } from "fastify";
 import type { RequestListener, Server } from "node:http";
+import { loginPath } from "../../protocol/access/browser-session.ts";
 import { SkeinError, type Problem } from "../../protocol/errors.ts";
 import { sessionPath } from "../../protocol/messages.ts";
 import { noRouteText } from "../../protocol/responses.ts";
 import { TokenAuthenticator } from "../access/bearers.ts";
 import { DerivedTokens } from "../access/derived-tokens.ts";
 import { DerivedRoute } from "./tokens/derived.ts";
+import { serveLogout } from "./tokens/logout.ts";
 import { IncompleteMessages } from "../access/sockets/incomplete-messages.ts";
 import { JournalEnd } from "../access/journal-end.ts";
 import { Passes } from "../access/passes.ts";
@@ -37,7 +39,7 @@ import type { ApiContext } from "./http/handler.ts";
 import { Receipts } from "./resends/receipts.ts";
 import { IdLocks } from "./http/id-locks.ts";
 import { Searches } from "./http/searches.ts";
-import { Login, loginPath } from "./http/login.ts";
+import { Login } from "./http/login.ts";
 import { serveMounted } from "./http/mounted.ts";
 import { noteRouted } from "./http/not-leading.ts";
 import { OpenRequests } from "./http/open-requests.ts";
@@ -84,7 +86,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const overview = new Overview(master, clock);
   const streams = new EventStreams(master, () => overview.brief());
   const watch = new ClientWatch({ master, clock });
-  const login = new Login({ token, clock, addresses: () => master.identity.addresses });
+  const login = loginOf(master);
   const others = () => otherOrigins(master);
   const journalEnd = new JournalEnd(master, clock);
   const derived = new DerivedTokens(token);
@@ -148,6 +150,11 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   };
 }
 
+function loginOf({ token, clock, identity, loop }: Master): Login {
+  const mayHaveOlderMasters = () => loop.peek(({ featureLevel }) => featureLevel < 12);
+  return new Login({ token, clock, addresses: () => identity.addresses, mayHaveOlderMasters });
+}
+
 function passesOf(master: Master, journalEnd: JournalEnd): Passes {
   const { token, loop, clock, troubles, journal } = master;
   const hasOutbox = journal.engine === "postgres";
@@ -189,10 +196,11 @@ interface RequestHooks {
 /** Checks Host and Origin, and serves the paths that need no token. Returns true if it responded. */
 function answerBeforeAuth(
   master: Master,
-  { forwarder, checkOrigin, answerProbe, login, claims, download, dashboard }: RequestHooks,
+  front: RequestHooks,
   newId: () => string,
   ...[request, response]: Parameters<RequestListener>
 ): boolean {
+  const { forwarder, checkOrigin, answerProbe, login, claims, download, dashboard } = front;
   forwarder.recognize(request);
   const outside = checkOrigin(request);
   if (outside) {
@@ -207,6 +215,7 @@ function answerBeforeAuth(
     forwarder.forward(response, () => login.serve(request, response, newId));
     return true;
   }
+  if (serveLogout(front.context, forwarder, newId, request, response)) return true;
   const claim = claims.claimOf(request);
   if (claim) {
     noteRouted(master, request);

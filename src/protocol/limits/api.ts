@@ -133,4 +133,9 @@ export const apiLimits = {
    * @user
    */
   loginMs: 7 * 24 * 3_600_000,
+  /**
+   * Maximum number of browser sessions that were logged out and have not expired yet. Every master holds them in memory.
+   * @reached The oldest is forgotten, and all sessions that began before it end.
+   */
+  endedSessionsMax: 5_000,
 } as const;

@@ -37,7 +37,7 @@ export class LeaderTunnel {
   async #listen(dialer: Dialer): Promise<string> {
     const { openTunnel } = await import("../../lib/port/tunnel.ts");
     const connectionsMax = limits.tunnelConnectionsMax;
-    const options = { port: 0, dialer, leader: this, connectionsMax, passesTls: true };
+    const options = { port: 0, dialer, leader: this, connectionsMax };
     return (await openTunnel(options)).origin;
   }
 }

@@ -1,7 +1,9 @@
-// A strict content security policy with a nonce, which is what Next.js recommends.
+// A redirect to the login, and a strict content security policy with a nonce, which is what Next.js recommends.
 import { NextResponse } from "next/server";
 
 export function proxy(request) {
+  if (request.headers.get("cookie") === "session=expired")
+    return NextResponse.redirect(new URL("/login", request.url));
   const nonce = btoa(crypto.randomUUID());
   const policy = [
     "default-src 'self'",

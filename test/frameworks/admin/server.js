@@ -7,11 +7,15 @@ import { serve } from "srvx/node";
 import { isAdmin, register, worker } from "./jobs.js";
 
 const readOnly = false;
+const isExpired = (cookie) => cookie === "session=expired";
 
 const servers = {
   async express() {
     const app = express().use(express.json());
     const authorize = (request) => isAdmin(request.get("cookie"));
+    app.use((request, response, next) =>
+      isExpired(request.get("cookie")) ? response.redirect("/login") : next(),
+    );
     // To the mount, this is a proxy that serves it under another path.
     app.use((request, _response, next) => {
       request.originalUrl = request.url = request.url.replace(/^\/behind\/a\/proxy/, "/viewer");
@@ -24,13 +28,16 @@ const servers = {
     return `http://127.0.0.1:${server.address().port}`;
   },
   fastify() {
-    const app = fastify();
+    const app = fastify().addHook("onRequest", (request, reply, next) =>
+      isExpired(request.headers.cookie) ? void reply.redirect("/login") : next(),
+    );
     const authorize = (request) => isAdmin(request.headers.cookie);
     app.register(worker.dashboard({ authorize, readOnly }).fastify, { prefix: "/admin/jobs" });
     return app.listen({ host: "127.0.0.1", port: 0 });
   },
   async hono() {
     const app = new Hono().use((c, next) => c.req.text().then(next));
+    app.use(async (c, next) => (isExpired(c.req.header("cookie")) ? c.redirect("/login") : next()));
     const authorize = (c) => isAdmin(c.req.header("cookie"));
     app.all("/admin/jobs/*", worker.dashboard({ authorize, readOnly }).hono);
     return (await serve({ fetch: app.fetch, hostname: "127.0.0.1", port: 0, silent: true }).ready())

@@ -11,6 +11,7 @@ import { iso } from "../../../lib/clock.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
+import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import {
   cpus,
@@ -100,6 +101,7 @@ function seen(master: Master, state: State, time: number, wall: number): Overvie
     index: state.index,
     term: state.term,
     master: master.identity.id,
+    ...(freshLeader(master) && { standby: true as const }),
     rates: master.series.rates(),
     tasks: inQueues(state),
     jobs: jobCounts(state),

@@ -8,7 +8,7 @@
 // 3. Every request, even a GET, needs a token or a browser session (both cookie and page key, see
 //    login.ts). Upgrades and new login codes always need a token.
 // 4. The only exceptions are the dashboard's files (dashboard.ts), Skein's package (package-download.ts), login
-//    (login.ts) and the one-word probes (probes.ts). They are matched by exact URL before anything is decoded,
+//    (login.ts), logout and the one-word probes (probes.ts). They are matched by exact URL before anything is decoded,
 //    so no other spelling of a route can pass as one of them. A signed claim replaces the token on one
 //    route (../tokens/derived.ts).
 // 5. A request for another database is refused before its token is checked, so a token that was revoked in a copy
@@ -21,6 +21,7 @@ import { timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { databaseHeader } from "../../../lib/http/request.ts";
 import { hashOfSecret } from "../../../lib/tls/certificate.ts";
+import { pageKeyHeader } from "../../../protocol/access/browser-session.ts";
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
 import { routes } from "../../../protocol/routes.ts";
@@ -38,7 +39,7 @@ import type { OwnDatabase } from "../../access/own-database.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { RefusalLog } from "../../access/refusal-log.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
-import { pageKeyHeader, type Login } from "./login.ts";
+import type { Login } from "./login.ts";
 import { checkForProxy, isProxied } from "./proxied.ts";
 import { closeAfter } from "./lingering-close.ts";
 
@@ -149,9 +150,9 @@ function hostname(host: string): string {
 }
 
 function checkOrigin(request: IncomingMessage, others: () => readonly string[]): Why | undefined {
-  const { origin, host = "", upgrade } = request.headers;
-  const own = origin === undefined || originHost(origin) === host.toLowerCase();
-  if (!own && upgrade === undefined && others().includes(origin)) return undefined;
+  const { origin, upgrade } = request.headers;
+  const own = !isCrossOrigin(request);
+  if (!own && upgrade === undefined && others().includes(String(origin))) return undefined;
   const site = request.headers["sec-fetch-site"];
   const unsafe = upgrade !== undefined || !safeMethods.has(request.method ?? "");
   if (own && !(unsafe && site === "cross-site")) return undefined;
@@ -159,19 +160,16 @@ function checkOrigin(request: IncomingMessage, others: () => readonly string[]):
   return { code: "forbidden_origin", message: `A web page from ${from} sent this request.` };
 }
 
-function originHost(origin: string): string | undefined {
-  return URL.canParse(origin) ? new URL(origin).host : undefined;
+export function isCrossOrigin({ headers: { origin, host = "" } }: IncomingMessage): boolean {
+  if (origin === undefined) return false;
+  return !URL.canParse(origin) || new URL(origin).host !== host.toLowerCase();
 }
 
 type Identified = Bearer | SkeinError | Promise<Bearer | SkeinError>;
 
 function identify(request: IncomingMessage, own: Uint8Array, options: AuthOptions): Identified {
-  const { authorization, upgrade } = request.headers;
-  if (!authorization) {
-    const session = upgrade === undefined ? options.login?.sessionOf(request) : undefined;
-    if (!session) return new SkeinError("unauthorized", "The request has no token.");
-    return session.hash === undefined ? ownBearer : byHash(request, session.hash, options);
-  }
+  const { authorization } = request.headers;
+  if (!authorization) return bySession(request, options);
   const text = tokenOf(authorization);
   // The token's length is not secret. Its characters are compared in constant time.
   const given = Buffer.from(text);
@@ -183,6 +181,20 @@ function identify(request: IncomingMessage, own: Uint8Array, options: AuthOption
   if (!pass) return byHash(request, hashOfSecret(secret), options);
   if (!passes) return unknownToken();
   return passes.known(secret, pass) ?? passes.find(secret, pass).catch(asRefusal);
+}
+
+function bySession(request: IncomingMessage, options: AuthOptions): Identified {
+  const isSocket = request.headers.upgrade !== undefined;
+  const session = isSocket ? undefined : options.login?.sessionOf(request);
+  if (!session) return new SkeinError("unauthorized", "The request has no token.");
+  const withSession = (found: Bearer | SkeinError) => {
+    if (found instanceof SkeinError) return found;
+    if (!options.bearers?.isLoggedOut(session)) return { ...found, session };
+    const hint = "Run `skein ui` to log in again.";
+    return new SkeinError("unauthorized", "This session was logged out.", { hint, ended: true });
+  };
+  const found = session.hash === undefined ? ownBearer : byHash(request, session.hash, options);
+  return found instanceof Promise ? found.then(withSession) : withSession(found);
 }
 
 /** The lookup is by hash, so its timing reveals nothing about a secret. */
@@ -209,14 +221,11 @@ export function tokenOf(authorization: string): string {
  * Sets the CORS headers for another master's dashboard. Returns true if it answered a preflight request. Call
  * this only after the origin check has verified the origin.
  */
-export function handleCors(
-  { method, headers }: IncomingMessage,
-  response: ServerResponse,
-): boolean {
-  const { origin, host = "" } = headers;
-  if (origin === undefined || originHost(origin) === host.toLowerCase()) return false;
+export function handleCors(request: IncomingMessage, response: ServerResponse): boolean {
+  if (!isCrossOrigin(request)) return false;
+  const { method, headers } = request;
   response.setHeader("vary", "origin");
-  response.setHeader("access-control-allow-origin", origin);
+  response.setHeader("access-control-allow-origin", String(headers.origin));
   response.setHeader("access-control-allow-credentials", "true");
   response.setHeader("access-control-expose-headers", exposed);
   if (method !== "OPTIONS" || headers["access-control-request-method"] === undefined) return false;

@@ -14,7 +14,7 @@ import { pipeline } from "node:stream";
 import { delay } from "../../../lib/abort.ts";
 import { onInterval } from "../../../lib/deadline.ts";
 import { HttpPool } from "../../../lib/http/pool.ts";
-import type { HttpHeaders } from "../../../lib/http/request.ts";
+import { endToEnd } from "../../../lib/http/request.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { idleMs } from "../../../protocol/headers/own-headers.ts";
@@ -30,7 +30,6 @@ import { UploadBody } from "./upload-body.ts";
 
 const forwardedHeader = "skein-forwarded";
 const portHeader = "skein-forwarded-port";
-const ofOneHop = new Set(["connection", "keep-alive", "te", "transfer-encoding", "upgrade"]);
 /** The leader's port must keep room for its workers. */
 const openMax = 1_024;
 /** The stream of a task may stay open for days, so streams must leave room for other requests. */
@@ -64,6 +63,10 @@ export class Forwarder {
   isForLeader(request: IncomingMessage): boolean {
     if (!isProxied(request) || !request.url?.startsWith("/v1/")) return false;
     if (isPublic(request)) return !holdsLease(this.#master);
+    return this.mayForward(request);
+  }
+
+  mayForward(request: IncomingMessage): boolean {
     return !this.#master.loop.leads && !this.#wasForwarded(request);
   }
 
@@ -159,8 +162,4 @@ export class Forwarder {
     closeAfter(response);
     sendRawProblem(response, new SkeinError("unreachable", message, { hint }), this.#newId());
   }
-}
-
-function endToEnd(headers: HttpHeaders): HttpHeaders {
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !ofOneHop.has(name)));
 }

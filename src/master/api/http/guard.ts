@@ -26,9 +26,8 @@ export function createRouter(app: FastifyInstance, requests: TokenRequests): Rou
       const bearer = bearerOf(request.raw);
       const refusal = checkAccess(bearer, access);
       // An invitation holds nothing open, and a repeated join comes with a spent one.
-      if (!refusal && bearer.party !== "master" && bearer.party !== "invitation") {
-        requests.add(bearer, reply.raw);
-      }
+      const mayEnd = bearer.session || (bearer.party !== "master" && bearer.party !== "invitation");
+      if (!refusal && mayEnd) requests.add(bearer, reply.raw);
       done(refusal);
     };
     const onRequest = options.onRequest ? [guard, options.onRequest] : guard;

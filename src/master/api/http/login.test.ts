@@ -161,10 +161,10 @@ describe("a session", () => {
     const { cookie, key } = made.open(made.newCode()) ?? { cookie: "", key: "" };
     const request = { headers: { cookie: cookie.split(";", 1)[0], "skein-page": key } };
     const elsewhere = new Login({ token, clock });
-    expect(elsewhere.sessionOf(request)).toEqual({ hash: undefined });
+    expect(elsewhere.sessionOf(request)).toMatchObject({ hash: undefined });
     expect(new Login({ token: `${token}x`, clock }).sessionOf(request)).toBeUndefined();
     clock.pass(limits.loginMs - 1);
-    expect(elsewhere.sessionOf(request)).toEqual({ hash: undefined });
+    expect(elsewhere.sessionOf(request)).toMatchObject({ hash: undefined });
     clock.pass(1);
     expect(elsewhere.sessionOf(request)).toBeUndefined();
   });
@@ -186,10 +186,28 @@ describe("a session", () => {
     expect(knocked?.status).toBe(401);
   });
 
-  test("ends in the browser that logs out", async () => {
-    const { status, headers } = await world.call("POST", "/v1/logout", { headers: none });
-    expect(status).toBe(204);
-    expect(headers["set-cookie"]?.[0]).toMatch(/=; Path=\/v1; Max-Age=0; /);
+  test("has a cookie of its own for each port, unless a master of 0.11.0 may have to read it", () => {
+    const namesAt = (mayHaveOlderMasters: () => boolean) => {
+      const door = new Login({ token, clock: fakeClock(), mayHaveOlderMasters });
+      const origins = [undefined, "http://127.0.0.1:7420", "http://127.0.0.1:7421"];
+      return new Set(origins.map((one) => door.open(door.newCode(), one)?.cookie.split("=")[0]));
+    };
+    expect([namesAt(() => false).size, namesAt(() => true).size]).toEqual([3, 1]);
+  });
+
+  test("loses its cookie at a logout, which a resend repeats, and a probe without a session does nothing", async () => {
+    const { setCookie: _, ...mine } = await session();
+    const logOut = (headers: object) =>
+      world.call("POST", "/v1/logout", { headers: { ...headers, origin: own() } });
+    expect((await logOut({ ...mine, "skein-page": "" })).status).toBe(204);
+    expect(await knock(mine)).toBe(200);
+    for (const { status, headers } of [await logOut(mine), await logOut(mine)]) {
+      expect(status).toBe(200);
+      expect(headers["set-cookie"]?.[0]).toMatch(
+        `${mine.cookie.split("=")[0]}=; Path=/v1; Max-Age=0; `,
+      );
+    }
+    expect(await knock(mine)).toBe(401);
   });
 });
 
@@ -206,7 +224,7 @@ describe("a session of a named token", () => {
 
   test("names that token on every master, and is void with another name or none", () => {
     const { elsewhere, headers } = opened();
-    expect(elsewhere.sessionOf({ headers })).toEqual({ hash });
+    expect(elsewhere.sessionOf({ headers })).toMatchObject({ hash });
     for (const instead of ["", `.${"cd".repeat(32)}`]) {
       const cookie = headers.cookie.replace(`.${hash}`, instead);
       expect(elsewhere.sessionOf({ headers: { ...headers, cookie } })).toBeUndefined();
@@ -216,7 +234,7 @@ describe("a session of a named token", () => {
   test("goes on at another host by a roaming key, from its own origin and until it expires", () => {
     const { clock, home, elsewhere, headers } = opened();
     const roaming = { origin, "skein-page": home.roamingKey({ headers }) ?? "" };
-    expect(elsewhere.sessionOf({ headers: roaming })).toEqual({ hash });
+    expect(elsewhere.sessionOf({ headers: roaming })).toMatchObject({ hash });
     for (const change of [
       { origin: "https://two.test" },
       { origin: undefined },
@@ -372,7 +390,7 @@ describe("a cookie header", () => {
       others,
       fc.constantFrom(";", "; "),
       (before, after, gap) => {
-        expect(sessionOf([...before, own, ...after].join(gap))).toEqual({ hash: "abc" });
+        expect(sessionOf([...before, own, ...after].join(gap))).toMatchObject({ hash: "abc" });
       },
     );
     fc.assert(property);

@@ -9,30 +9,27 @@
 // - The cookie alone grants nothing, because a browser sends it to every port of this host. The page key is
 //   kept in the page's storage, which belongs to one port. It travels in a header that forms, images and
 //   foreign pages cannot send.
-// - The cookie is HttpOnly and SameSite=Strict. It is named after the cluster, so clusters on one host do not
-//   log each other out. Any valid cookie of that name is accepted, so another program on this host cannot
-//   lock the user out by planting one.
+// - The cookie is HttpOnly and SameSite=Strict. It is named after the cluster and the page's port, so logins on
+//   one host do not replace each other. Any valid cookie of the cluster is accepted, so another program on this
+//   host cannot lock the user out by planting one.
 // - A page on https gets a Secure cookie. The page's origin decides that, and not the socket, because a tunnel
 //   or a proxy may lie between them.
 // - A cookie does not go to a master with another host name. So a page on https may exchange its cookie and key
 //   for a roaming key, which works alone. It works only from that page's origin, and ends with the session.
-// - A session cannot create codes or open sockets, so a browser cannot extend it. It ends when it expires, on
-//   `POST /v1/logout` (in that browser), or when the token changes.
+// - A session cannot create codes or open sockets, so a browser cannot extend it. It ends when it expires, when it is
+//   logged out (../tokens/logout.ts), or when the token changes.
 
 import { createHash, createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { SessionClaim } from "../../../core/tokens/session-table.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { dropOldest } from "../../../lib/drop-oldest.ts";
+import { loginPath, pageKeyHeader, roamingPath } from "../../../protocol/access/browser-session.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { sendRawProblem } from "./problems.ts";
 import { isProxied, isPublic, notForProxy } from "./proxied.ts";
 
-/** The header that carries the page key. */
-export const pageKeyHeader = "skein-page";
-export const loginPath = "/v1/login";
-const logoutPath = "/v1/logout";
-const roamingPath = "/v1/login/roaming";
 const bodyBytesMax = 1_024;
 
 export interface BrowserSession {
@@ -52,21 +49,26 @@ export interface LoginOptions {
   readonly clock: Clock;
   /** The addresses that this master advertises. Other masters accept pages only from these. */
   readonly addresses?: () => readonly string[];
+  /** A master of 0.11.0 ignores a cookie whose name has a port. */
+  readonly mayHaveOlderMasters?: () => boolean;
 }
 
 export class Login {
   readonly #token: string;
   readonly #clock: Clock;
   readonly #addresses: () => readonly string[];
-  readonly #cookieName: string;
+  readonly #mayHaveOlderMasters: () => boolean;
+  readonly #cookiePrefix: string;
   /** Each code's token and its expiry on the monotonic clock, by the code's hash. */
   readonly #codes = new Map<string, SessionToken & { end: number; isForProxy: boolean }>();
 
-  constructor({ token, clock, addresses = () => [] }: LoginOptions) {
+  constructor(options: LoginOptions) {
+    const { token, clock, addresses = () => [], mayHaveOlderMasters = () => false } = options;
+    this.#mayHaveOlderMasters = mayHaveOlderMasters;
     this.#addresses = addresses;
     this.#token = token;
     this.#clock = clock;
-    this.#cookieName = `skein_${this.#mac("cookie name").toString("hex").slice(0, 12)}`;
+    this.#cookiePrefix = `skein_${this.#mac("cookie name").toString("hex").slice(0, 12)}`;
   }
 
   /** Takes the hash of the token that asks, unless that is the cluster's own. */
@@ -82,8 +84,8 @@ export class Login {
     return code;
   }
 
-  /** Redeems a code. Returns undefined if it is unknown, used or expired. */
-  open(code: string): BrowserSession | undefined {
+  /** Redeems a code for a page at `origin`. Returns undefined if it is unknown, used or expired. */
+  open(code: string, origin?: string): BrowserSession | undefined {
     this.#forgetOld();
     // The lookup is by hash, so its timing reveals nothing about a code.
     const found = this.#codes.get(hashOf(code));
@@ -92,22 +94,31 @@ export class Login {
     const expires = this.#clock.wall() + limits.loginMs;
     const named = found.hash === undefined ? [] : [found.hash];
     const body = [expires.toString(36), randomBytes(16).toString("base64url"), ...named].join(".");
-    const cookie = this.#cookie(`${body}.${this.#sign("cookie", body)}`, limits.loginMs);
+    const cookie = this.#cookie(origin, `${body}.${this.#sign("cookie", body)}`, limits.loginMs);
     return { cookie, key: this.#sign("page", body), expires };
   }
 
-  /** Returns the token of the request's unexpired session. The caller checks that this token is still good. */
-  sessionOf({ headers }: Pick<IncomingMessage, "headers">): SessionToken | undefined {
+  /** Returns the request's unexpired session. The caller checks that neither it nor its token has ended. */
+  sessionOf({
+    headers,
+  }: Pick<IncomingMessage, "headers">): (SessionToken & SessionClaim) | undefined {
     const body = this.#bodyInCookie(headers) ?? this.#bodyInRoamingKey(headers);
-    return body === undefined ? undefined : { hash: body.split(".")[2] };
+    if (body === undefined) return undefined;
+    const [expires = "", id = "", hash] = body.split(".");
+    return { hash, id, untilWall: Number.parseInt(expires, 36) };
+  }
+
+  /** The value of Set-Cookie that removes the cookie of the request's page. */
+  expiredCookie(request: IncomingMessage): string {
+    return this.#cookie(request.headers.origin, "", 0) + secureFor(request);
   }
 
   #bodyInCookie(headers: IncomingMessage["headers"]): string | undefined {
     const { cookie = "", [pageKeyHeader]: key } = headers;
     if (typeof key !== "string") return undefined;
     for (const pair of cookie.split(";")) {
-      const [name, value = ""] = pair.trim().split("=", 2);
-      const body = name === this.#cookieName ? this.#verify("cookie", value) : undefined;
+      const [name = "", value = ""] = pair.trim().split("=", 2);
+      const body = name.startsWith(this.#cookiePrefix) ? this.#verify("cookie", value) : undefined;
       if (body !== undefined && isEqual(key, this.#sign("page", body))) return body;
     }
     return undefined;
@@ -137,11 +148,10 @@ export class Login {
     return isOurs && Number.parseInt(expires, 36) > this.#clock.wall() ? body : undefined;
   }
 
-  /** Serves login, logout and the request for a roaming key, which bypass the auth check. Otherwise returns false. */
+  /** Serves login and the request for a roaming key, which bypass the auth check. Otherwise returns false. */
   serve(request: IncomingMessage, response: ServerResponse, instance: () => string): boolean {
     const { method, url } = request;
-    if (method !== "POST" || (url !== loginPath && url !== logoutPath && url !== roamingPath))
-      return false;
+    if (method !== "POST" || (url !== loginPath && url !== roamingPath)) return false;
     response.setHeader("cache-control", "no-store");
     const refuse = (error: SkeinError) => {
       if (!request.complete) response.setHeader("connection", "close");
@@ -154,10 +164,6 @@ export class Login {
         response
           .writeHead(200, { "content-type": "application/json" })
           .end(JSON.stringify({ key }));
-      return true;
-    }
-    if (url === logoutPath) {
-      response.writeHead(204, { "set-cookie": this.#cookie("", 0) + secureFor(request) }).end();
       return true;
     }
     if (request.headers["content-type"]?.split(";", 1)[0] !== "application/json") {
@@ -178,7 +184,7 @@ export class Login {
         notForProxy(response.req, "a login with a token that was created without --via"),
       );
     }
-    const session = code === undefined ? undefined : this.open(code);
+    const session = code === undefined ? undefined : this.open(code, response.req.headers.origin);
     if (!session) {
       const message = "This login code is invalid, already used, or older than a minute.";
       const hint = "Run `skein ui` for a new code. It works only at the master that created it.";
@@ -190,9 +196,11 @@ export class Login {
     response.end(JSON.stringify({ key, expires: new Date(expires).toISOString() }));
   }
 
-  #cookie(value: string, ms: number): string {
+  #cookie(origin: string | undefined, value: string, ms: number): string {
+    const port = this.#mayHaveOlderMasters() ? undefined : /:(\d{1,5})$/.exec(origin ?? "")?.[1];
+    const name = port === undefined ? this.#cookiePrefix : `${this.#cookiePrefix}_${port}`;
     const age = Math.floor(ms / 1_000);
-    return `${this.#cookieName}=${value}; Path=/v1; Max-Age=${age}; HttpOnly; SameSite=Strict`;
+    return `${name}=${value}; Path=/v1; Max-Age=${age}; HttpOnly; SameSite=Strict`;
   }
 
   #sign(purpose: string, body: string): string {

@@ -1,7 +1,8 @@
-// Cuts the requests of a token or a pass when it ends or expires (D9): streams, long polls and uploads. The client then
-// asks again, and the auth check tells it why. Requests with the cluster's own token are not tracked.
+// Cuts the requests of a token, a pass or a browser's session when it ends or expires (D9): streams, long polls and uploads.
+// The client then asks again, and the auth check tells it why. Requests with the cluster's own token are not tracked.
 
 import type { ServerResponse } from "node:http";
+import { isSessionEnded } from "../../../core/tokens/session-table.ts";
 import { checkToken } from "../../../core/tokens/token-table.ts";
 import type { State } from "../../../core/state.ts";
 import { isAway } from "../../../core/workers/worker.ts";
@@ -86,10 +87,13 @@ export class TokenRequests {
 
   #invalid(state: State): Open[] {
     const wall = this.#clock.wall();
-    const invalid = [...this.#open].filter(([, { hash = "", pass, isAborted, appWorker }]) => {
+    const invalid = [...this.#open].filter(([, bearer]) => {
+      const { hash = "", pass, isAborted, appWorker, session } = bearer;
+      if (session && (session.untilWall <= wall || isSessionEnded(state.endedSessions, session)))
+        return true;
       if (pass) return !this.#passes.isValid(state, pass, isAborted);
       if (appWorker === undefined) {
-        // The cluster's own token, on behalf of a mounted dashboard.
+        // The cluster's own token, on behalf of a browser or a mounted dashboard.
         if (hash === "") return false;
         const token = state.tokens.get(hash);
         return token ? checkToken(token, wall) : !this.#derived.isPending(state, hash, wall);

@@ -5,6 +5,7 @@ import { MemoryStore } from "../../../journal/memory.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { ApiWorld, fullItem, settled, token } from "../api-world.fixture.ts";
+import { checkMs } from "../http/token-requests.ts";
 import { browserOf, endName, holder, sessionOf, stall } from "./holders.fixture.ts";
 import { stranger, upgrade, type Holder } from "./holders.fixture.ts";
 
@@ -183,6 +184,27 @@ describe("the end of a token", () => {
     await expect.poll(() => statusAt(standby, ana)).toBe(401);
   });
 });
+
+test.each(["a named token", "the cluster's own token"])(
+  "a logout cuts the requests of its session on every master, and leaves the other sessions of %s",
+  async (kind) => {
+    const own = { hash: "", headers: { authorization: `Bearer ${token}` } };
+    const who = kind === "a named token" ? await holder(leader, "viewer", "ana") : own;
+    const [leaving, staying] = [await browserOf(leader, who), await browserOf(leader, who)];
+    const held = [];
+    for (const world of [leader, standby])
+      held.push((await hold(world, "/v1/events", leaving)).ending);
+    expect((await leader.call("POST", "/v1/logout", leaving)).status).toBe(200);
+    await expect.poll(() => statusAt(standby, leaving)).toBe(401);
+    await leader.pass(checkMs);
+    expect(await Promise.all(held)).toEqual(["cut", "cut"]);
+    expect((await leader.get("/v1/whoami", leaving)).json).toMatchObject({
+      status: 401,
+      ended: true,
+    });
+    expect([await statusAt(leader, staying), await statusAt(standby, staying)]).toEqual([200, 200]);
+  },
+);
 
 test("/leaderz needs no token, and is 200 only on a leader with a fresh lease", async () => {
   const probe = (world: ApiWorld) =>
