@@ -332,6 +332,8 @@ test("a field must be a string or a number that every caller sends", () => {
   defineTask({ name, tenant: { from: "teem" }, run: (_post: Post, _ctx) => {} });
   // @ts-expect-error -- It is optional.
   defineTask({ name, tenant: { from: "text" }, run });
-  for (const tenant of ["acme", { from: "" }, { from: "team", prefx: "a" }, () => "a"])
+  for (const tenant of ["acme", { from: "" }, () => "a"])
     expect(() => postWith({ tenant } as never)).toThrow("post: tenant must name a field");
+  const misspelled = { tenant: { from: "team", prefx: "a" } } as never;
+  expect(() => postWith(misspelled)).toThrow("Unknown option tenant.prefx");
 });

@@ -6,6 +6,7 @@ import { Cli, type CliFlags } from "./invocation/cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
+import { checkFlags, refuseRepeats } from "./invocation/flag-rules.ts";
 import { described, passOptionsDown, showOptions, subcommand } from "./invocation/options.ts";
 
 type Define = (command: Command, cli: Cli) => void;
@@ -348,6 +349,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
     })
     .addHelpText("after", "\nFor more, see `skein help COMMAND` and `skein help exit-codes`.")
     .hook("preAction", (_, command) => checkPaths(command))
+    .hook("preAction", (_, command) => checkFlags(command))
     .exitOverride();
   for (const [heading, entries] of Object.entries(tree)) {
     for (const { name, summary, load } of entries) {
@@ -357,6 +359,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
       if (wanted.has(name)) (await load())(command, cli);
     }
   }
+  refuseRepeats(program);
   if (wanted.has("__complete")) {
     const { defineComplete } = await import("./commands/completion.ts");
     const complete = program.command("__complete", { hidden: true }).helpCommand(false);

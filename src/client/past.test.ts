@@ -39,7 +39,7 @@ test("a moment is a Date, a time or the id of an event, and anything else is ref
     await expect(client.status({ at: bad })).rejects.toMatchObject({ code: "bad_request" });
   }
   await expect(client.cancelJob("4f2a", {}, { at } as never)).rejects.toThrow(
-    "does not support reading past state",
+    "Unknown option at in client.cancelJob()",
   );
   expect(master.paths().map(decodeURIComponent)).toEqual([
     `GET /v1/status?at=${at}`,

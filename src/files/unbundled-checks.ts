@@ -2,13 +2,14 @@
 // (src/sdk/bundling/package-root.ts), because a task's files are created by its slot.
 
 import { checkMethods } from "../protocol/calls/check-call.ts";
+import { atOnce } from "../protocol/calls/signature.ts";
 
 const signatures = {
   bytes: [],
   arrayBuffer: [],
   text: [],
-  stream: [],
-  slice: ["scalar", "scalar"],
+  stream: atOnce(),
+  slice: atOnce("scalar", "scalar"),
   save: ["scalar"],
   path: [],
 } as const;

@@ -89,6 +89,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "The awaited job, or a child that it waits for, is parked, and no live version is left to try it. It has neither failed nor been cancelled, and its result can be awaited again after a fix.",
   unrecorded_await:
     "A step, wait or invoke followed I/O or a timer that Skein cannot record, so a replay could take another path. The job is parked.",
+  invalid_call:
+    "A call in a workflow had an argument that it would have ignored, such as a misspelled option. The call did nothing, and the job is parked.",
   too_deep:
     "A task submitted a child beyond the maximum nesting depth, usually because of unbounded recursion.",
   unknown_service:

@@ -276,6 +276,13 @@ export const errorKinds = {
     "A workflow awaited something outside its steps",
     "Move that await into a step, or into ctx.unrecorded.",
   ),
+  invalid_call: kind(
+    409,
+    5,
+    false,
+    "A workflow made a call with invalid arguments",
+    "Correct the call and deploy, or roll back.",
+  ),
   too_deep: kind(
     409,
     5,

@@ -1,15 +1,10 @@
 // `skein.schedule`: stores a submit that the cluster repeats at set times.
 
 import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.ts";
-import {
-  timingFields,
-  type NamedScheduleOptions,
-  type ScheduleTiming,
-} from "../client/named/schedules.ts";
+import { timingFields, type ScheduleTiming } from "../client/named/schedules.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import { namesOf, refusedOptions } from "../protocol/model/job-options.ts";
-import { checkObject, type PolicySpec } from "../protocol/policy/policy-spec.ts";
+import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
@@ -20,12 +15,6 @@ export type ScheduleOptions = Omit<SubmitOptions, "key" | "after" | "overlap"> &
   /** Each run is a gang of this many tasks, which all get the same input. */
   readonly gangSize?: number | undefined;
 };
-
-/** These are about one submit. The public types spell them out, for the reference. */
-const notRepeated = ["key", ...namesOf(refusedOptions("scheduled"))] satisfies Exclude<
-  keyof SubmitOptions,
-  keyof ScheduleOptions | keyof NamedScheduleOptions
->[];
 
 interface Submit {
   /** A task by name has no code, and only the options that were given. */
@@ -40,15 +29,8 @@ export async function setSchedule(
   { client, uploads }: { readonly client: Client; readonly uploads: Uploads },
   name: string,
   timing: ScheduleTiming,
-  { spec: whole, options, bundle, part, gangSize }: Submit,
+  { spec, options, bundle, part, gangSize }: Submit,
 ): Promise<ScheduleChangedView> {
-  checkObject("The timing", timing, '{ cron: "30 2 * * *" } or { every: "1h" }');
-  const wrong = notRepeated.find((option) => options[option] !== undefined);
-  if (wrong !== undefined) {
-    throw new SkeinError("invalid", `A schedule does not accept the option ${wrong}.`, {
-      hint: "Remove it. To run jobs in order, schedule a task that submits them.",
-    });
-  }
   if (
     gangSize !== undefined &&
     !(Number.isInteger(gangSize) && gangSize >= 2 && gangSize <= limits.gangMax)
@@ -61,17 +43,14 @@ export async function setSchedule(
       },
     );
   }
-  if ("code" in whole) warnOfUntrackedPaths(whole, part);
+  if ("code" in spec) warnOfUntrackedPaths(spec, part);
   const { signal } = options;
-  const { overlap: ofJob, ...spec } = whole;
   const { task, ...given } = spec;
-  const overlap = timing.overlap ?? ofJob;
   const lines = Buffer.from(part.body)
     .toString()
     .repeat(gangSize ?? 1);
   const body = {
     ...timingFields(timing),
-    overlap,
     lines,
     ...("code" in spec ? { spec } : { task, options: given }),
   };

@@ -4,14 +4,26 @@ import { namedSignatures, streamNames, timingNames } from "../client/named/signa
 import { putSource } from "../protocol/policy/context-signatures.ts";
 import { namesOf, refusedOptions } from "../protocol/model/job-options.ts";
 import { jobNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
-import { ifUnknown, names, without } from "../protocol/calls/signature.ts";
+import { atOnce, names, without, withRule } from "../protocol/calls/signature.ts";
+import { SkeinError } from "../protocol/errors.ts";
 
 const wait = names("signal");
-const submit = ifUnknown("validate", {
-  ...jobNames,
-  ...names("key", "detached", "signal"),
-  onJob: false,
+const submit = { ...jobNames, ...names("key", "detached", "signal") };
+
+/** These are about one submit. A schedule has an `overlap` of its own, in its timing. */
+const notRepeated = ["key", "overlap", ...namesOf(refusedOptions("scheduled"))] as const;
+
+const scheduled = withRule({ ...without(submit, ...notRepeated), gangSize: true }, (given) => {
+  const wrong = notRepeated.find((option) => given[option] !== undefined);
+  if (wrong === undefined) return;
+  throw new SkeinError("invalid", `A schedule does not accept the option ${wrong}.`, {
+    hint:
+      wrong === "overlap"
+        ? "Move it into the timing."
+        : "Remove it. To run jobs in order, schedule a task that submits them.",
+  });
 });
+
 const serve = {
   ...names("name", "dir", "npm", "signal", "replicas", "concurrency"),
   ...names("timeout", "start", "drain", "health", "stopFirst"),
@@ -22,35 +34,29 @@ const serve = {
   environment: taskPolicyNames.environment,
 } as const;
 
-const { unschedule, schedules } = namedSignatures("validate");
+const { unschedule, schedules } = namedSignatures;
 
 export const skeinSignatures = {
-  job: ["scalar"],
+  job: atOnce("scalar"),
   unschedule,
   schedules,
   submit: ["data", "data", submit],
   run: ["data", "data", submit],
   map: ["data", "data", { ...submit, onJob: true }],
-  schedule: [
-    "scalar",
-    ifUnknown("refuse", timingNames),
-    "data",
-    "data",
-    { ...without(submit, "key", ...namesOf(refusedOptions("scheduled"))), gangSize: true },
-  ],
-  serve: ["data", ifUnknown("refuse", serve)],
-  call: ["data", "data", ifUnknown("refuse", names("timeout", "signal"))],
+  schedule: ["scalar", timingNames, "data", "data", scheduled],
+  serve: ["data", serve],
+  call: ["data", "data", names("timeout", "signal")],
   fetch: ["scalar", "scalar", names("method", "headers", "body", "signal")],
   put: [
     putSource,
-    ifUnknown("refuse", {
+    {
       name: true,
       without: "list",
       ...names("ignoreMtimes", "signal", "onProgress"),
-    }),
+    },
   ],
-  saveOutputs: ["data", "scalar", ifUnknown("refuse", names("signal", "onNote"))],
-  keep: ["scalar", "data", ifUnknown("refuse", names("for", "signal"))],
+  saveOutputs: ["data", "scalar", names("signal", "onNote")],
+  keep: ["scalar", "data", names("for", "signal")],
   kept: ["scalar", wait],
   close: [],
 } as const;
@@ -60,13 +66,13 @@ const why = names("waited", "at", "signal");
 const logs = names("attempt", "stream", "follow", "grep", "tail", "step", "signal");
 
 export const jobHandleSignatures = {
-  outcomes: [results],
+  outcomes: atOnce(results),
   results: [results],
-  resultsInOrder: [results],
+  resultsInOrder: atOnce(results),
   wait: [names("timeout", "signal")],
   view: [names("at", "signal")],
   use: [wait],
-  progress: [names("every", "signal")],
+  progress: atOnce(names("every", "signal")),
   cancel: ["scalar", wait],
   delete: [wait],
   // The client applies the last three, although the handle's type lacks them.
@@ -75,8 +81,8 @@ export const jobHandleSignatures = {
   ],
   retryTask: ["scalar", names("force", "signal")],
   why: ["scalar", why],
-  logs: ["scalar", logs],
-  stream: [{ task: true, ...streamNames }],
+  logs: atOnce("scalar", logs),
+  stream: atOnce({ task: true, ...streamNames }),
 } as const;
 
 export const taskHandleSignatures = {
@@ -86,6 +92,6 @@ export const taskHandleSignatures = {
   cancel: jobHandleSignatures.cancel,
   retry: [wait],
   why: [why],
-  logs: [logs],
-  stream: [streamNames],
+  logs: atOnce(logs),
+  stream: atOnce(streamNames),
 } as const;

@@ -15,7 +15,6 @@ import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
   addedNames,
   checkMemoryMax,
-  checkFitsNamed,
   givenSpec,
   plainOptions,
   policySpec,
@@ -23,6 +22,7 @@ import {
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
 import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
+import { checkFitsNamed } from "../protocol/policy/fits-named.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
 import { checkList } from "../protocol/data/plain-json.ts";
 

@@ -1,19 +1,39 @@
 // Checks the arguments of definitions. A bundle gets an empty function instead (bundling/package-root.ts), because the
 // program that submits a task has evaluated the same definitions.
 
+import { undoFault } from "../protocol/apps/undos.ts";
 import { checkCall } from "../protocol/calls/check-call.ts";
 import { refuseRemovedOptions } from "../protocol/removed-names.ts";
 import { retryNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
-import { copied, ifUnknown, names, orScalar } from "../protocol/calls/signature.ts";
+import { copied, names, orScalar, withRule } from "../protocol/calls/signature.ts";
+import { SkeinError } from "../protocol/errors.ts";
 
 const fromInput = orScalar(names("from", "prefix"));
 
+/** A job may take the key from its definition, but a definition has nowhere to take it from. */
+const concurrency = withRule({ ...taskPolicyNames.concurrency, key: fromInput }, ({ key }) => {
+  if (key !== undefined) return;
+  throw new SkeinError("invalid", "concurrency requires a key, whose jobs share the limit.", {
+    hint:
+      'To limit this task on all workers, use a name of your choice, as in { key: "reports", limit: 5 }. ' +
+      'For a limit per customer, use { key: { from: "customer" }, limit: 5 }. To limit one process, call worker.setConcurrency.',
+  });
+});
+
 // A definition that copies another one's `policy` has `keysFrom`.
-const common = ifUnknown("defer", {
-  ...names("name", "input", "keysFrom"),
-  ...copied(taskPolicyNames),
-  tenant: fromInput,
-  concurrency: { ...taskPolicyNames.concurrency, key: fromInput },
+const common = withRule(
+  {
+    ...names("name", "input", "keysFrom"),
+    ...copied(taskPolicyNames),
+    tenant: fromInput,
+    concurrency,
+  },
+  refuseRemovedOptions,
+);
+
+const command = withRule(common, ({ undo }) => {
+  const fault = undo !== undefined && undoFault({ code: { kind: "command" } });
+  if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
 });
 
 const signatures = {
@@ -31,8 +51,8 @@ const signatures = {
       },
     },
   ],
-  defineCommand: [{ ...common, ...names("fill", "cwd", "stdin"), argv: "list", env: "record" }],
-  defineApp: [ifUnknown("defer", names("name", "perSlot", "wrap"))],
+  defineCommand: [{ ...command, ...names("fill", "cwd", "stdin"), argv: "list", env: "record" }],
+  defineApp: [names("name", "perSlot", "wrap")],
   typeOnly: [],
 } as const;
 
@@ -47,6 +67,5 @@ export function skeinCheck<Options = object>(
   call: CallWith<Options>,
   given: ArrayLike<unknown>,
 ): void {
-  refuseRemovedOptions(given[0]);
   checkCall(call, signatures[call], given);
 }

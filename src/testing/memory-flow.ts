@@ -5,7 +5,9 @@ import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
-import { stepCall, type SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
+import { stepCall, stepCallsOf, type SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
+import type { StepRun } from "../worker/slots/steps/step-run.ts";
+import type { Judge } from "../protocol/calls/invalid-call.ts";
 import { never } from "../worker/slots/steps/step-port.ts";
 
 export class MemoryFlow {
@@ -48,7 +50,9 @@ export class MemoryFlow {
   }
 
   /** The cancel comes once the step's function has begun. */
-  watching(calls: SlotStepCalls): SlotStepCalls {
+  watching(run: StepRun): SlotStepCalls {
+    const calls = stepCallsOf(run);
+    const judge: Judge = ({ error }) => run.refuseCall(error, { isStepCall: true });
     const step: SlotStepCalls["step"] = (name, act, options) => {
       if (name !== this.#cancelAt) return calls.step(name, act, options);
       const cancelling = (...given: unknown[]) => {
@@ -59,14 +63,14 @@ export class MemoryFlow {
       return calls.step(name, cancelling, options);
     };
     return {
-      step: stepCall("step", step),
-      sleep: stepCall("sleep", calls.sleep),
-      waitFor: stepCall("waitFor", calls.waitFor),
-      stopWaiting: stepCall("stopWaiting", calls.stopWaiting),
-      unrecorded: stepCall("unrecorded", calls.unrecorded),
-      invoke: stepCall("invoke", calls.invoke),
-      invokeAll: stepCall("invokeAll", calls.invokeAll),
-      invokeAllSettled: stepCall("invokeAllSettled", calls.invokeAllSettled),
+      step: stepCall("step", step, judge),
+      sleep: stepCall("sleep", calls.sleep, judge),
+      waitFor: stepCall("waitFor", calls.waitFor, judge),
+      stopWaiting: stepCall("stopWaiting", calls.stopWaiting, judge),
+      unrecorded: stepCall("unrecorded", calls.unrecorded, judge),
+      invoke: stepCall("invoke", calls.invoke, judge),
+      invokeAll: stepCall("invokeAll", calls.invokeAll, judge),
+      invokeAllSettled: stepCall("invokeAllSettled", calls.invokeAllSettled, judge),
     };
   }
 

@@ -40,7 +40,7 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     [sendNamed]: () => Promise.reject(noCluster("manage queues or schedules")),
   };
   const own: Record<string | symbol, unknown> = {
-    [namedCalls]: checkMethods(calls, namedSignatures("defer")),
+    [namedCalls]: checkMethods(calls, namedSignatures),
     job(_: string, id: unknown) {
       throw typeof id === "string"
         ? removed("skein.job(task, id)")

@@ -1,19 +1,26 @@
 // The names in a task's context, and the options of `runTask`, for `checkCall`.
 
 import { contextSignatures } from "../protocol/policy/context-signatures.ts";
-import { ifUnknown, names, type Names } from "../protocol/calls/signature.ts";
+import { names, withRule, type Names } from "../protocol/calls/signature.ts";
+import { removed } from "../protocol/removed-names.ts";
 import type { TaskContext } from "../sdk/task-context.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";
 
 // Object.keys loses the types of the keys.
 const calls = Object.keys(contextSignatures) as (keyof typeof contextSignatures)[];
 
-export const contextNames = ifUnknown("keep", {
-  ...names(...calls, "log", "worker", "signal", "job", "task", "attempt", "fence"),
-  ...names("traceparent", "setup", "name", "id", "queue", "enqueuedAt", "failures"),
-  ...names("maxAttempts", "gang", "skein", "isLastAttempt"),
-  labels: "record",
-}) satisfies Names<TaskContext<unknown>>;
+export const contextNames = withRule(
+  {
+    ...names(...calls, "log", "worker", "signal", "job", "task", "attempt", "fence"),
+    ...names("traceparent", "setup", "name", "id", "queue", "enqueuedAt", "failures"),
+    ...names("maxAttempts", "gang", "skein", "isLastAttempt"),
+    labels: "record",
+  },
+  (given) => {
+    for (const name of Object.keys(given))
+      if (name === "save" || name === "saved") throw removed(`ctx.${name}`);
+  },
+) satisfies Names<TaskContext<unknown>>;
 
 export const runTaskNames = {
   events: "record",

@@ -225,35 +225,34 @@ describe("the options", () => {
     expect(await flow(fakeTaskContext())).toEqual([0, 1, 0]);
   });
 
-  test("cause a type error and one warning if they are unknown", async () => {
-    using _emit = vi
-      .spyOn(process, "emitWarning")
-      .mockImplementation((text) => void warnings.push(String(text)));
-    // Other files may have used up the current minute's warnings.
-    using _now = vi.spyOn(Date, "now").mockReturnValue(0);
-    await ran(async (ctx) => {
-      // @ts-expect-error -- It is misspelled.
-      for (const name of ["a", "b"]) await ctx.step(name, () => 1, { onse: true });
-      // @ts-expect-error -- It is misspelled.
-      await ctx.step("c", () => 1, { retry: { attempt: 1 } });
+  test("cause a type error and park the job if they are unknown", async () => {
+    // @ts-expect-error -- It is misspelled.
+    await expect(ran((ctx) => ctx.step("a", () => 1, { onse: true }))).rejects.toMatchObject({
+      code: "invalid_call",
+      message: "Unknown option onse in ctx.step().",
     });
-    expect(warnings).toEqual([
-      expect.stringContaining('ctx.step() has the unknown option "onse"'),
-      expect.stringContaining('"retry.attempt"'),
-    ]);
+    // @ts-expect-error -- It is misspelled.
+    const nested = ran((ctx) => ctx.step("c", () => 1, { retry: { attempt: 1 } }));
+    await expect(nested).rejects.toThrow("Unknown option retry.attempt");
   });
 
+  test.each(["30s", { retry: 3 }, { retry: { finalErrors: "CardError" } }])(
+    "%j have the wrong shape, and park the job before the step",
+    async (options) => {
+      const run = ran((ctx) => ctx.step("a", failing, options as never).catch(nameOf), 3);
+      await expect(run).rejects.toMatchObject({ code: "invalid_call" });
+      expect(calls).toBe(0);
+    },
+  );
+
   test.each([
-    "30s",
     { once: "yes" },
     { timeout: "soon" },
     { timeout: 0 },
     { timeout: "30d" },
-    { retry: 3 },
     { retry: { attempts: 0 } },
     { retry: { attempts: Infinity } },
     { retry: { backoff: [] } },
-    { retry: { finalErrors: "CardError" } },
   ])("%j fail the task permanently before the step, even if it catches that", async (options) => {
     let starts = 0;
     const run = ran((ctx) => (starts++, ctx.step("a", failing, options as never).catch(nameOf)), 3);

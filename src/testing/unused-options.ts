@@ -1,29 +1,34 @@
-// Warns about the `events` and `children` of `runTask` whose names are probably misspelled. One that is merely unused
-// is no mistake, because several tests may share them.
+// Refuses the `events` and `children` of `runTask` whose names are misspelled. One that is merely unused is no mistake,
+// because several tests may share them, and each takes another branch.
 
 import { misspelled } from "../protocol/calls/advice.ts";
-import { warnCaller } from "../protocol/calls/warn-caller.ts";
+import { SkeinError } from "../protocol/errors.ts";
 import type { StepRecord } from "../protocol/model/steps.ts";
 
-export function warnOfUnreadEvent(given: readonly string[], records: readonly StepRecord[]): void {
-  const unread = given.find((event) => !records.some(({ name }) => name === event));
-  const missing = records.filter(({ type, name }) => type === "wait" && !given.includes(name));
-  if (unread === undefined || missing.length === 0) return;
-  const awaited = missing.map(({ name }) => name);
-  const meant = misspelled(unread, awaited) ?? awaited[0];
-  warnCaller(
-    `runTask() ignores the event ${JSON.stringify(unread)}, which the task never asked for. Did you mean ${JSON.stringify(meant)}?`,
-  );
+export function checkEventNames(given: readonly string[], records: readonly StepRecord[]): void {
+  const unread = given.filter((event) => !records.some(({ name }) => name === event));
+  const missed = records.filter(({ type, name }) => type === "wait" && !given.includes(name));
+  const awaited = missed.map(({ name }) => name);
+  checkSpelling(unread, awaited, "never asked for the event");
 }
 
 /** `invoked` has the names of all invokes and of their tasks. */
-export function warnOfUnusedStubs(stubs: readonly string[], invoked: ReadonlySet<string>): void {
+export function checkStubNames(stubs: readonly string[], invoked: ReadonlySet<string>): void {
+  const unused = stubs.filter((stub) => !invoked.has(stub));
   const real = [...invoked].filter((name) => !stubs.includes(name));
-  for (const stub of stubs) {
-    const meant = invoked.has(stub) ? undefined : misspelled(stub, real);
-    if (meant === undefined) continue;
-    warnCaller(
-      `runTask() ignores the stub ${JSON.stringify(stub)}, which matches no child. Did you mean ${JSON.stringify(meant)}?`,
-    );
+  checkSpelling(unused, real, "has no child for the stub");
+}
+
+/** @throws SkeinError `invalid` */
+function checkSpelling(unused: readonly string[], wanted: readonly string[], fault: string): void {
+  for (const name of unused) {
+    const meant = misspelled(name, wanted);
+    // Such names belong to two rounds of a loop.
+    if (meant === undefined || withoutDigits(meant) === withoutDigits(name)) continue;
+    throw new SkeinError("invalid", `The task of runTask() ${fault} ${JSON.stringify(name)}.`, {
+      hint: `Did you mean ${JSON.stringify(meant)}? If not, remove it.`,
+    });
   }
 }
+
+const withoutDigits = (name: string) => name.replace(/\d/g, "");

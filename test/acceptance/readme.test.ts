@@ -8,10 +8,7 @@ import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { chromiumFound, launchBrowser } from "../browser/dashboard.fixture.ts";
 import { hasEnded, until } from "../processes/process-cluster.ts";
-import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { commandsIn } from "../tools/document-programs.ts";
-
-failOnArgumentWarnings();
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 

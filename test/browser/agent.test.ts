@@ -8,11 +8,8 @@ import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { endProcess, ProcessCluster } from "../processes/process-cluster.ts";
-import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { linkSkein } from "../tools/frameworks.ts";
 import { chromiumFound, launchBrowser, violations } from "./dashboard.fixture.ts";
-
-failOnArgumentWarnings();
 
 const example = fileURLToPath(new URL("../../examples/agent", import.meta.url));
 const tsx = fileURLToPath(new URL("../../node_modules/tsx", import.meta.url));

@@ -101,7 +101,7 @@ test("a need that does not exist is refused, not forgotten: the task would run a
     // A program that is not type-checked can pass these values.
     const submitted = skein.submit(square, 1, { needs: needs as object });
     await expect(submitted).rejects.toMatchObject({ code: "invalid", kind: { exit: 2 } });
-    await expect(submitted).rejects.toThrow(/Unknown option needs\.\S+\./);
+    await expect(submitted).rejects.toThrow(/Unknown option needs\.\S+ in submit/);
   }
 });
 

@@ -8,15 +8,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { createProducer } from "../../src/producer/index.ts";
 import { startTestCluster, type WorkerApp } from "../../src/testing/index.ts";
-import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { commandsIn, programsIn } from "../tools/document-programs.ts";
 import { installApp, installSkein, recipeOf, registryEnv } from "../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
 import { hasNginx, startRouter } from "../tools/router.ts";
 import { Terminal } from "../tools/terminal.ts";
 import { endProcess } from "./tools.ts";
-
-failOnArgumentWarnings();
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const terminal = await Terminal.open();

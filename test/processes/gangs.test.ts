@@ -6,10 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { at, skein } from "../faults/tools.ts";
-import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { ProcessCluster } from "./process-cluster.ts";
-
-failOnArgumentWarnings();
 
 let cluster: ProcessCluster;
 beforeAll(async () => void (cluster = await ProcessCluster.start({ workers: 3, cpus: 2 })));

@@ -2,11 +2,8 @@
 
 import { readFile } from "node:fs/promises";
 import { expect, test } from "vitest";
-import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { programsIn, projectOf } from "../tools/document-programs.ts";
 import { ProcessCluster } from "./process-cluster.ts";
-
-failOnArgumentWarnings();
 
 test("the programs in the guide compile and run as they stand there", async () => {
   const guide = new URL("../../docs/scripts.md", import.meta.url);

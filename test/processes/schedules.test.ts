@@ -38,7 +38,7 @@ test("schedules outlast their leader, and a restored copy has them paused, with 
   const yearly = () => skein.schedule("yearly", { every: "365d" }, measure, "x".repeat(100_000));
   expect([(await yearly()).changed, (await yearly()).changed]).toEqual([true, false]);
   const bare = skein.schedule("bare", "30 2 * * *" as never, measure, "x");
-  await expect(bare).rejects.toThrow("The timing must be an object, not a string.");
+  await expect(bare).rejects.toThrow("In schedule(), the second argument must be an object.");
 
   const pair = ["pair", "--every", "365d", "--gang", "2", "--needs", "cpu=0.1"];
   await skeinAt(cluster, "schedule", "set", ...pair, "--", "sh", "-c", "echo $RANK/$WORLD_SIZE");

@@ -5,12 +5,9 @@ import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { connect } from "../../src/sdk/index.ts";
-import { failOnArgumentWarnings } from "../tools/argument-warnings.ts";
 import { programsIn, projectOf } from "../tools/document-programs.ts";
 import { Terminal } from "../tools/terminal.ts";
 import { describeProcess, processesIn, until } from "./tools.ts";
-
-failOnArgumentWarnings();
 
 /** It answers with its arguments and its files. */
 const server = `

@@ -68,6 +68,24 @@ function twice(given: Program, type?: typeof RangeError): Program {
 
 const parkedFor = (text: string) => ({ code: "parked", message: expect.stringContaining(text) });
 
+test.each<[string, (call: Promise<unknown>) => Promise<unknown>]>([
+  ["swallows", (call) => call.catch(() => "lost")],
+  ["wraps", (call) => call.catch(() => fail(RangeError))],
+])(
+  "a step that %s the error of an invalid call runs again once that is corrected",
+  async (_, around) => {
+    const job = await start((ctx, run) =>
+      ctx.step("remind", () => {
+        const options = { [run === 1 ? "dealy" : "delay"]: 0 };
+        return around(cluster.worker.jobs.enqueue("echo", 1, options).then(() => "enqueued"));
+      }),
+    );
+    await expect(job.result()).rejects.toMatchObject(parkedFor("Unknown option dealy"));
+    await cluster.skein.client.releaseJobs({ ids: [(await job.view()).id] });
+    expect(await job.result()).toBe("enqueued");
+  },
+);
+
 describe("an invoke", () => {
   const long = Array.from({ length: 50_000 }, (_, id) => ({ id }));
   test.each<[string, unknown[], unknown[]]>([

@@ -1,15 +1,14 @@
-// Passes a misspelled option, a misplaced one and a Map for an object to every public call. The calls and their options come from the
-// package's types, so a new call is tested without a change here, and a new type of handle fails until it has a subject.
+// Misspells and misplaces every option of every public call, passes a Map for every object, and expects errors. The calls and their options
+// come from the package's types, so a new call is tested without a change here, and a new type of handle fails until it has a subject.
 
-import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import * as client from "../../dist/client/index.js";
 import * as producer from "../../dist/producer/index.js";
 import * as nodeProducer from "../../dist/producer/node.js";
 import * as sdk from "../../dist/sdk/index.js";
 import * as testing from "../../dist/testing/index.js";
 import * as hosted from "../../dist/worker/hosted/index.js";
-import { warningChannelName, type CallWarning } from "../../src/protocol/calls/warn-caller.ts";
+import { defer } from "../../src/sdk/deferred.ts";
 import { readPublicCalls, type Parameter, type PublicCall } from "../reference/calls.ts";
 
 const skippedTypes = [
@@ -41,7 +40,7 @@ afterAll(() => {
   return cluster[Symbol.asyncDispose]();
 });
 
-test("no call of a program ignores an option in silence", async () => {
+test("every call of a program refuses an option that it would ignore", async () => {
   const { skein, url, token } = cluster;
   const handle = await skein.submit(command, null);
   const jobs = producer.createProducer({ url, token });
@@ -74,7 +73,8 @@ const partsOf = (ctx: sdk.TaskContext<unknown>) => ({
   Gang: [ctx.gang],
 });
 
-test("no call of a task does", async () => {
+test("so does every call of a task, which parks its job", async () => {
+  const silent = defer<string[]>();
   await using worker = hosted.createWorker({ app: "shop", url: cluster.url, token: cluster.token });
   const task = sdk.defineTask({
     name: "probe",
@@ -85,25 +85,31 @@ test("no call of a task does", async () => {
         JobHandle: [skein.job(ctx.job)],
         NamedJob: [producer.createProducer({ skein }).job("a", "1")],
       };
-      return [...ctx.setup, ...(await silentIn({ ...partsOf(ctx), ...handles, Skein: [skein] }))];
+      silent.resolve([
+        ...ctx.setup,
+        ...(await silentIn({ ...partsOf(ctx), ...handles, Skein: [skein] })),
+      ]);
     },
   });
   await worker.handle(task).start();
   await worker.jobs.enqueue("probe", null, { id: "1" });
-  expect(await worker.jobs.job("probe", "1").result()).toEqual([]);
+  expect(await silent.promise).toEqual([]);
+  const job = worker.jobs.job("probe", "1");
+  await expect.poll(async () => (await job.view()).parked?.error.code).toBe("invalid_call");
 });
 
-test("no call in a unit test does", async () => {
+test("so does every call in a unit test", async () => {
   const silent = await silentIn(partsOf(testing.fakeTaskContext()));
-  const task = sdk.defineTask({
-    name: "probe",
-    async run(_: null, ctx) {
-      silent.push(...(await silentIn(partsOf(ctx))));
-      throw new Error("Undo it.");
-    },
+  const run = async (_: null, ctx: sdk.TaskContext) =>
+    silent.push(...(await silentIn(partsOf(ctx))));
+  const parked = testing.runTask(sdk.defineTask({ name: "probe", run }), null);
+  await expect(parked).rejects.toMatchObject({ code: "invalid_call" });
+  const failing = sdk.defineTask({
+    name: "failing",
+    run: () => Promise.reject(new Error("Undo it.")),
     undo: async (_, _ctx, undone) => silent.push(...(await silentIn({ UndoneTask: [undone] }))),
   });
-  await expect(testing.runTask(task, null)).rejects.toThrow("Undo it.");
+  await expect(testing.runTask(failing, null)).rejects.toThrow("Undo it.");
   expect(silent).toEqual([]);
 });
 
@@ -119,7 +125,7 @@ async function silentIn(subjects: Record<string, readonly object[]>): Promise<st
     for (const subject of subjects[call.owner] ?? []) {
       tested.add(call.owner);
       for (const [sign, given] of mistakesFor(call)) {
-        const said = await reactionTo(() => Object(subject)[call.name](...given));
+        const said = await errorOf(() => Object(subject)[call.name](...given));
         if (!said.includes(sign))
           silent.add(`${call.owner}.${call.name}, ${sign}: ${said.slice(0, 160)}`);
       }
@@ -128,7 +134,7 @@ async function silentIn(subjects: Record<string, readonly object[]>): Promise<st
   return [...silent];
 }
 
-/** Returns lists of arguments, each with a word that the warning or the error must contain. */
+/** Returns lists of arguments, each with a word that the error must contain. */
 function mistakesFor({ name, parameters }: PublicCall): (readonly [string, unknown[]])[] {
   const usual = parameters.map(sampleOf);
   const inPlace = parameters.flatMap((parameter, at) => {
@@ -148,9 +154,8 @@ function variantsOf(parameter: Parameter, call: string, around: readonly Paramet
   if (fields.length === 0 || values.test(`${call}.${name}`)) return [];
   const own = fields.map((field) => field.name);
   const elsewhere = [...around, ...fields].flatMap((one) => one.fields).map((field) => field.name);
-  const misplaced = [...elsewhere, "dataDir", "grace"].find((one) => !own.includes(one)) ?? "";
-  // A program may add its own members to a fake context.
-  const wrong = name === "given" ? [`${own[0]}z`] : [`${own[0]}z`, misplaced];
+  const misplaced = [...elsewhere, "dataDir", "grace"].filter((one) => !own.includes(one));
+  const wrong = [...own.map((one) => `${one}z`), ...new Set(misplaced)];
   const changes = [
     ...wrong.map((option) => [option, { [option]: 1 }] as const),
     // A spread or JSON would turn it into an empty object.
@@ -193,29 +198,12 @@ function sampleOf({ name, kind, fields }: Parameter): unknown {
   ];
 }
 
-/** Returns the text of a call's warning or error. A warning stops the call, so that it has no effect. */
-async function reactionTo(call: () => unknown): Promise<string> {
-  const stop = (message: unknown) => {
-    // Another time begins another window of the rate limit.
-    const clock = vi.spyOn(Date, "now").mockReturnValue(++hours * 3_600_000);
-    const report = (text: string) => {
-      clock.mockRestore();
-      throw new sdk.SkeinError("invalid", text);
-    };
-    (message as CallWarning).attempt = { task: "", report };
-  };
-  subscribe(warningChannelName, stop);
+async function errorOf(call: () => unknown): Promise<string> {
   try {
-    // Streams and selections are lazy.
-    const result = Object(await call());
-    return JSON.stringify(
-      await (result.next?.() ?? result.count?.() ?? result.items ?? "accepted"),
-    );
+    // A stream may be lazy.
+    await Object(await call()).next?.();
+    return "accepted";
   } catch (error) {
     return `${String(error)} ${JSON.stringify(Object(error).details?.fields)}`;
-  } finally {
-    unsubscribe(warningChannelName, stop);
   }
 }
-
-let hours = 0;

@@ -60,6 +60,8 @@ function definePut(put: Command, cli: Cli): void {
     );
   clusterOptions(jsonOption(excludeOption(put))).action(
     async (path: string, options: PutOptions) => {
+      if (path === "-" && options.exclude)
+        throw usageError("--exclude applies only to a directory.", "Omit it.");
       const name = nameFor(path, options, cli);
       const client = await cli.client(options);
       using transfer = new Transfer(cli, client);
@@ -132,6 +134,8 @@ function defineList(list: Command, cli: Cli): void {
   list.argument("[name]").option("--limit <n>", "maximum number to show", wholeNumber(1), 1_000);
   clusterOptions(jsonOption(list)).action(
     async (name: string | undefined, options: ListOptions) => {
+      if (name !== undefined && list.getOptionValueSource("limit") === "cli")
+        throw usageError("--limit cannot be combined with a name.", "Specify only one of them.");
       const client = await cli.client(options);
       if (name !== undefined) {
         const view = await fromLeader(cli, (call) => client.nameInfo(name, call));

@@ -66,13 +66,14 @@ export function defineLogs(logs: Command, cli: Cli): void {
     const { signal } = cli.io;
     const { attempt, follow = false, grep, limit, tail, version } = options;
     const lines = { attempt, follow, grep, limit, tail, since, stream: streamOf(options) };
+    const hasLimit = command.getOptionValueSource("limit") !== "default";
     const service = parseServiceName(text);
     if (service) {
       if (options.step !== undefined)
         throw usageError("A service has no steps.", "Omit --step, or specify a job.");
       const { showServiceLines } = await import("../services/service-logs.ts");
       // A service never ends, so only a limit that the user has typed ends following it.
-      const isEndless = follow && command.getOptionValueSource("limit") === "default";
+      const isEndless = follow && !hasLimit;
       return showServiceLines(
         client,
         { ...service, version: version ?? service.version },
@@ -83,11 +84,15 @@ export function defineLogs(logs: Command, cli: Cli): void {
     const name = taskArgument(text);
     if (version !== undefined)
       throw usageError("A job has no versions.", "Omit --version, or specify a service.");
+    if (hasLimit && (name.task ?? options.step) !== undefined) {
+      const hint = "For the last lines of a task or a step, use --tail.";
+      throw usageError("--limit applies only to an entire job or a service.", hint);
+    }
     if (name.task !== undefined) {
       return showOne(client, { job: name.job, task: name.task }, { ...options, since }, cli);
     }
     const job = await client.job(name.job, { signal });
-    if (job.tasks === 1) {
+    if (job.tasks === 1 && !hasLimit) {
       return showOne(client, { job: job.id, task: 0 }, { ...options, since }, cli);
     }
     if (options.step !== undefined) {

@@ -51,6 +51,7 @@ import {
 } from "../invocation/options.ts";
 import { homePath } from "../text/render.ts";
 import { mastersInProject } from "../connection/project.ts";
+import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
 import { usageError } from "../text/errors.ts";
 import { defineMasterStop, runEnsure, takeOver } from "./master-local.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
@@ -326,6 +327,11 @@ const afterNewKey = {
 
 function completed(given: MasterOptions, dataDir: string, env: Cli["io"]["env"]) {
   const journal = given.database ? given.journal : givenJournal(given.journal, env);
+  if (given.databaseMax !== undefined && !isPostgresUrl(journal ?? readJournalUrl(dataDir) ?? ""))
+    throw usageError(
+      "--database-max requires a journal in PostgreSQL.",
+      "Omit it, or add --database.",
+    );
   // A master that has joined keeps its name, and the other machines must always be able to reach it.
   const joined = readJoinedMaster(dataDir);
   const id = given.id ?? joined?.id ?? defaultMasterId(dataDir, journal);

@@ -1,6 +1,6 @@
 // skein up: runs a local cluster in the foreground until Ctrl-C. The next run resumes from the same state.
 
-import { Option, type Command } from "commander";
+import { Command, Option } from "commander";
 import { gatewayPort } from "../../protocol/services/calls.ts";
 import { mastersInProject } from "../connection/project.ts";
 import { appOptions } from "../daemon/app-flags.ts";
@@ -8,6 +8,8 @@ import { appOutputModes } from "../daemon/app-console.ts";
 import { deviceOption } from "../daemon/device-flag.ts";
 import { featureLevelOption } from "../daemon/level-flag.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { givenFlags } from "../invocation/flag-rules.ts";
+import { usageError } from "../text/errors.ts";
 import { levelOption, ownedOption } from "../daemon/daemon.ts";
 import { spaceOptions } from "../daemon/space-flags.ts";
 import { listenOptions } from "../daemon/listen-flags.ts";
@@ -88,7 +90,18 @@ export function defineUp(up: Command, cli: Cli): void {
   prepareOptions(limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up))))));
   storeOptions(deviceOption(up));
   lifetimeOptions(takesOptions(offerOptions(up)));
-  showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
-    runUp(mastersInProject(options, cli.io.env), cli),
-  );
+  showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) => {
+    if (options.workers === 0) refuseWorkerFlags(up);
+    return runUp(mastersInProject(options, cli.io.env), cli);
+  });
+}
+
+function refuseWorkerFlags(up: Command): void {
+  const groups = [appOptions, sandboxOptions, limitOptions, prepareOptions, deviceOption];
+  const ofWorkers = [...groups, offerOptions, takesOptions, lifetimeOptions]
+    .flatMap((add) => add(new Command()).options)
+    .map(({ long }) => long);
+  const flag = givenFlags(up).find((one) => ofWorkers.includes(one));
+  if (flag !== undefined)
+    throw usageError(`${flag} is for workers, but --workers 0 starts none.`, "Omit one of them.");
 }

@@ -14,6 +14,8 @@ const leadingComments = /^(?:\s*(?:(?:\/\/|#).*[\r\n]|\/\*[^]*?\*\/))+/;
 /** Reads a function's input from an argument, or from stdin if the argument is "-". */
 export async function functionInput(word: string, cli: Cli, encoding?: string): Promise<unknown> {
   const say = (notice: string) => cli.say(notice);
+  if (word !== "-" && encoding !== undefined)
+    throw usageError("--encoding applies only to stdin.", 'Omit it, or give "-" as the input.');
   if (word !== "-") return oneInput(word, { isCommand: false, say });
   let text = "";
   const source = { name: "stdin", bytes: cli.io.stdin, encoding, say };

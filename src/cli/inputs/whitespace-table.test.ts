@@ -66,7 +66,7 @@ test("rows that begin with # run, and are counted if other rows do not", async (
     expect((await map(table, "--rows - -- fit {1}")).stderr).toBe("");
 });
 
-test("a list that has CRs and no LF gets a notice", async () => {
+test("a list that has CRs and no LF is refused", async () => {
   expect((await map("a\rb\r", "--input - -- fit")).stderr).toContain("2 CRs and no LF");
   expect((await map("a\r\nb\rc", "--input - -- fit")).stderr).toBe("");
   expect((await map("a\rb\0", "-0 --input - -- fit")).stderr).toBe("");
@@ -76,6 +76,6 @@ test.each(["--separator whitespace", "--no-header"])(
   "%s without --rows gets a notice",
   async (flag) => {
     const { stdout, stderr } = await map("a b\n", `--input - ${flag} -- fit`);
-    expect([stdout, stderr]).toEqual(["fit 'a b'\n", expect.stringContaining("only to --rows")]);
+    expect([stdout, stderr]).toEqual(["", expect.stringContaining("requires --rows")]);
   },
 );

@@ -23,6 +23,8 @@ export interface JoinTarget {
   readonly env: Environment;
   /** The name that the user gave the cluster. */
   readonly as?: string | undefined;
+  /** A given flag that only a worker or a master takes. */
+  readonly machineFlag?: string | undefined;
   /** The result of `chooseWorkerFile`. */
   readonly chosenFile?: string | undefined;
 }
@@ -30,7 +32,17 @@ export interface JoinTarget {
 type JoinIdentity = Pick<Joined, "name" | "role" | "token" | "url" | "journalId">;
 
 export async function fileFor(newcomer: JoinIdentity, place: JoinTarget): Promise<string> {
-  return newcomer.role === "worker" ? fileOfWorker(newcomer, place) : fileOfPerson(newcomer, place);
+  if (newcomer.role === "worker") return fileOfWorker(newcomer, place);
+  refuseForPerson(place.machineFlag);
+  return fileOfPerson(newcomer, place);
+}
+
+export function refuseForPerson(machineFlag: string | undefined): void {
+  if (machineFlag === undefined) return;
+  throw usageError(
+    `${machineFlag} applies only to workers and masters, but this token is for a user.`,
+    "Omit it. To add a worker, get an invitation from `skein invite`, without a name.",
+  );
 }
 
 async function fileOfWorker(newcomer: JoinIdentity, place: JoinTarget): Promise<string> {

@@ -84,6 +84,7 @@ export async function mapped(
       throw usageError("--in and --dir send files to a command, not to a TypeScript task.", hint);
     }
     // The cache would not notice that the file behind a path has changed.
+    checkFitsModule(options);
     const cache = Boolean(options.cache ?? task.policy.cache);
     const sends = movesFiles({ ...options, cache });
     const inputs = await inputsOf(options, { isCommand: false, sends }, cli);
@@ -157,6 +158,19 @@ async function mappedCommand(
     shows: "output",
     sharedPaths: shared?.length ? shared : undefined,
   };
+}
+
+/** With --out, --cwd still has the effect that inputs are passed as paths. */
+function checkFitsModule({ env, name, cwd, out, here }: MapFlags): void {
+  const given = { "--env": env, "--name": name, "--cwd": out === undefined ? cwd : undefined };
+  const [flag] = here
+    ? ["--here"]
+    : (Object.entries(given).find(([, one]) => one !== undefined) ?? []);
+  if (flag === undefined) return;
+  throw usageError(
+    `${flag} is only for a command after --, or for --bash or --shell.`,
+    "Omit it. A task's module defines its name, and its input has what it needs.",
+  );
 }
 
 function asOwnPath(template: string): OwnPath {
@@ -233,12 +247,6 @@ async function inputsOf(
   }
   const axes = parseGrid(grid, isCommand);
   const say = (notice: string) => cli.say(notice);
-  if (rows.length === 0 && (separator !== undefined || !header)) {
-    const flag = separator === undefined ? "--no-header" : "--separator";
-    say(
-      `${flag} is ignored, because it applies only to --rows. The lines of --input are not split.`,
-    );
-  }
   const reading = { stdin: cli.io.stdin, cwd: process.cwd(), encoding, isCommand, say };
   const isBash = options.bash !== undefined;
   await checkGrid(axes, { ...reading, isBash });

@@ -12,6 +12,7 @@ import { withSkeinCode } from "../../protocol/errors.ts";
 import { reach } from "../../sdk/reach.ts";
 import { clientOf, type Cluster } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { usageError } from "../text/errors.ts";
 import { openBrowserTunnel } from "./browser-tunnel.ts";
 import { LeaderWatch, sharedController } from "./leader-watch.ts";
 
@@ -36,6 +37,8 @@ export async function openEntrance(
   // This also reports a wrong address, token or role, before a port is opened.
   const { url, code, expires } = await client.loginCode();
   if (await needsTunnel(cluster, client)) return tunnelEntrance(cluster, port, cli);
+  if (port !== 0)
+    throw usageError("--port applies only to a tunnel, and this cluster needs none.", "Omit it.");
   // Behind a proxy, a master does not know the scheme that the browser must use.
   const secure = cluster.masters.filter(isSecure);
   const proxy = secure.find((one) => new URL(one).host === new URL(url).host) ?? secure[0];

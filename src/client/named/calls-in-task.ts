@@ -1,6 +1,6 @@
 // Lets a slot take over the calls that a producer makes in a task, so that a repeated try creates no second job (I24).
 
-import { channels } from "./line-channel.ts";
+import { channels } from "../../protocol/calls/channels.ts";
 import type { NamedCalls } from "./named-calls.ts";
 
 /** The slot and the producer may be of different versions, so only add optional members. */

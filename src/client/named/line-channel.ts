@@ -1,6 +1,6 @@
-// The channels through which a slot ties a producer's calls to the running attempt (attempt-line.ts). They reach
-// every copy of Skein in the process, and add no global to an application that hosts a worker.
+// The channels through which a slot ties a producer's calls to the running attempt (attempt-line.ts).
 
+import { channels } from "../../protocol/calls/channels.ts";
 import type { Line } from "./named-job.ts";
 import type { Send } from "./tries.ts";
 
@@ -17,26 +17,6 @@ export interface WaitById {
   /** A subscriber sets it. The publisher calls it when the wait is over. */
   stop?: () => void;
 }
-
-interface Channel<Message> {
-  readonly hasSubscribers: boolean;
-  publish(message: Message): void;
-  subscribe(handle: (message: Message) => void): void;
-  unsubscribe(handle: (message: Message) => void): void;
-}
-
-interface Runtime {
-  readonly process?: {
-    getBuiltinModule?(
-      name: string,
-    ): { channel<Message>(name: string): Channel<Message> } | undefined;
-  };
-}
-
-/** A runtime without Node's modules has no channels, and runs no attempts either. */
-export const channels = (globalThis as unknown as Runtime).process?.getBuiltinModule?.(
-  "diagnostics_channel",
-);
 
 export const lineChannel = channels?.channel<LineRequest>("skein.line");
 export const waitChannel = channels?.channel<WaitById>("skein.wait");

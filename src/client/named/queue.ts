@@ -22,10 +22,7 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
   const calls = callsOf(send, `queue ${name}`);
   const { read, change } = calls;
   const path = producerPaths.queue.replace(":queue", encodeURIComponent(name));
-  const within = (given: Selection): Selection => {
-    if ("queue" in given) throw invalid("Unknown option queue.", "Use jobs.where({ queue }).");
-    return { ...given, queue: name };
-  };
+  const within = (given: Selection): Selection => ({ ...given, queue: name });
   const retry: NamedQueue["recover"] = async (request = {}, options) => {
     const { restartUndone, fromStart, dryRun, timeout, ...given } = request;
     const how = { ...options, restartUndone, fromStart, dryRun, timeout };
@@ -34,12 +31,6 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
   const queue: NamedQueue = {
     name,
     async counts(options) {
-      // The other methods take these, so a program without types would expect them to apply.
-      if (options && ("tenant" in options || "labels" in options))
-        throw invalid(
-          "counts covers the whole queue.",
-          "Use jobs.where({ queue, tenant }).count().",
-        );
       const query = { filter: filterOf({ queue: name }), phases: true };
       const all = await read<Required<JobCountsView>>(producerPaths.jobCounts, query, options);
       const { succeeded, failed, cancelled } = all.states;

@@ -49,19 +49,6 @@ export type NamedScheduleOptions = Omit<
   "id" | "reuseId" | "keepFirst" | "callKey" | "at" | "delay" | "after" | "overlap" | "traceparent"
 >;
 
-/** The compiler checks this against the type above, which spells out the names for the SDK's reference. */
-const singleOptions: Record<Exclude<keyof EnqueueOptions, keyof NamedScheduleOptions>, true> = {
-  id: true,
-  reuseId: true,
-  keepFirst: true,
-  callKey: true,
-  at: true,
-  delay: true,
-  after: true,
-  overlap: true,
-  traceparent: true,
-};
-
 export function scheduleCalls(send: SendNamed) {
   const change = <T>(method: string, name: string, json?: object, options?: NamedCallOptions) => {
     const path = `${producerPaths.schedules}/${segment(name, "A schedule's name")}`;
@@ -81,7 +68,6 @@ export function scheduleCalls(send: SendNamed) {
           'Pass { cron: "30 2 * * *" } or { every: "1h" }.',
         );
       }
-      checkOptions(enqueueOptions);
       const inputs = [toPlain(input, `The input of ${task}`)];
       const json = { ...timingFields(timing), task, inputs, enqueueOptions };
       return change<ScheduleChangedView>("PUT", name, json, { callTimeout, signal });
@@ -99,16 +85,6 @@ export function scheduleCalls(send: SendNamed) {
       return all;
     },
   };
-}
-
-function checkOptions(options: object): void {
-  const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  const [single] = given.find(([name]) => Object.hasOwn(singleOptions, name)) ?? [];
-  if (single === undefined) return;
-  throw invalid(
-    `A schedule cannot have the option ${single}, which applies only to a single enqueue.`,
-    'Omit it. The timing sets when runs begin, as in { every: "1h", start, overlap: "skip" }.',
-  );
 }
 
 /** The timing as the route takes it. */

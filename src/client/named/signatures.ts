@@ -2,12 +2,16 @@
 
 import { jobNames } from "../../protocol/policy/job-names.ts";
 import {
+  atOnce,
   copied,
-  ifUnknown,
   names,
   without,
+  withRule,
   type Signatures,
 } from "../../protocol/calls/signature.ts";
+import { invalid } from "../../protocol/errors.ts";
+import { checkFitsNamed } from "../../protocol/policy/fits-named.ts";
+import { removed } from "../../protocol/removed-names.ts";
 import type { NamedQueue, SelectedJobs } from "./queue-types.ts";
 import type { NamedJob } from "./types.ts";
 
@@ -30,45 +34,55 @@ export const selectionNames = {
   ...names("task", "state", "queue", "olderThan"),
 } as const;
 
-const job = copied({
-  ...without(jobNames, "environment", "cache"),
-  ...names("id", "reuseId", "keepFirst", "callKey", "at", "traceparent"),
+const named = withRule(copied(without(jobNames, "environment", "cache")), checkFitsNamed);
+
+const ofOneJob = names("id", "reuseId", "keepFirst", "callKey", "at", "traceparent");
+const singleNames = [...Object.keys(ofOneJob), "delay", "after", "overlap"];
+
+const job = withRule(copied({ ...named, ...ofOneJob }), ({ id, reuseId }) => {
+  if (reuseId && id === undefined) throw invalid("reuseId requires id.", "Add the id.");
 });
 
-/** The arguments of the same names overwrite these. */
-const overwritten = { task: false, input: false } as const;
+export const scheduledNames = withRule(
+  { ...without(named, "delay", "after", "overlap"), ...call },
+  (given) => {
+    const single = singleNames.find((name) => given[name] !== undefined);
+    if (single === undefined) return;
+    throw invalid(
+      `A schedule cannot have the option ${single}, which applies only to a single enqueue.`,
+      'Omit it. The timing sets when runs begin, as in { every: "1h", start, overlap: "skip" }.',
+    );
+  },
+);
 
-export const enqueueNames = { ...job, ...call };
-
-/** What producers and connections have in common. Without a master, nothing validates a job's options. */
-export function namedSignatures(action: "validate" | "defer") {
-  return {
-    enqueue: ["scalar", "data", ifUnknown(action, { ...enqueueNames, ...overwritten })],
-    enqueueMany: [[ifUnknown(action, { ...job, task: true, input: true })], call],
-    sql: ["scalar", "data", ifUnknown("defer", { ...job, ...overwritten, schema: true })],
-    job: ["scalar", "scalar"],
-    queue: ["scalar"],
-    where: [ifUnknown("validate", selectionNames)],
-    unschedule: ["scalar", call],
-    schedules: [call],
-  } as const;
-}
+/** What producers and connections have in common. */
+export const namedSignatures = {
+  enqueue: ["scalar", "data", { ...job, ...call }],
+  enqueueMany: [[{ ...job, task: true, input: true }], call],
+  sql: atOnce("scalar", "data", { ...job, schema: true }),
+  job: atOnce("scalar", "scalar"),
+  queue: atOnce("scalar"),
+  where: atOnce(selectionNames),
+  unschedule: ["scalar", call],
+  schedules: [call],
+} as const;
 
 export const namedJobSignatures = {
   view: [call],
   result: [{ timeout: true, ...call }],
   cancel: [call],
   retry: [{ ...names("fromStart", "again", "from", "later", "force"), ...call }],
-  change: [ifUnknown("validate", names("at", "priority")), call],
+  change: [names("at", "priority"), call],
   send: ["scalar", "data", { keepFirst: true, ...call }],
   delete: [call],
-  stream: [streamNames],
+  stream: atOnce(streamNames),
 } as const satisfies Signatures<NamedJob>;
 
-const filter = ifUnknown("validate", without(selectionNames, "queue"));
+const filter = without(selectionNames, "queue");
 const page = names("after", "limit", "oldestFirst");
-/** The call itself refuses `overtakenUndos`, and names its replacement. */
-const retry = names("restartUndone", "fromStart", "timeout", "dryRun", "overtakenUndos");
+const retry = withRule(names("restartUndone", "fromStart", "timeout", "dryRun"), (given) => {
+  if ("overtakenUndos" in given) throw removed("overtakenUndos");
+});
 const settings = names(
   "paused",
   "runningMax",
@@ -79,23 +93,26 @@ const settings = names(
   "stallAfter",
 );
 
+/** The other methods take these, so a program without types would expect them to apply. */
+const counts = withRule(call, (given) => {
+  if ("tenant" in given || "labels" in given)
+    throw invalid("counts covers the whole queue.", "Use jobs.where({ queue, tenant }).count().");
+});
+
 export const queueSignatures = {
-  counts: [call],
+  counts: [counts],
   list: [{ ...filter, ...page, ...call }],
   settings: [call],
-  set: [ifUnknown("validate", settings), call],
+  set: [settings, call],
   retry: [{ ...filter, ...retry }, call],
   recover: [{ ...filter, ...retry }, call],
   delete: [filter, call],
 } as const satisfies Signatures<NamedQueue>;
 
-/** A misspelled `dryRun` would change jobs. */
-const strictCall = ifUnknown("refuse", call);
-
 export const selectionSignatures = {
-  list: [{ ...page, ...strictCall }],
-  count: [strictCall],
-  cancel: [{ reason: true, dryRun: true, ...strictCall }],
-  retry: [{ ...retry, ...strictCall }],
-  recover: [{ ...retry, ...strictCall }],
+  list: [{ ...page, ...call }],
+  count: [call],
+  cancel: [{ reason: true, dryRun: true, ...call }],
+  retry: [{ ...retry, ...call }],
+  recover: [{ ...retry, ...call }],
 } as const satisfies Signatures<SelectedJobs>;

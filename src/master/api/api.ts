@@ -109,7 +109,6 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     memory: { budget: master.memory, bodyBytes: 0, parsedBytes: 0 },
     poisoned: new PoisonedBodies(clock),
     idLocks: new IdLocks(),
-    warnedRoutes: new Set(),
     resultCopies: new Map(),
     receipts: new Receipts(clock),
     searches: new Searches(),

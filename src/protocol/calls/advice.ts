@@ -1,7 +1,7 @@
 // Says what to write instead of an option or an argument that a call does not know.
 
 import { typeOf } from "../data/values.ts";
-import { nearest } from "../text.ts";
+import { distance, nearest } from "../text.ts";
 import { isLiteral, type AnyNames, type AnyShape } from "./signature.ts";
 
 export interface Place {
@@ -34,15 +34,24 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   url: ["connection"],
 };
 
-/** Returns undefined if nothing shows what the caller meant. */
-export function adviceFor(name: string, known: AnyNames, place: Place): string | undefined {
+/** What to do in place of an option of another queue that Skein does not have. */
+const alternatives: readonly (readonly [options: RegExp, advice: string])[] = [
+  [
+    /^batch(Size|Events)?$/,
+    "A job has one input. To work in batches, enqueue a list as the input. Or store the items yourself, and enqueue a job that reads them, with unique, delay and delayMax.",
+  ],
+];
+
+export function adviceFor(name: string, known: AnyNames, place: Place): string {
   const meant = Object.keys(synonyms).filter((option) => synonyms[option]?.includes(name));
   const ask = (option?: string) => option && `Did you mean ${place.path}${option}?`;
   return (
     ask(meant.find((option) => hasOption(known, option))) ??
     moveAdvice(name, place) ??
+    alternatives.find(([options]) => options.test(name))?.[1] ??
     ask(misspelled(name, offered(known))) ??
-    meant.flatMap((option) => moveAdvice(option.replace(/.*\./, ""), place) ?? [])[0]
+    meant.flatMap((option) => moveAdvice(option.replace(/.*\./, ""), place) ?? [])[0] ??
+    listAdvice(known, place.path)
   );
 }
 
@@ -57,7 +66,10 @@ export function misspelled(name: string, valid: readonly string[]): string | und
   // Two swapped letters are too large a part of a short name for `nearest`.
   const isShuffled = (one: string) =>
     one.length === name.length && lettersOf(one) === lettersOf(name);
-  return nearest(name, valid) ?? valid.find(isShuffled);
+  // A guess that changes half of a short name, as from batch to scratch, would mislead.
+  const isNear = (one: string) =>
+    distance(name.toLowerCase().slice(0, 64), one.toLowerCase()) <= Math.ceil(name.length / 3);
+  return nearest(name, valid.filter(isNear)) ?? valid.find(isShuffled);
 }
 
 const lettersOf = (name: string) => name.split("").toSorted().join("");
@@ -65,11 +77,11 @@ const lettersOf = (name: string) => name.split("").toSorted().join("");
 /** Internal names, which calls accept but no message recommends. */
 const unlisted = new Set(["keysFrom"]);
 
-export function offered(known: AnyNames): string[] {
-  return Object.keys(known).filter((name) => known[name] && !unlisted.has(name));
+function offered(known: AnyNames): string[] {
+  return Object.keys(known).filter((name) => !unlisted.has(name));
 }
 
-export function listAdvice(known: AnyNames, path = ""): string {
+function listAdvice(known: AnyNames, path = ""): string {
   const all = offered(known).map((name) => path + name);
   return `The ${all.length > 1 ? "options are" : "only option is"} ${all.join(", ")}.`;
 }
@@ -101,8 +113,8 @@ function moveAdvice(name: string, { signature }: Place): string | undefined {
   }));
   for (const { shape, path, where } of open) {
     if (typeof shape !== "object") continue;
-    for (const [key, inner] of Object.entries<boolean | AnyShape>(shape)) {
-      if (key === name && inner) return `Pass ${path}${name} in ${where}.`;
+    for (const [key, inner] of Object.entries<true | AnyShape>(shape)) {
+      if (key === name) return `Pass ${path}${name} in ${where}.`;
       if (typeof inner !== "object") continue;
       if (!Array.isArray(shape)) open.push({ shape: inner, path: `${path}${key}.`, where });
       else

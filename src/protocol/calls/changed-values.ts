@@ -29,7 +29,6 @@ function changeIn(value: unknown, depth: number): Change | undefined {
   if (Array.isArray(value)) {
     for (const item of value) {
       const change = changeIn(item, depth + 1);
-      // Without the index, the same mistake in another item is the same warning.
       if (change) return { ...change, path: `[]${change.path}` };
     }
     return undefined;

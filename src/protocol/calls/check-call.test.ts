@@ -1,19 +1,17 @@
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { checkCall } from "./check-call.ts";
+import { expect, test } from "vitest";
+import { SkeinError } from "../errors.ts";
 import { jobNames } from "../policy/job-names.ts";
-import { copied, names } from "./signature.ts";
-import { warnOfUnsafeIntegers } from "./unsafe-integers.ts";
+import { checkCall, checked } from "./check-call.ts";
+import { atOnce, copied, names } from "./signature.ts";
 
-let warnings: unknown[] = [];
-let now = 0;
-
-beforeEach(() => {
-  warnings = [];
-  now += 60_000;
-  vi.spyOn(Date, "now").mockImplementation(() => now);
-  vi.spyOn(process, "emitWarning").mockImplementation((text) => void warnings.push(text));
-});
-afterEach(() => void vi.restoreAllMocks());
+function refusalOf(call: () => unknown): string | undefined {
+  try {
+    return void call();
+  } catch (error) {
+    if (!(error instanceof SkeinError && error.code === "invalid")) throw error;
+    return `${error.message} ${error.hint}`;
+  }
+}
 
 const many = (...given: unknown[]) =>
   checkCall("many", [[copied(jobNames)], names("signal")], given);
@@ -25,12 +23,12 @@ test.each([
   [[[{ timeout: "1m" }]], "Did you mean timeouts.run?"],
   [[[], { retries: 3 }], "Pass retry.attempts in each item"],
   [[[], { lifo: true }], "The only option is signal."],
-  [[[], Promise.resolve({})], "as its second argument. Await it."],
-  [[[{ labels: new Map() }]], "as the option labels. Pass Object.fromEntries(map)."],
-  [[[{ retry: 0 }]], "as the option retry. The options are attempts,"],
-  [[[{ needs: { custom: 3 } }]], "as the option needs.custom. Write { name: value }."],
-  [[[{ retry: { finalErrors: "Gone" } }]], "an array as the option retry.finalErrors."],
-  [[[Object.create({ delay: "7d" })]], "ignores the option delay, because it is inherited"],
+  [[[], Promise.resolve({})], "the second argument must be a plain object. Await it."],
+  [[[{ labels: new Map() }]], "labels must be a plain object. Pass Object.fromEntries(map)."],
+  [[[{ retry: 0 }]], "retry must be an object. The options are attempts,"],
+  [[[{ needs: { custom: 3 } }]], "needs.custom must be an object. Write { name: value }."],
+  [[[{ retry: { finalErrors: "Gone" } }]], "retry.finalErrors must be an array."],
+  [[[Object.create({ delay: "7d" })]], "cannot read the option delay, because it is inherited"],
   [
     [
       [],
@@ -42,19 +40,20 @@ test.each([
     "Pass delay in each item",
   ],
   [[[], AbortSignal.abort()], "Write { signal }."],
-  [[[], {}, { signal: 1 }], "ignores its third argument. Pass signal in the second argument."],
-])("the warning about %j says what to write", (given, advice) => {
-  many(...given);
-  expect(warnings).toEqual([expect.stringContaining(advice)]);
+  [[[], {}, { signal: 1 }], "takes no third argument. Pass signal in the second argument."],
+])("the refusal of %j says what to write", (given, advice) => {
+  expect(refusalOf(() => many(...given))).toContain(advice);
 });
 
-test("undefined options, jobs in `after` and the arguments of an array's callback cause no warning", () => {
-  many([{ after: ["a", { id: "b", state: "waiting" }] }], { delay: undefined }, undefined);
-  [[]].forEach(many);
-  expect(warnings).toEqual([]);
+test("undefined options, jobs in `after` and the arguments of an array's callback are accepted", () => {
+  const accepted = () => {
+    many([{ after: ["a", { id: "b", state: "waiting" }] }], { delay: undefined }, undefined);
+    [[]].forEach(many);
+  };
+  expect(refusalOf(accepted)).toBeUndefined();
 });
 
-test("instances, frozen objects, contexts and the arguments of a set's callback cause no warning", () => {
+test("instances, frozen objects, contexts and the arguments of a set's callback are accepted", () => {
   class Reminder {
     delay = "7d";
     cache = true;
@@ -62,10 +61,12 @@ test("instances, frozen objects, contexts and the arguments of a set's callback 
       return undefined;
     }
   }
-  many([new Reminder(), Object.freeze({ labels: process.env })], new Request("http://localhost"));
-  many([], { signal: AbortSignal.abort(), log: console, worker: "w1" });
-  new Set([[]]).forEach(many);
-  expect(warnings).toEqual([]);
+  const accepted = () => {
+    many([new Reminder(), Object.freeze({ labels: process.env })], new Request("http://localhost"));
+    many([], { signal: AbortSignal.abort(), log: console, worker: "w1" });
+    new Set([[]]).forEach(many);
+  };
+  expect(refusalOf(accepted)).toBeUndefined();
 });
 
 test("a getter that throws does not fail a call that would not read it", () => {
@@ -77,12 +78,11 @@ test("a getter that throws does not fail a call that would not read it", () => {
   expect(() => many([], options)).not.toThrow();
 });
 
-test("a warning is given once per minute, and at most 20 are", () => {
-  for (let i = 0; i < 100; i++) many([], { [`a${i >> 1}`]: 1 });
-  expect([warnings.length, new Set(warnings).size]).toEqual([20, 20]);
-  now += 60_000;
-  many([], { a0: 1 });
-  expect(warnings).toHaveLength(21);
+test("a call that returns a promise rejects, any other throws, and neither begins", async () => {
+  const call = (_options: object) => expect.unreachable();
+  const [later, now] = [checked("a", [names("b")], call), checked("a", atOnce(names("b")), call)];
+  await expect(later({ c: 1 })).rejects.toThrow("Unknown option c in a().");
+  expect(() => now({ c: 1 })).toThrow("Unknown option c in a().");
 });
 
 test.each([
@@ -95,16 +95,6 @@ test.each([
   new Date(NaN),
   new Date(),
 ])("JSON would change %o", (to) => {
-  checkCall(
-    "submit",
-    ["json"],
-    [{ inputs: [{ $skein: "Set", at: new URL("http://localhost"), no: undefined, to }] }],
-  );
-  expect(warnings).toEqual([expect.stringContaining("inputs[].to is")]);
-});
-
-test("only an unsafe integer in an input causes a warning", () => {
-  warnOfUnsafeIntegers("sync", '[9007199254740991,"id 1234567890123456800",0.12345678901234567]');
-  warnOfUnsafeIntegers("sync", '{"id":-1234567890123456800}');
-  expect(warnings).toEqual([expect.stringContaining('in the field "id"')]);
+  const inputs = [{ $skein: "Set", at: new URL("http://localhost"), no: undefined, to }];
+  expect(refusalOf(() => checkCall("submit", ["json"], [{ inputs }]))).toContain("inputs[].to is");
 });

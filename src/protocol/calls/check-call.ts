@@ -1,31 +1,23 @@
-// Checks the arguments of every public call against its signature, so that none is dropped in silence (Y8). It never
-// changes an argument.
+// Checks the arguments of every public call against its signature, and refuses whatever the call would ignore (Y8). It
+// never changes an argument.
 //
 // Calls are checked where a program enters Skein. Further in, options carry extra members on purpose.
 
 import { SkeinError } from "../errors.ts";
 import { typeOf } from "../data/values.ts";
-import { adviceFor, adviceForArgument, adviceForValue, listAdvice } from "./advice.ts";
-import { offered, ordinal, type Place } from "./advice.ts";
+import { adviceFor, adviceForArgument, adviceForValue, ordinal, type Place } from "./advice.ts";
 import { changeByJson } from "./changed-values.ts";
-import { allowsScalar, copiedNames, isLiteral, names, onUnknown } from "./signature.ts";
-import type { AnyNames, AnyShape, AnySignatures, OnUnknown } from "./signature.ts";
-import { warnCaller } from "./warn-caller.ts";
+import { askTask, type Judge } from "./invalid-call.ts";
+import { allowsScalar, copiedNames, isLiteral, names, ownRule, throwsAtOnce } from "./signature.ts";
+import type { AnyNames, AnyShape, AnySignatures } from "./signature.ts";
 
-/** Set while a call runs that has just warned, because it may pass its arguments on to another public call. */
-let isMuted = false;
-
-/**
- * Warns about each argument or option that the call would ignore or change, and returns whether there was one.
- *
- * @throws SkeinError `invalid` for an unknown option, if the signature refuses those
- */
+/** @throws SkeinError `invalid` for an argument or an option that the call would ignore or change */
 export function checkCall(
   call: string,
   signature: readonly AnyShape[],
   given: ArrayLike<unknown>,
-): boolean {
-  const faults: Walk["faults"] = [];
+  judge: Judge = askTask,
+): void {
   try {
     const count = isCallback(given) ? 1 : given.length;
     for (let at = 0; at < count; at++) {
@@ -33,16 +25,14 @@ export function checkCall(
       const shape = signature[at];
       if (value === undefined || value === null || shape === "data") continue;
       if (shape === "scalar" && !isLiteral(value)) continue;
-      checkArgument(value, shape, { signature, at, path: "", faults });
+      checkArgument(value, shape, { call, signature, at, path: "" });
     }
-  } catch {
-    // A getter of an argument has thrown. The call meets that error too, if it reads this member.
+  } catch (error) {
+    // Any other error comes from a getter of an argument. The call meets it too, if it reads that member.
+    if (!(error instanceof SkeinError)) return;
+    const verdict = judge({ call, error }) ?? error;
+    if (verdict !== "proceed") throw verdict;
   }
-  for (const fault of faults) {
-    if (typeof fault !== "string") throw fault;
-    if (!isMuted) warnCaller(`${call}() ${fault}`);
-  }
-  return faults.length > 0;
 }
 
 /** As in `ids.map(job)` or `set.forEach(emit)`, which also pass a key and the collection. */
@@ -54,23 +44,25 @@ function isCallback(given: ArrayLike<unknown>): boolean {
 }
 
 interface Walk extends Place {
-  /** Warnings, and errors for the options that the call refuses. */
-  readonly faults: (string | SkeinError)[];
+  readonly call: string;
+}
+
+function invalid({ call }: Walk, fault: string, hint: string): SkeinError {
+  return new SkeinError("invalid", `${call}() ${fault}.`, { hint });
 }
 
 function checkArgument(value: unknown, shape: AnyShape | undefined, walk: Walk): void {
-  const { faults, signature, at } = walk;
+  const { signature, at } = walk;
   if (shape === undefined || shape === "scalar") {
     // A call without parameters may be a listener, which gets an event or the name of a signal.
     if (signature.length === 0 && !isLiteral(value)) return;
-    const fault = shape ? "takes no options in" : "ignores";
-    faults.push(`${fault} its ${ordinal(at)} argument. ${adviceForArgument(value, walk)}`);
-    return;
+    const fault = `takes no ${shape ? "options in its " : ""}${ordinal(at)} argument`;
+    throw invalid(walk, fault, adviceForArgument(value, walk));
   }
   // `isUrgent && { priority: 1 }` is a way to pass no options.
   if (value === false) return;
-  if (!isMismatch(value, shape)) return checkValue(value, shape, "ignore", walk);
-  faults.push(mismatchText(value, shape, `its ${ordinal(at)} argument`));
+  if (isMismatch(value, shape)) throw mismatch(value, shape, `the ${ordinal(at)} argument`, walk);
+  checkValue(value, shape, walk);
 }
 
 const isList = (shape: AnyShape): shape is readonly [AnyShape] => Array.isArray(shape);
@@ -83,76 +75,58 @@ function isMismatch(value: unknown, shape: AnyShape): shape is Container {
   if (shape !== "record") {
     if (typeof shape !== "object" || isList(shape)) return false;
     if (typeof value !== "object") return !shape[allowsScalar];
-    if (value && "signal" in shape && isContext(value)) return false;
+    if (value && "signal" in shape && "signal" in value) return false;
   }
   return !isLiteral(value) && typeOf(value) !== "Object";
 }
 
-function mismatchText(value: unknown, shape: Container, place: string): string {
-  const expected = shape === "list" ? "an array" : "a plain object";
-  return `expects ${expected} as ${place}. ${adviceForValue(value, shape)}`;
+function mismatch(value: unknown, shape: Container, place: string, walk: Walk): SkeinError {
+  const object = typeof value === "object" ? "a plain object" : "an object";
+  const message = `In ${walk.call}(), ${place} must be ${shape === "list" ? "an array" : object}.`;
+  return new SkeinError("invalid", message, { hint: adviceForValue(value, shape) });
 }
 
-function checkValue(value: unknown, shape: AnyShape, action: OnUnknown, walk: Walk): void {
+function checkValue(value: unknown, shape: AnyShape, walk: Walk): void {
   if (typeof value !== "object" || value === null) return;
-  if (typeof shape === "function") return checkValue(value, shape(value), action, walk);
+  if (typeof shape === "function") return checkValue(value, shape(value), walk);
   if (typeof shape === "string") {
     const change = shape === "json" && changeByJson(value, walk.path.slice(0, -1));
-    if (change) walk.faults.push(`sends JSON, but ${change}`);
-  } else if (!isList(shape)) checkOptions(value, shape, shape[onUnknown] ?? action, walk);
+    if (change) throw new SkeinError("invalid", `${walk.call}() sends JSON, but ${change}`);
+  } else if (!isList(shape)) checkOptions(value, shape, walk);
   // Reading any other iterable would consume it.
-  else if (Array.isArray(value)) for (const item of value) checkValue(item, shape[0], action, walk);
+  else if (Array.isArray(value)) for (const item of value) checkValue(item, shape[0], walk);
 }
 
-/** A large record in the wrong place must not cost a search for each of its keys. */
-const faultsMax = 5;
-
-function checkOptions(given: object, known: AnyNames, action: OnUnknown, walk: Walk): void {
-  const { faults, path } = walk;
+function checkOptions(given: object, known: AnyNames, walk: Walk): void {
+  const { call, path } = walk;
+  // Any object can be read by name.
+  known[ownRule]?.(given as Readonly<Record<string, unknown>>);
   for (const name of Object.keys(given)) {
     const shape = Object.hasOwn(known, name) ? known[name] : undefined;
-    if (shape === true || (shape === undefined && action === "validate")) continue;
-    if (!shape && action === "refuse") return void faults.push(refusal(name, known, walk));
+    if (shape === true || (!shape && "signal" in known && isContext(given))) continue;
     const value: unknown = Reflect.get(given, name);
-    if (value === undefined || (shape && value === null) || faults.length >= faultsMax) continue;
-    if (!shape) noteUnknown(given, name, known, action, walk);
-    else if (isMismatch(value, shape))
-      faults.push(mismatchText(value, shape, `the option ${path}${name}`));
-    else checkValue(value, shape, action, { ...walk, path: `${path}${name}.` });
+    if (value === undefined || (shape && value === null)) continue;
+    if (!shape) throw unknownOption(name, known, walk, ` in ${call}()`);
+    if (isMismatch(value, shape)) throw mismatch(value, shape, path + name, walk);
+    checkValue(value, shape, { ...walk, path: `${path}${name}.` });
   }
   if (Object.getPrototypeOf(given) === Object.prototype) return;
   for (const name of known[copiedNames] ?? []) {
     if (Object.hasOwn(given, name) || Reflect.get(given, name) === undefined) continue;
-    if (faults.length >= faultsMax) return;
-    faults.push(
-      `ignores the option ${path}${name}, because it is inherited or a getter of a class. Copy it into a plain object.`,
-    );
+    const fault = `cannot read the option ${path}${name}, because it is inherited or a getter of a class`;
+    throw invalid(walk, fault, "Copy it into a plain object.");
   }
 }
 
-function noteUnknown(given: object, name: string, known: AnyNames, action: OnUnknown, walk: Walk) {
-  if (action !== "keep" && isContext(given)) return;
-  const advice = adviceFor(name, known, walk);
-  if (action === "keep" && !advice) return;
-  const option = JSON.stringify(walk.path + name.slice(0, 64));
-  const effect = action === "defer" ? "a cluster rejects" : "is ignored";
-  walk.faults.push(
-    Object.hasOwn(known, name)
-      ? `ignores the option ${option}. Remove it.`
-      : `has the unknown option ${option}, which ${effect}. ${advice ?? listAdvice(known, walk.path)}`,
-  );
-}
-
 /** A task's context and a framework's request fit the type `{ signal }`, and their other members are not options. */
-function isContext(given: object): boolean {
+export function isContext(given: object): boolean {
   if (!("signal" in given)) return false;
-  return !Object.hasOwn(given, "signal") || ("log" in given && "worker" in given);
+  return ("log" in given && "worker" in given) || ("url" in given && "headers" in given);
 }
 
-function refusal(name: string, known: AnyNames, place: Place): SkeinError {
-  const all = offered(known).map((one) => place.path + one);
-  const hint = adviceFor(name, known, place) ?? `Use one of ${all.join(", ")}.`;
-  return new SkeinError("invalid", `Unknown option ${place.path}${name}.`, { hint });
+function unknownOption(name: string, known: AnyNames, place: Place, where = ""): SkeinError {
+  const message = `Unknown option ${place.path}${name.slice(0, 64)}${where}.`;
+  return new SkeinError("invalid", message, { hint: adviceFor(name, known, place) });
 }
 
 /**
@@ -169,27 +143,25 @@ export function checkNames(
   const wrong = Object.keys(given).find(
     (name) => !known.includes(name) && !unlisted.includes(name),
   );
-  if (wrong !== undefined) throw refusal(wrong, names(...known), { signature: [], at: 0, path });
+  if (wrong !== undefined)
+    throw unknownOption(wrong, names(...known), { signature: [], at: 0, path });
 }
 
-/** Adds `checkCall` to a function. If the signature refuses unknown options, the function must return a promise. */
+/** Adds `checkCall` to a function. It rejects, unless the signature comes from `atOnce`. */
 export function checked<Call extends (...given: never) => unknown>(
   name: string,
   signature: readonly AnyShape[],
   call: Call,
+  judge?: Judge,
 ): Call {
   function checkedCall(this: unknown, ...given: unknown[]): unknown {
-    const wasMuted = isMuted;
     try {
-      if (checkCall(name, signature, given)) isMuted = true;
+      checkCall(name, signature, given, judge);
     } catch (error) {
+      if (throwsAtOnce in signature) throw error;
       return Promise.reject(error);
     }
-    try {
-      return Reflect.apply(call, this, given);
-    } finally {
-      isMuted = wasMuted;
-    }
+    return Reflect.apply(call, this, given);
   }
   // It passes on all arguments and the result.
   return checkedCall as unknown as Call;

@@ -10,26 +10,19 @@
  */
 type ValueShape = "scalar" | "data" | "json" | "record" | "list";
 
-export const onUnknown: unique symbol = Symbol("onUnknown");
 export const copiedNames: unique symbol = Symbol("copiedNames");
 export const allowsScalar: unique symbol = Symbol("allowsScalar");
+export const ownRule: unique symbol = Symbol("ownRule");
+export const throwsAtOnce: unique symbol = Symbol("throwsAtOnce");
 
-/**
- * What a call does with an unknown option, unless it ignores it. Nested objects inherit this.
- *
- * - "refuse": `checkCall` throws.
- * - "validate": a converter or the master fails the call, so it needs no warning.
- * - "defer": the call succeeds, but a cluster rejects what it has built.
- * - "keep": the program may add its own members, so only a probable mistake gets a warning.
- */
-export type OnUnknown = "ignore" | "refuse" | "validate" | "defer" | "keep";
+/** Throws a `SkeinError` for options that do not fit together, or that deserve a better reason than "unknown". */
+type Rule = (given: Readonly<Record<string, unknown>>) => void;
 
 export interface AnyNames {
-  /** False marks a name that validation lets through, although the call ignores it. */
-  readonly [name: string]: boolean | AnyShape;
-  readonly [onUnknown]?: OnUnknown;
+  readonly [name: string]: true | AnyShape;
   readonly [copiedNames]?: readonly string[];
   readonly [allowsScalar]?: true;
+  readonly [ownRule]?: Rule;
 }
 
 export interface AllowsScalar {
@@ -71,8 +64,13 @@ type Shapes<Given extends readonly unknown[]> = {
   readonly [At in keyof Given]-?: Shape<Given[At]>;
 };
 
-export type Signature<Call> = Call extends (...given: infer Given) => unknown
-  ? Shapes<Given>
+export interface ThrowsAtOnce {
+  readonly [throwsAtOnce]: true;
+}
+
+export type Signature<Call> = Call extends (...given: infer Given) => infer Result
+  ? Shapes<Given> &
+      ([Result] extends [PromiseLike<unknown>] ? { readonly [throwsAtOnce]?: never } : ThrowsAtOnce)
   : never;
 
 export type Signatures<T> = {
@@ -99,8 +97,21 @@ export function without<T extends object, const Name extends keyof T>(
   return rest;
 }
 
-export function ifUnknown<const T extends object>(action: OnUnknown, known: T): NoInfer<T> {
-  return { ...known, [onUnknown]: action };
+/** For a call that returns no promise, and so cannot reject one. */
+export function atOnce<const Given extends readonly AnyShape[]>(
+  ...shapes: Given
+): NoInfer<Given> & ThrowsAtOnce {
+  return Object.assign(shapes, { [throwsAtOnce]: true } as const);
+}
+
+/** The rule applies before the names are checked, and after any rule that they already have. */
+export function withRule<const T extends object>(known: T, rule: Rule): NoInfer<T> {
+  const earlier: Rule | undefined = Object(known)[ownRule];
+  const both: Rule = (given) => {
+    earlier?.(given);
+    rule(given);
+  };
+  return { ...known, [ownRule]: both };
 }
 
 /** For options that the call copies with a spread, which loses inherited properties such as a class's getters. */

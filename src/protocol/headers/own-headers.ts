@@ -17,9 +17,6 @@ export const stepHeader = "skein-step";
 export const versionHeader = "skein-version";
 /** Tells clients of 0.11.0 that all tries of a request get the outcome of the first (K16). */
 export const receiptsHeader = "skein-receipts";
-/** Names a query parameter that the route has ignored (Y8). */
-export const warningHeader = "skein-warning";
-
 /** This stream carries data or a heartbeat every `pulseMs`, so silence means a dead connection (I15). */
 export const pulseHeader = "skein-pulse";
 export const pulseMs = 1_500;

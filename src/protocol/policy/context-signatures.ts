@@ -2,15 +2,13 @@
 
 import { namesOf, refusedOptions } from "../model/job-options.ts";
 import { jobNames, retryNames } from "./job-names.ts";
-import { ifUnknown, names, without } from "../calls/signature.ts";
-
-const invokeNames = without(jobNames, ...namesOf(refusedOptions("child")));
+import { atOnce, names, without } from "../calls/signature.ts";
 
 const invoke = [
   "scalar",
   "data",
   "data",
-  ifUnknown("defer", { ...invokeNames, onJob: false }),
+  without(jobNames, ...namesOf(refusedOptions("child"))),
 ] as const;
 
 const stepSignatures = {
@@ -31,14 +29,14 @@ export const putSource = (source: object) =>
   "path" in source && Object.getPrototypeOf(source) === Object.prototype ? path : "data";
 
 export const attemptSignatures = {
-  progress: ["scalar", "scalar"],
-  stepKey: ["scalar"],
+  progress: atOnce("scalar", "scalar"),
+  stepKey: atOnce("scalar"),
   kept: ["scalar"],
   put: [
     putSource,
     { ...names("name", "skipFolder", "onRead", "ignoreMtimes", "onListed"), without: "list" },
   ],
-  retryAfter: ["scalar", names("pauseKey")],
+  retryAfter: atOnce("scalar", names("pauseKey")),
   checkpoint: ["scalar", "data"],
   lastCheckpoint: [],
 } as const;
@@ -46,10 +44,10 @@ export const attemptSignatures = {
 export const contextSignatures = {
   ...stepSignatures,
   ...attemptSignatures,
-  emit: ["data"],
+  emit: atOnce("data"),
 } as const;
 
-const line = ["data", "data"] as const;
+const line = atOnce("data", "data");
 
 export const logSignatures = { debug: line, info: line, warn: line, error: line };
 
@@ -59,4 +57,4 @@ export const gangSignatures = {
   barrier: [],
 } as const;
 
-export const undoneSignatures = { keyOf: ["scalar"], mayHaveRun: ["scalar"] } as const;
+export const undoneSignatures = { keyOf: atOnce("scalar"), mayHaveRun: atOnce("scalar") };

@@ -2,7 +2,8 @@
 
 import { definitionOptionNames, namesOf, optionRows } from "../model/job-options.ts";
 import type { TaskPolicy, UndoRetry } from "./policy.ts";
-import { copied, ifUnknown, isLiteral, names, orScalar, type Names } from "../calls/signature.ts";
+import { copied, isLiteral, names, orScalar, withRule, type Names } from "../calls/signature.ts";
+import { refuseRemovedOptions } from "../removed-names.ts";
 
 export const retryNames = {
   ...names("attempts", "backoff", "backoffMax"),
@@ -31,7 +32,7 @@ export const taskPolicyNames = {
   ),
 } as const satisfies Names<TaskPolicy>;
 
-const dependency = ifUnknown("ignore", names("id", "on"));
+const dependency = names("id", "on");
 
 /** A handle, a view or the result of an enqueue may stand for its job. */
 function dependencyShape(job: object) {
@@ -40,9 +41,12 @@ function dependencyShape(job: object) {
   return isJob || !("id" in job) ? "data" : dependency;
 }
 
-export const jobNames = {
-  ...taskPolicyNames,
-  ...names(...namesOf(optionRows.filter((row) => row.source === "submit"))),
-  labels: "record",
-  after: [dependencyShape],
-} as const;
+export const jobNames = withRule(
+  {
+    ...taskPolicyNames,
+    ...names(...namesOf(optionRows.filter((row) => row.source === "submit"))),
+    labels: "record",
+    after: [dependencyShape],
+  },
+  refuseRemovedOptions,
+);

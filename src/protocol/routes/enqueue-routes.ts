@@ -146,9 +146,6 @@ export const enqueueRoutes = {
     body: z.strictObject({ jobs: z.array(enqueuedJobSchema).max(limits.enqueueJobsMax) }),
     answer: z.object({
       items: z.array(z.union([enqueuedSchema, z.object({ problem: z.unknown() })])),
-      warning: z.string().optional().meta({
-        description: "Names an ignored query parameter.",
-      }),
     }),
   },
   namedJob: {

@@ -7,7 +7,7 @@ import { stat } from "node:fs/promises";
 import { parse, resolve } from "node:path";
 import type { SourceOptions } from "../../files/source.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
-import { SkeinError } from "../../protocol/errors.ts";
+import { invalid, SkeinError } from "../../protocol/errors.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import { bundleFile } from "../bundling/bundle.ts";
 import { holdsTokens } from "../locate.ts";
@@ -56,6 +56,8 @@ export async function sendCode(
   put: Put,
 ) {
   const { dir, npm, signal } = options;
+  if (options.exclude?.length && dir === undefined)
+    throw invalid("exclude requires dir.", "Add the directory (--dir), or omit exclude.");
   const packages = npm ? [packagesOf(dir && resolve(dir))] : [];
   const module = typeof what === "string" ? await moduleCode(what) : undefined;
   const more = module?.layers ?? packages;

@@ -11,7 +11,8 @@ import {
   type OlderPolicy,
   withOlderNames,
 } from "../../protocol/policy/older-names.ts";
-import { addedNames, checkFitsNamed } from "../../protocol/policy/policy-spec.ts";
+import { checkFitsNamed } from "../../protocol/policy/fits-named.ts";
+import { addedNames } from "../../protocol/policy/policy-spec.ts";
 import { functionText } from "../slots/common/app-launch.ts";
 
 /** Checks that the settings are known, and are data. `policySpec` checks the rest. @throws SkeinError `invalid` */

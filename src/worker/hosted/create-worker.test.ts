@@ -135,7 +135,6 @@ describe("handle", () => {
       defineTask({ name: "big", needs: { memory: 64 }, retry: { memoryMax: 512 }, run }),
     ],
     ["valid queue name", defineTask({ name: "mail", queue: "{email-queue}", run })],
-    ["Unknown option attempts", defineTask({ name: "typo", run, ...{ attempts: 3 } })],
     ["not a task", { name: "plain", run }],
   ])("throws for a task that %s", (text, task) => {
     const worker = createWorker({ app: "shop" }).handle(send);
@@ -159,10 +158,9 @@ describe("handle", () => {
     expect(() => createWorker({ app: "shop" }).handle(task)).toThrow(invalid(text));
   });
 
-  test("accepts a set of final errors from a program without types", () => {
-    const retry = { finalErrors: new Set(["Declined"]) as never };
-    const task = defineTask({ name: "pay", run, retry });
-    expect(describeTask(task).retry.finalErrors).toEqual(["Declined"]);
+  test("a set of final errors is refused where the task is defined", () => {
+    const retry = { finalErrors: new Set(["Gone"]) as never };
+    expect(() => defineTask({ name: "odd", run, retry })).toThrow("must be an array");
   });
 
   test("copies an option that is a proxy, which no thread could receive", () => {
@@ -207,13 +205,14 @@ test.each([-1, 1.5, 10_001, Number.NaN, "5"])("a concurrency of %j is invalid", 
   expect(set).toThrow(invalid("the concurrency of queue mail"));
 });
 
-test.each(["mail", {}, { queue: "mail", task: "send" }])(
-  "a concurrency for %j is invalid",
-  (of) => {
-    const set = () => createWorker({ app: "shop" }).setConcurrency(of as { queue: string }, 1);
-    expect(set).toThrow(invalid("either a queue or a task"));
-  },
-);
+test.each([
+  ["mail", "must be an object"],
+  [{}, "either a queue or a task"],
+  [{ queue: "mail", task: "send" }, "either a queue or a task"],
+])("a concurrency for %j is invalid", (of, text) => {
+  const set = () => createWorker({ app: "shop" }).setConcurrency(of as { queue: string }, 1);
+  expect(set).toThrow(invalid(text));
+});
 
 test("a listener for an event that does not exist is invalid", () => {
   const on = () => createWorker({ app: "shop" }).on("completed" as "succeeded", run);

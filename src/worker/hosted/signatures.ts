@@ -1,25 +1,20 @@
 // The signatures of `createWorker` and of a worker's calls, for `checkCall`.
 
-import { ifUnknown, names, type Names, type Signatures } from "../../protocol/calls/signature.ts";
-import type { DashboardOptions, HostedWorker, HostedWorkerOptions } from "./types.ts";
+import { atOnce, names, type Names, type Signatures } from "../../protocol/calls/signature.ts";
+import type { HostedWorker, HostedWorkerOptions } from "./types.ts";
 
-export const workerNames = ifUnknown("refuse", {
+export const workerNames = {
   ...names("app", "data", "database", "url", "token", "version", "reloadKey"),
   labels: "record",
   ...names("wrap", "callTimeout", "schema"),
-}) satisfies Names<HostedWorkerOptions>;
+} as const satisfies Names<HostedWorkerOptions>;
 
-export const dashboardNames = ifUnknown(
-  "refuse",
-  names("authorize", "readOnly"),
-) satisfies Names<DashboardOptions>;
-
-/** `dashboard` throws instead of rejecting, so it calls `checkCall` itself. */
 export const workerSignatures = {
-  handle: ["data"],
-  setConcurrency: [names("queue", "task"), "scalar"],
-  on: ["scalar", "scalar"],
-  off: ["scalar", "scalar"],
+  handle: atOnce("data"),
+  setConcurrency: atOnce(names("queue", "task"), "scalar"),
+  on: atOnce("scalar", "scalar"),
+  off: atOnce("scalar", "scalar"),
+  dashboard: atOnce(names("authorize", "readOnly")),
   start: [],
-  close: [ifUnknown("refuse", names("grace"))],
-} as const satisfies Signatures<Omit<HostedWorker, "dashboard">>;
+  close: [names("grace")],
+} as const satisfies Signatures<HostedWorker>;

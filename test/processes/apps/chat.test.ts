@@ -3,13 +3,10 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { programsIn } from "../../tools/document-programs.ts";
 import { findNewestNode } from "../../tools/find-node.ts";
 import { installApp, installSkein } from "../../tools/frameworks.ts";
 import { Terminal } from "../../tools/terminal.ts";
-
-failOnArgumentWarnings();
 
 const root = join(import.meta.dirname, "../../..");
 const compilerOptions = {

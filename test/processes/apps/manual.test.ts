@@ -4,11 +4,8 @@ import { mkdir, readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { commandsIn, programsIn, projectOf } from "../../tools/document-programs.ts";
 import { Terminal } from "../../tools/terminal.ts";
-
-failOnArgumentWarnings();
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const apps = await readFile(join(root, "docs/background-jobs.md"), "utf8");

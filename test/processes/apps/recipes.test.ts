@@ -4,11 +4,8 @@ import { readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { startTestCluster } from "../../../src/testing/index.ts";
-import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { programsIn, projectOf, sectionOf } from "../../tools/document-programs.ts";
 import { recipeOf } from "../../tools/frameworks.ts";
-
-failOnArgumentWarnings();
 
 const root = join(import.meta.dirname, "..", "..", "..");
 

@@ -11,13 +11,10 @@ import { fileURLToPath } from "node:url";
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProducer } from "skein/producer";
-import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { installFrom, linkSkein } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { Terminal, type Typed } from "../../tools/terminal.ts";
 import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
-
-failOnArgumentWarnings();
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const opened: AsyncDisposable[] = [];

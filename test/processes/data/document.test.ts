@@ -3,10 +3,7 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { programsIn, projectOf } from "../../tools/document-programs.ts";
-
-failOnArgumentWarnings();
 
 test("the manual's program compiles, compresses its files, and prints their size", async () => {
   const files = programsIn(

@@ -9,10 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { ProcessCluster } from "../process-cluster.ts";
-
-failOnArgumentWarnings();
 
 const [firstSeed = 1, lastSeed = firstSeed] = (process.env["SEEDS"] ?? "1").split("..").map(Number);
 const seeds = Array.from({ length: lastSeed - firstSeed + 1 }, (_, i) => firstSeed + i);

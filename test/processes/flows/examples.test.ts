@@ -5,10 +5,7 @@ import { readFile } from "node:fs/promises";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startTestCluster, type TestCluster } from "../../../src/testing/cluster.ts";
-import { failOnArgumentWarnings } from "../../tools/argument-warnings.ts";
 import { programsIn, projectOf } from "../../tools/document-programs.ts";
-
-failOnArgumentWarnings();
 
 let cluster: TestCluster;
 beforeAll(async () => void (cluster = await startTestCluster({ cpus: 1 })));

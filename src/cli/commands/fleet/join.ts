@@ -27,7 +27,8 @@ import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { hideInvitation, parseJoinLine } from "../../joining/join-line.ts";
 import { chooseWorkerFile } from "../../joining/own-worker.ts";
-import { renamed, workerRuns } from "../../joining/place.ts";
+import { givenFlags } from "../../invocation/flag-rules.ts";
+import { refuseForPerson, renamed, workerRuns } from "../../joining/place.ts";
 import { canJoinBeside, clientAt, redeem } from "../../joining/redeem.ts";
 import { joinedBy, moveTo, resume } from "../../joining/resume.ts";
 import { rememberedFlags } from "../../joining/worker-words.ts";
@@ -65,6 +66,12 @@ export function defineJoin(join: Command, cli: Cli): void {
   masterOptions(showOptions(workerOptions(join))).action(() => runJoin(join, cli));
 }
 
+const flagsOfPerson = ["--json", "--as", "--data", "--no-color", "--ascii", "--debug"];
+
+function machineFlagOf(join: Command): string | undefined {
+  return givenFlags(join).find((flag) => !flagsOfPerson.includes(flag));
+}
+
 function alias(text: string): string {
   if (/^(?!skn_)\w[\w.-]{0,38}$/.test(text)) return text;
   throw new InvalidArgumentError("Use a short name of letters, digits, _, . and -.");
@@ -89,7 +96,7 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
     id: options.id,
     canJoinBeside: async (first) => line.kind === "new" && canJoinBeside(first, line, cli),
   });
-  const place = { dataDir, env, as: options.as, chosenFile };
+  const place = { dataDir, env, as: options.as, machineFlag: machineFlagOf(command), chosenFile };
   const serve = (joined: JoinedMaster, url?: string) =>
     runJoinedMaster({ dataDir, joined, url, command }, cli);
   const master = readJoinedMaster(dataDir);
@@ -133,6 +140,7 @@ async function proceed(all: readonly Joined[], command: Command, cli: Cli): Prom
     );
   }
   if (worker) return work(worker, command, cli);
+  refuseForPerson(machineFlagOf(command));
   for (const person of all) {
     await (await clientAt(urlsOf(person), person.token, cli)).whoami();
     await welcome(

@@ -62,6 +62,10 @@ export function defineCall(call: Command, cli: Cli): void {
           `Quote an input that has spaces. A request needs a path: \`skein call ${name} /PATH\``,
         );
       }
+      if (path !== undefined && flags.encoding !== undefined) {
+        const hint = "Omit it. A request's body is sent unchanged.";
+        throw usageError("--encoding applies only to a function's input.", hint);
+      }
       const { GatewayCalls } = await import("../../../sdk/services/gateway-calls.ts");
       const client = await cli.client(flags);
       const gateways = new GatewayCalls(client, false);

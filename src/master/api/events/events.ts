@@ -12,6 +12,7 @@ import { afterIndex } from "../../storage/archive/timeline/timeline-order.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { readListing } from "../http/list-query.ts";
+import { unknownParameter } from "../http/query-names.ts";
 import { streamResponse } from "../http/stream-response.ts";
 import { findJob } from "../jobs/lookup.ts";
 import { eventView, message, reset, tickOf } from "./messages.ts";
@@ -24,8 +25,21 @@ export async function handleEvents(
   streams: EventStreams,
 ): Promise<RouteResponse<"events">> {
   const { accept = "" } = call.request.headers;
-  return accept.includes(eventStreamType) ? follow(context, call, streams) : list(context, call);
+  const isStream = accept.includes(eventStreamType);
+  const { names, hint } = isStream ? onlyOfList : onlyOfStream;
+  const wrong = names.find((name) => name in Object(call.request.query));
+  if (wrong !== undefined) throw unknownParameter(wrong, hint);
+  return isStream ? follow(context, call, streams) : list(context, call);
 }
+
+const onlyOfList = {
+  names: ["limit", "cursor", "filter", "fields"],
+  hint: "It applies only to the list of events. Select the events of a stream with topics.",
+};
+const onlyOfStream = {
+  names: ["topics", "after", "journal"],
+  hint: `It applies only to the stream, which requires Accept: ${eventStreamType}. Narrow the list with filter.`,
+};
 
 async function list(
   { master, clock, searches }: ApiContext,

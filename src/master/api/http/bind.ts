@@ -9,7 +9,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
-import { receiptsHeader, warningHeader } from "../../../protocol/headers/own-headers.ts";
+import { receiptsHeader } from "../../../protocol/headers/own-headers.ts";
 import { linkedRoutes, linkHeader } from "../../../protocol/routes/link.ts";
 import { bearerOf, type Access } from "../../access/bearer.ts";
 import { sentKeyOf } from "../resends/receipts.ts";
@@ -19,7 +19,7 @@ import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-re
 import { acts, recordingRoutes, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, GuardedCall, Handler, Handlers } from "./handler.ts";
-import { ignoredQueryText } from "./ignored-query.ts";
+import { checkQueryNames } from "./query-names.ts";
 import { askedMoment, looksBack } from "./reads.ts";
 import { readBody } from "./request-body.ts";
 import { MemoryClaim } from "./request-memory.ts";
@@ -212,6 +212,7 @@ async function serveRoute(
 ): Promise<unknown> {
   const route: Route = routes[name];
   const moment = askedMoment(name, request, reply);
+  checkQueryNames(route, request.query);
   const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);
   claim.holdBody(bytes.length);
   const checking = context.reads.checkSeen(request, bytes.length);
@@ -222,8 +223,6 @@ async function serveRoute(
   }
   context.reads.checkArchive(route.path);
   const query = parse(route.query, ownQuery(route, request, reply), "The query");
-  const ignored = ignoredQueryText(route, request.query);
-  if (ignored) warnOfIgnored(context, name, reply, ignored);
   const fields = chosenFields(route, query);
   const isRaw = rawRoutes.some((raw) => raw === name);
   const call = {
@@ -252,15 +251,6 @@ async function serveRoute(
   const text =
     answer instanceof JsonText ? answer.text : JSON.stringify(withFields(answer, fields));
   return route.method === "GET" && isUnchanged(request, reply, text) ? reply.send() : text;
-}
-
-/** Few clients show a response's headers, so the first warning of each route is also logged. */
-function warnOfIgnored(context: ApiContext, route: RouteName, reply: FastifyReply, text: string) {
-  // A handler that streams writes the raw response.
-  reply.raw.setHeader(warningHeader, text);
-  if (context.warnedRoutes.has(route)) return;
-  context.warnedRoutes.add(route);
-  context.master.log.warn("ignored a query parameter", { route, why: text });
 }
 
 export function hasReceipts(name: RouteName): boolean {

@@ -43,8 +43,6 @@ export interface ApiContext {
   readonly memory: RequestMemory;
   readonly poisoned: PoisonedBodies;
   readonly idLocks: IdLocks;
-  /** The routes for which an ignored query parameter has been logged. */
-  readonly warnedRoutes: Set<RouteName>;
   /** The resumed maps that are getting their earlier results, by job number. */
   readonly resultCopies: Map<number, Promise<void>>;
   readonly receipts: Receipts;

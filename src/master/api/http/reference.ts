@@ -134,8 +134,7 @@ nothing has changed.</p>
 <p>Routes that accept <code>at</code> can return a past state. Such a response has the field <code>asOf</code>
 and the header <code>Skein-At</code>, and omits data that was held only in memory. All other routes reject
 <code>at</code>.</p>
-<p>An unknown field in a body is an error. So is an unknown query parameter of most lists. Other routes ignore it, and say so in
-the header <code>Skein-Warning</code>.</p>
+<p>An unknown field in a body is an error, and so is an unknown query parameter. Such a request changes nothing.</p>
 <pre><code>curl -H "Authorization: Bearer $SKEIN_TOKEN" "$SKEIN_URL/v1/jobs?filter=state:failed&amp;limit=20"</code></pre>
 <p>Lists return <code>{items, total, nextCursor}</code>. For the next page, send <code>nextCursor</code> as
 <code>cursor</code> with the same query. <code>fields=id,state</code> omits all other fields. <code>partial</code>

@@ -14,6 +14,7 @@ import type { LineSink } from "../http/body-stream.ts";
 import { answered, JsonText, type ApiContext, type Handlers } from "../http/handler.ts";
 import { bodyTooLarge, explainFailure, problemOf, problemType } from "../http/problems.ts";
 import { retryAfterOf, type BareRequest } from "../http/problems.ts";
+import { checkQueryNames } from "../http/query-names.ts";
 import { MemoryClaim } from "../http/request-memory.ts";
 import { parseBody, parseJson } from "../http/validation.ts";
 import { isPublic } from "../http/proxied.ts";
@@ -79,6 +80,7 @@ export async function serveRequest(
   const claim = new MemoryClaim(context.memory);
   try {
     if (turn.refusal) throw turn.refusal;
+    checkQueryNames(routes[name], request.query);
     if (linked.body.length > bodyBytesMax(name)) throw bodyTooLarge(bodyBytesMax(name));
     claim.holdBody(linked.body.length);
     const bearer = bearerOf(raw);

@@ -16,7 +16,7 @@ import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import { keyFieldsOf } from "../../../protocol/apps/input-keys.ts";
-import { enqueueRoutes, type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { withCause } from "../../../core/steps/causes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
@@ -32,7 +32,6 @@ import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/depende
 import { storedFieldsOf } from "../jobs/stored-fields.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
-import { ignoredQueryText } from "../http/ignored-query.ts";
 import { EnqueueTry } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
@@ -91,26 +90,22 @@ export async function handleEnqueue(
   // A member that repeats an id may be decided in a later round. The next request then waits for this one's end (I13).
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
-  const bodyOf = <Item>(items: Item[]) => {
-    const warning = ignoredQueryText(enqueueRoutes.enqueue, request.query);
-    return warning ? { items, warning } : { items };
-  };
   // If this try has created every job, no later round and no confirmation of the lead can change the response.
   const onDecided: Sender["onDecided"] = (items) => {
     if (items.length === members.length && items.every(isCreated) && !thisTry?.createdBefore)
-      call.respond?.(bodyOf([...items]));
+      call.respond?.({ items: [...items] });
   };
   const { traceparent } = request.headers;
   const sender = { actor, bytes, traceparent, thisTry, onQueued, onDecided };
   const term = await requireLead(context);
   master.loop.peek((state) => thisTry?.checkBody(state));
   const answers = await enqueueMembers(context, sender, members, term);
-  if (answers.every(isAccepted)) return bodyOf(answers);
+  if (answers.every(isAccepted)) return { items: answers };
   const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, request, error));
   const items = answers.map((one) => (isAccepted(one) ? one : { problem: problemOf(one) }));
   const errors = answers.filter((one) => one instanceof SkeinError);
   const status = statusOfRejections({ errors, items, isOwnClient: isFromOwnClient(request) });
-  return new JsonText(JSON.stringify(bodyOf(items)), status);
+  return new JsonText(JSON.stringify({ items }), status);
 }
 
 function isChecked(member: Member | SkeinError | Promise<unknown>): member is Member | SkeinError {

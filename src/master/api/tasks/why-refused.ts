@@ -7,7 +7,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
 
 const deferralReasons = new Set<number>([endReasons.retryLater.code, endReasons.noInput.code]);
-const refusalCodes = new Set<unknown>(["unrecorded_await", "replay_diverged"]);
+const refusalCodes = new Set<unknown>(["unrecorded_await", "replay_diverged", "invalid_call"]);
 
 export function withDeferredRefusal(view: WhyView, attempts: readonly AttemptRecord[]): WhyView {
   const last = attempts.at(-1);

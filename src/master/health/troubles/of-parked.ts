@@ -78,6 +78,11 @@ function listLink(...terms: string[]): string {
 }
 
 function wordsOf(code: string | undefined): { cause: string; fix: string } {
+  if (code === "invalid_call")
+    return {
+      cause: "its workflow makes an invalid call",
+      fix: "Correct it and deploy, or roll back.",
+    };
   return code === "unrecorded_await"
     ? {
         cause: "its workflow awaits something outside its steps",

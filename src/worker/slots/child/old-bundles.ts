@@ -5,6 +5,8 @@
 // Code is old unless it carries `skeinCurrent`. A definition of 0.1.0 also lacks a codec, and gets plain JSON wherever
 // the slot looks for `codecMark`.
 
+import { offerJudge, type InvalidCall } from "../../../protocol/calls/invalid-call.ts";
+import type { Verdict } from "../../../protocol/calls/invalid-call.ts";
 import { setBufferFields } from "../../../protocol/data/binary.ts";
 import { sendNamed, skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { begunIn, type StepRecord } from "../../../protocol/model/steps.ts";
@@ -57,13 +59,40 @@ export function undoneFor(task: object, undone: object, records: readonly StepRe
 /** What `connect(options)` returns. */
 export function connectionFor(options: object, skein: unknown): unknown {
   if (!isOld(options)) return skein;
-  setBufferFields(bufferFields);
+  noteOldCode();
   return withOldCalls(Object(skein));
 }
 
-/** A bundle decodes its own inputs, but the slot decodes checkpoints, kept values and the results of other jobs. */
 export function noteDefinition(task: object): void {
-  if (isOld(task)) setBufferFields(bufferFields);
+  if (isOld(task)) noteOldCode();
+}
+
+let judgesOutsideAttempts = false;
+
+function noteOldCode(): void {
+  // A bundle decodes its own inputs, but the slot decodes checkpoints, kept values and the results of other jobs.
+  setBufferFields(bufferFields);
+  // A `setup` and a service's calls belong to no attempt.
+  if (!judgesOutsideAttempts)
+    offerJudge((invalid) => judgeOldCall(invalid, (text) => console.warn(`[skein] ${text}`)));
+  judgesOutsideAttempts = true;
+}
+
+/** 0.11.0 refused the unknown options of these calls too. */
+const strictCalls = /^(where\(\)\.\w+|schedule|serve|call|saveOutputs|keep)$/;
+const warnedOf = new Set<string>();
+const warningsMax = 20;
+
+/** No deploy can correct a stored bundle, so a call that has always ignored an argument still does, with a warning. */
+export function judgeOldCall({ call, error }: InvalidCall, warn: (text: string) => void): Verdict {
+  if (strictCalls.test(call)) return error;
+  if (warnedOf.size < warningsMax && !warnedOf.has(error.message)) {
+    warnedOf.add(error.message);
+    warn(
+      `${error.message} Only code that was built with Skein 0.11.0 or earlier may continue. ${error.hint}`,
+    );
+  }
+  return "proceed";
 }
 
 const connections = new WeakMap<object, object>();

@@ -30,7 +30,9 @@ import {
   isLeftBehind,
   type RunnerAttempt,
   skeinOf,
+  warn,
 } from "./slot-attempt.ts";
+import { isOld, judgeOldCall } from "./old-bundles.ts";
 import { createEmit } from "./slot-emit.ts";
 import { sendProgress } from "./slot-progress.ts";
 import type { AttemptFiles } from "./slot-files.ts";
@@ -97,6 +99,7 @@ export class SlotTaskContext {
     this.#runner = runner;
     this.#definition = task;
     attempt.bursts = this.#bursts;
+    if (isOld(task)) attempt.hasOldCode = true;
     if (job.isCached) for (const name of ["task", "labels"] as const) this.#noticeRead(name);
   }
 
@@ -197,7 +200,7 @@ export class SlotTaskContext {
   }
 
   get step(): SlotStepCalls["step"] {
-    return stepCall("step", (name, act, options) => {
+    return this.#stepCall("step", (name, act, options) => {
       // The steps reject any other value. The cast adds only that the function can be called.
       const bound =
         typeof act === "function" && boundTo(this.#runner, this.#attempt, act as () => unknown);
@@ -215,31 +218,42 @@ export class SlotTaskContext {
   }
 
   get sleep(): SlotStepCalls["sleep"] {
-    return stepCall("sleep", (name, time) => this.#steps().sleep(name, time));
+    return this.#stepCall("sleep", (name, time) => this.#steps().sleep(name, time));
   }
 
   get waitFor(): SlotStepCalls["waitFor"] {
-    return stepCall("waitFor", (name, options) => this.#steps().waitFor(name, options));
+    return this.#stepCall("waitFor", (name, options) => this.#steps().waitFor(name, options));
   }
 
   get stopWaiting(): SlotStepCalls["stopWaiting"] {
-    return stepCall("stopWaiting", (name) => this.#steps().stopWaiting(name));
+    return this.#stepCall("stopWaiting", (name) => this.#steps().stopWaiting(name));
   }
 
   get unrecorded(): SlotStepCalls["unrecorded"] {
-    return stepCall("unrecorded", (act) => this.#steps().unrecorded(act));
+    return this.#stepCall("unrecorded", (act) => this.#steps().unrecorded(act));
   }
 
   get invoke(): SlotStepCalls["invoke"] {
-    return stepCall("invoke", (...call) => this.#steps().invoke(...call));
+    return this.#stepCall("invoke", (...call) => this.#steps().invoke(...call));
   }
 
   get invokeAll(): SlotStepCalls["invokeAll"] {
-    return stepCall("invokeAll", (...call) => this.#steps().invokeAll(...call));
+    return this.#stepCall("invokeAll", (...call) => this.#steps().invokeAll(...call));
   }
 
   get invokeAllSettled(): SlotStepCalls["invokeAllSettled"] {
-    return stepCall("invokeAllSettled", (...call) => this.#steps().invokeAllSettled(...call));
+    return this.#stepCall("invokeAllSettled", (...call) => this.#steps().invokeAllSettled(...call));
+  }
+
+  #stepCall<Given extends unknown[], Result>(
+    name: keyof SlotStepCalls,
+    call: (...given: Given) => Result,
+  ) {
+    return stepCall(name, call, (invalid) =>
+      this.#attempt.hasOldCode
+        ? judgeOldCall(invalid, (text) => warn(this.#runner, this.#attempt, text))
+        : SlotTaskContext.stepsOf(this).refuseCall(invalid.error, { isStepCall: true }),
+    );
   }
 
   #steps(): SlotStepCalls {

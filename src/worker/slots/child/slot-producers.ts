@@ -1,13 +1,13 @@
 // Ties the calls of every producer in the process to the attempt whose task makes them.
 
-import { channel } from "node:diagnostics_channel";
-import { warningChannelName, type CallWarning } from "../../../protocol/calls/warn-caller.ts";
+import { offerJudge } from "../../../protocol/calls/invalid-call.ts";
 import { offerCalls } from "../calls/slot-sdk.ts";
 import { currentCode } from "../calls/task-code.ts";
 import { TaskProducer } from "../calls/task-producer.ts";
 import { originOfCode } from "../steps/call-scope.ts";
 import { type AttemptHost, mayHaveRecords, type RunnerAttempt } from "./slot-attempt.ts";
-import { effectsOf, skeinOf, warn } from "./slot-attempt.ts";
+import { effectsOf, skeinOf, stepsOf, warn } from "./slot-attempt.ts";
+import { judgeOldCall } from "./old-bundles.ts";
 import { SlotSkein } from "./slot-skein.ts";
 
 type ProducerHost = AttemptHost & { readonly isInSetup: boolean };
@@ -20,7 +20,7 @@ const outlastingMs = 600_000;
 /** A master of 0.11.0 rejects a job that has a seed. */
 const seedLevel = 12;
 
-/** Lets producers with their own connections, and warnings about arguments, find the running attempt. Returns a function that stops this. */
+/** Lets producers with their own connections, and invalid calls, find the running attempt. Returns a function that stops this. */
 export function serveProducers(host: ProducerHost): () => void {
   const stopOffering = SlotSkein.offer(() => {
     const attempt = host.isInSetup ? undefined : host.running;
@@ -30,19 +30,16 @@ export function serveProducers(host: ProducerHost): () => void {
     const attempt = attemptOfTask(host);
     return attempt && producerOf(host, attempt);
   });
-  const claim = (message: unknown) => {
-    const attempt = host.running;
-    if (!attempt) return;
-    const report = (text: string) => warn(host, attempt, text);
-    // Only `warnCaller` publishes there.
-    (message as CallWarning).attempt ??= { task: attempt.job.name, report };
-  };
-  const warnings = channel(warningChannelName);
-  warnings.subscribe(claim);
+  const stopJudging = offerJudge((invalid) => {
+    const attempt = attemptOfTask(host);
+    if (attempt?.hasOldCode) return judgeOldCall(invalid, (text) => warn(host, attempt, text));
+    if (!attempt || !host.isRunning(attempt)) return undefined;
+    return stepsOf(attempt)?.refuseCall(invalid.error);
+  });
   return () => {
     stopOffering();
     stopAdapting();
-    warnings.unsubscribe(claim);
+    stopJudging();
   };
 }
 

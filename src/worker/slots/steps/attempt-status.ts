@@ -87,8 +87,7 @@ export class AttemptStatus {
    * Call this when a call is rejected with the failure. A branch may not be awaited yet, and a refusal must not end
    * the process through it: a bad deploy would otherwise crash its workers until its jobs have failed as poison.
    */
-  excuseRejections(): void {
-    const refusal = this.#refusal;
+  excuseRejections(refusal = this.#refusal): void {
     if (refusal) void filterRejections((error) => error === refusal);
   }
 

@@ -110,6 +110,10 @@ export function earlierEffect(name: string): SkeinError {
 
 const valueOfEffect = "VALUE is what ctx.skein.run would return, or else null.";
 
+export function invalidCall({ message, hint }: SkeinError): SkeinError {
+  return refusal("invalid_call", message, hint);
+}
+
 export function invalidInReplay({ message, hint }: SkeinError): SkeinError {
   return refusal(
     "replay_diverged",

@@ -62,6 +62,8 @@ export interface Call {
   /** The number of the record that settles it, once that is known. */
   position?: number | undefined;
   hasNested?: boolean;
+  /** Its function has made an invalid call, so the corrected code must run it again. */
+  hasInvalidCall?: boolean;
   /** A step inside this one was rejected by an abort, which this one may have caught. */
   hasSeenAbort?: boolean;
   hasRecord?: boolean;

@@ -2,6 +2,7 @@
 // A call begins only after the earlier records have been read, so its arguments are copied here (Y4).
 
 import { checked } from "../../../protocol/calls/check-call.ts";
+import type { Judge } from "../../../protocol/calls/invalid-call.ts";
 import { contextSignatures } from "../../../protocol/policy/context-signatures.ts";
 import { capture, captureInputs } from "../../../protocol/data/capture.ts";
 import type { StepRun } from "./step-run.ts";
@@ -34,9 +35,11 @@ export function stepCallsOf(run: StepRun) {
 
 export type SlotStepCalls = ReturnType<typeof stepCallsOf>;
 
+/** It has a judge of its own, because a shared limiter may make the call in the context of another attempt. */
 export function stepCall<Given extends unknown[], Result>(
   name: keyof SlotStepCalls,
   call: (...given: Given) => Result,
+  judge: Judge,
 ) {
-  return checked(`ctx.${name}`, contextSignatures[name], call);
+  return checked(`ctx.${name}`, contextSignatures[name], call, judge);
 }
