@@ -12,7 +12,7 @@ const inSweep = { ...withProcesses, testTimeout: 900_000 };
 /** A seed cannot be interrupted, so this timeout only reports a slow run afterward. */
 const inVirtualTime = { testTimeout: 3_600_000 };
 
-// Node 20 parses these certificates at every start, which triples its time. Only npm needs them.
+// Node parses these certificates in every process. Only npm needs them.
 if (process.env["NODE_EXTRA_CA_CERTS"]) {
   process.env["TEST_REGISTRY_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"];
   delete process.env["NODE_EXTRA_CA_CERTS"];
@@ -28,7 +28,7 @@ export default defineConfig({
     // Tests make much short-lived garbage, and a larger young generation collects it less often.
     execArgv: ["--max-semi-space-size=64"],
     // Transforming the source takes as long as most files' tests. A mutant is not part of the cache's key.
-    experimental: { fsModuleCache: process.env["SKEIN_MUTANT"] === undefined },
+    fsModuleCache: process.env["SKEIN_MUTANT"] === undefined,
     // Node imports `dist` directly, which is faster than through Vite.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     setupFiles: ["test/each-file.ts"],

@@ -26,7 +26,6 @@ const children = [
 /** Native and network packages stay unbundled, so users can update them. Each must load with `require`. */
 const installed = [
   "esbuild",
-  "@photostructure/sqlite",
   "@opentelemetry/*",
   "pg",
   "undici",
@@ -59,7 +58,7 @@ async function bundleCommands(names) {
   const inputs = await bundle(file, {
     stdin: { contents, resolveDir: cli },
     // Short commands run these rarely or never, and parsing them would slow every start.
-    external: isDaemon ? installed : ["esbuild", "@photostructure/sqlite", "*/services/calling.js", "*/services/serve.js"],
+    external: isDaemon ? installed : ["esbuild", "*/services/calling.js", "*/services/serve.js"],
     // A daemon logs the stacks of its bugs, so its lines stay readable. A short command prints a stack only
     // with --debug, and then runs from the modules.
     ...(!isDaemon && compact),

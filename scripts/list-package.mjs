@@ -8,13 +8,15 @@
 // in `files` of package.json: a checkout may also hold keys, as after a run of deploy/etcd/make-certificates.sh.
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join, posix } from "node:path";
-import { globSync } from "tinyglobby";
+import { existsSync, globSync, lstatSync, readFileSync, writeFileSync } from "node:fs";
+import { join, posix, sep } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 const read = (path) => readFileSync(join(root, path));
-const find = (patterns) => globSync(patterns, { cwd: root, expandDirectories: false, followSymbolicLinks: false });
+const find = (patterns, exclude = []) =>
+  globSync(patterns, { cwd: root, exclude })
+    .map((path) => path.replaceAll(sep, "/"))
+    .filter((path) => lstatSync(join(root, path)).isFile());
 
 const { scripts, workspaces, devDependencies, ...manifest } = JSON.parse(read("package.json"));
 const { packages, ...lock } = JSON.parse(read("package-lock.json"));
@@ -57,7 +59,7 @@ function unusedModules() {
   const exported = JSON.stringify(manifest.exports).match(/dist\/[^"]+\.js(?=")/g) ?? [];
   // src/sdk/bundling/package-root.ts computes the path of in-task.js.
   const used = reachedFrom(find([...exported, "dist/cli/main.js", "dist/sdk/in-task.js"]), ".js");
-  return find(["dist/**/*.js", "!dist/dashboard/**"]).filter((path) => !used.has(path));
+  return find(["dist/**/*.js"], ["dist/dashboard/**"]).filter((path) => !used.has(path));
 }
 
 /** The declarations that the entry points reach. The others are only for the next incremental build. */

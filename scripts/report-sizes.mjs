@@ -1,14 +1,13 @@
 // Prints the sizes of the source, the built package and the manual, so that a review sees them grow. None has a limit.
 import { execSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { globSync } from "tinyglobby";
 
 const root = join(import.meta.dirname, "..");
 const count = (number) => number.toLocaleString("en-US");
 const megabytes = (bytes) => `${(bytes / 1e6).toFixed(1)} MB`;
 
-const source = globSync("{src,dashboard/src}/**/*.{ts,tsx,css}", { cwd: root, ignore: ["**/*.{test,fixture}.ts"] });
+const source = globSync("{src,dashboard/src}/**/*.{ts,tsx,css}", { cwd: root, exclude: ["**/*.{test,fixture}.ts"] });
 const dashboard = source.filter((file) => file.startsWith("dashboard/"));
 console.log(`source: ${linesIn(source)} lines in ${count(source.length)} files, including ${linesIn(dashboard)} lines of the dashboard`);
 
@@ -24,6 +23,6 @@ function linesIn(files) {
 
 /** Counts as `wc -w` does, including code and tables. */
 function wordsIn(pattern) {
-  const pages = globSync(pattern, { cwd: root, absolute: true, ignore: ["docs/PLAN.md"] });
-  return count(pages.flatMap((page) => readFileSync(page, "utf8").trim().split(/\s+/)).length);
+  const pages = globSync(pattern, { cwd: root, exclude: ["docs/PLAN.md"] });
+  return count(pages.flatMap((page) => readFileSync(join(root, page), "utf8").trim().split(/\s+/)).length);
 }

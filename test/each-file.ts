@@ -2,7 +2,7 @@
 
 import { appendFileSync } from "node:fs";
 import { relative } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect } from "vitest";
 import { statFields } from "../src/lib/proc.ts";
 import { formatCost } from "./suites/costs.ts";

@@ -1,8 +1,7 @@
 // No oracle has an exemption that the manual does not state.
 
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { globSync } from "tinyglobby";
 import { expect, test } from "vitest";
 import { exemptions } from "./exemptions.ts";
 import { root } from "./suites/projects.ts";

@@ -1,7 +1,7 @@
 // The orders that a master builds, as a worker reads them.
 
 import { encode } from "@msgpack/msgpack";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Cluster } from "../src/core/cluster.fixture.ts";
 import { originOfRetry, taskOrigin } from "../src/core/steps/origin.ts";
@@ -39,9 +39,9 @@ test("a message describes each kind once", () => {
   });
 });
 
-test("a worker gets the original number of a retried task, wherever the retry places it", () => {
+test("a worker gets the original number of a retried task, wherever the retry places it", async () => {
   const number = fc.nat(3);
-  fc.assert(
+  await fc.assert(
     fc.property(number, number, fc.boolean(), (task, place, isUndone) => {
       const undone = new Set(isUndone ? [task] : []);
       const source = { id: "first", spec: {} };

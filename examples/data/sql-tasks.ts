@@ -1,5 +1,5 @@
 // The tasks of a table that is spread over SQLite files. package.json lists SQLite under "skein.external".
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { rmSync } from "node:fs";
 import { defineTask, type StoredFile } from "skein";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { anyCuts, cutAt } from "../protocol/chunks.fixture.ts";
 import { MessageReader } from "./message-reader.ts";
@@ -56,7 +56,7 @@ test("events are cut out of any pieces; a stream that breaks or ends is opened a
   ]);
 });
 
-test("any events are read back, in every spelling that the standard allows and wherever it is cut", () => {
+test("any events are read back, in every spelling that the standard allows and wherever it is cut", async () => {
   const event = fc.record(
     {
       event: fc.constantFrom("timeline", "job", "new-kind"),
@@ -93,5 +93,5 @@ test("any events are read back, in every spelling that the standard allows and w
       );
     },
   );
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

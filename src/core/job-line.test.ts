@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Cluster } from "./cluster.fixture.ts";
 import {
   byTicket,
@@ -14,7 +14,7 @@ import type { Job } from "./state.ts";
 
 const numbersOf = (jobs: Iterable<Job>) => Array.from(jobs, ({ number }) => number);
 
-it("a line keeps its jobs in the order of their tickets and their age, whoever comes and goes", () => {
+it("a line keeps its jobs in the order of their tickets and their age, whoever comes and goes", async () => {
   const model = new Cluster().submit();
   const jobs = Array.from({ length: 1_500 }, (_, i) => ({
     ...model,
@@ -22,7 +22,7 @@ it("a line keeps its jobs in the order of their tickets and their age, whoever c
     ticket: i % 7,
   }));
   const run = fc.tuple(fc.nat(jobs.length - 1), fc.nat(jobs.length));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(run, { minLength: 1, maxLength: 12 }), (runs) => {
       const line = makeLine();
       const there = new Set<Job>();

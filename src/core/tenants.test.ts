@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { endReasons, type JobSpec } from "../protocol/model.ts";
 import { Cluster, plainSpec } from "./cluster.fixture.ts";
@@ -191,7 +191,7 @@ describe("tenants", () => {
     expect(cluster.running).toMatchObject([{ job: job.number }]);
   });
 
-  test("their order is the same whenever the state is loaded from a snapshot", () => {
+  test("their order is the same whenever the state is loaded from a snapshot", async () => {
     const specs = [
       {},
       small,
@@ -208,7 +208,7 @@ describe("tenants", () => {
       cancels: fc.nat(40),
       reloads: fc.boolean(),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 15, size: "max" }), (steps) => {
         const [plain, loaded] = [false, true].map((mayReload) => {
           const cluster = withOneSlot();

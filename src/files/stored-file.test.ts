@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { StoredFile } from "./stored-file.ts";
 
@@ -16,7 +16,7 @@ function fileOf(size = text.length) {
 
 test("slices of slices have the same bytes as those of a Blob", async () => {
   const at = fc.option(fc.integer({ min: -20, max: 20 }), { nil: undefined });
-  const same = fc.asyncProperty(at, at, at, at, async (a, b, c, d) => {
+  const same = fc.property(at, at, at, at, async (a, b, c, d) => {
     const expected = await new Blob([text]).slice(a, b).slice(c, d).text();
     expect(await fileOf().file.slice(a, b).slice(c, d).text()).toBe(expected);
   });

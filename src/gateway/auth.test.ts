@@ -1,7 +1,7 @@
 import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { posix } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { testKey } from "./balancing/tables.fixture.ts";
 import { ask, echo, gatewayFor, httpReplica, type Echoed } from "./gateway.fixture.ts";
@@ -62,7 +62,7 @@ describe("a route", () => {
     expect(await (await cluster()).who(path, { host })).toBe(expected);
   });
 
-  it("cannot be left by any path that a server could resolve", () => {
+  it("cannot be left by any path that a server could resolve", async () => {
     const unit = fc.constantFrom(
       "/",
       "/",
@@ -88,10 +88,10 @@ describe("a route", () => {
       if (mayClimb(`/v1/${rest}`)) return;
       for (const read of readings) expect(read(`/v1/${rest}`)).toMatch(/^\/v1(\/|$)/);
     });
-    fc.assert(property, { numRuns: 10_000 });
+    await fc.assert(property, { numRuns: 10_000 });
   });
 
-  it("is chosen by a host and a path that cannot break the new request's lines", () => {
+  it("is chosen by a host and a path that cannot break the new request's lines", async () => {
     const text = fc.string({
       unit: fc.constantFrom("http://", "/", ...'ab.:[]1@ \t\r\n"?#\\'.split("")),
     });
@@ -99,7 +99,7 @@ describe("a route", () => {
       const target = parseTarget(url, host);
       if (target) expect(`${target.authority} ${target.url}`).toMatch(/^[\w.:[\]]+ \/\S*$/);
     });
-    fc.assert(property, { numRuns: 10_000 });
+    await fc.assert(property, { numRuns: 10_000 });
   });
 });
 

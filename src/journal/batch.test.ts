@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { decodeBatch, encodeBatch, newBatchId, newJournalId } from "./batch.ts";
 import { zeroHash, type Batch } from "./journal.ts";
@@ -35,8 +35,8 @@ const plain: Batch = {
 };
 
 describe("a batch as bytes", () => {
-  it("decodes to what was encoded", () => {
-    fc.assert(
+  it("decodes to what was encoded", async () => {
+    await fc.assert(
       fc.property(batches, (batch) => {
         const encoded = encodeBatch(batch);
         const { bytes, encoded: whole, ...stored } = decodeBatch(encoded.bytes);
@@ -48,8 +48,8 @@ describe("a batch as bytes", () => {
     );
   });
 
-  it("notices every single flipped bit", () => {
-    fc.assert(
+  it("notices every single flipped bit", async () => {
+    await fc.assert(
       fc.property(batches, fc.nat(), (batch, where) => {
         const bytes = Buffer.from(encodeBatch(batch).bytes);
         const bit = where % (bytes.length * 8);

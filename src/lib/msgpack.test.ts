@@ -1,5 +1,5 @@
 import { decode, encode } from "@msgpack/msgpack";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BoundedDecoder, ExactDecoder, ExactEncoder, isFragile, QuickEncoder } from "./msgpack.ts";
 import { anyText, oddNumber } from "./odd-values.fixture.ts";
@@ -7,14 +7,14 @@ import { anyText, oddNumber } from "./odd-values.fixture.ts";
 const again = (value: unknown) => new ExactDecoder().decode(new ExactEncoder().encode(value));
 const settings = { numRuns: 2_000 };
 
-test("any UTF-16 string comes back unchanged, as a value and as a key", () => {
+test("any UTF-16 string comes back unchanged, as a value and as a key", async () => {
   const property = fc.property(anyText, anyText, (key, text) => {
     expect(again([text, { [`${key}.`]: text }])).toStrictEqual([text, { [`${key}.`]: text }]);
   });
-  fc.assert(property, settings);
+  await fc.assert(property, settings);
 });
 
-test("the quick encoder writes the library's bytes", () => {
+test("the quick encoder writes the library's bytes", async () => {
   const ascii = fc.constantFrom(31, 32, 255, 256, 1_024, 1_025).map((length) => "x".repeat(length));
   const item = fc.oneof(fc.jsonValue(), anyText, ascii, fc.uint8Array(), fc.constant(new Date(7)));
   const property = fc.property(fc.array(item), (value) => {
@@ -22,7 +22,7 @@ test("the quick encoder writes the library's bytes", () => {
       Buffer.compare(new QuickEncoder({ initialBufferSize: 1 }).encode(value), encode(value)),
     ).toBe(0);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
 test("a bounded decoder has its entire budget for each message, and rejects trailing bytes", () => {
@@ -33,19 +33,19 @@ test("a bounded decoder has its entire budget for each message, and rejects trai
   expect(() => decoder.decode(Buffer.concat([encode(message), encode(1)]))).toThrow("Extra");
 });
 
-test("any number comes back unchanged", () => {
-  fc.assert(
+test("any number comes back unchanged", async () => {
+  await fc.assert(
     fc.property(oddNumber, (value) => Object.is(again(value), value)),
     settings,
   );
 });
 
-test("a text is called fragile exactly if the library alone changes it", () => {
+test("a text is called fragile exactly if the library alone changes it", async () => {
   const property = fc.property(anyText, (text) => {
     expect(isFragile(text)).toBe(decode(encode(text)) !== text);
     if (!isFragile(text)) expect(new ExactEncoder().encode(text)).toEqual(encode(text));
   });
-  fc.assert(property, settings);
+  await fc.assert(property, settings);
 });
 
 test("a key that could not be decoded is not encoded", () => {

@@ -1,6 +1,6 @@
 // Strings and numbers that codecs tend to change.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** Halves of surrogate pairs, a whole one, the marks of decoders, and the edges of each length in UTF-8. */
 export const oddPieces = [

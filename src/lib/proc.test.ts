@@ -1,11 +1,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { startTime, statFields, switchesOf } from "./proc.ts";
 
 test.runIf(process.platform === "linux")(
   "no name of a program shifts its facts (needs /proc)",
-  () => {
+  async () => {
     const own = readFileSync("/proc/self/comm", "latin1").trimEnd();
     onTestFinished(() => writeFileSync("/proc/self/comm", own));
     const started = startTime(process.pid);
@@ -16,6 +16,6 @@ test.runIf(process.platform === "linux")(
       expect(startTime(process.pid)).toBe(started);
       expect(switchesOf(process.pid)).toMatch(/^\d+ \d+$/);
     });
-    fc.assert(property);
+    await fc.assert(property);
   },
 );

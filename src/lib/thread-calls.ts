@@ -71,7 +71,7 @@ export class ThreadCaller<Methods, Failure, Notice = never> implements AsyncDisp
     this.#thread = thread;
     this.#options = options;
     thread.on("message", (response: Response<Failure, Notice>) => this.#receive(response));
-    thread.on("error", (error) => this.#die(error));
+    thread.on("error", (error: Error) => this.#die(error));
     this.#exited = new Promise((resolve) => {
       thread.once("exit", (code) => {
         this.#die(new Error(`the thread exited with code ${code}`));
@@ -177,7 +177,7 @@ export function notifyParent(notice: unknown): void {
   post({ kind: "notice", notice });
 }
 
-function post(response: Response<unknown, unknown>, transfer?: ArrayBuffer[]): void {
+function post(response: Response<unknown, unknown>, transfer: ArrayBuffer[] = []): void {
   port().postMessage(response, transfer);
 }
 

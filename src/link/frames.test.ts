@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { binaryFrame, continuationFrame, pingFrame, textFrame } from "./frames.ts";
 import { encodeFrame, frameReader } from "./frames.ts";
@@ -41,7 +41,7 @@ const payloads = fc
   )
   .map(([length, fill]) => Buffer.alloc(length, fill));
 
-test("messages are read unchanged, however they are fragmented and chunked", () => {
+test("messages are read unchanged, however they are fragmented and chunked", async () => {
   const messages = fc.array(fc.tuple(payloads, cuts), { maxLength: 4 });
   const property = fc.property(messages, cuts, (all, chunkCuts) => {
     const frames = all.flatMap(([payload, at]) =>
@@ -56,19 +56,19 @@ test("messages are read unchanged, however they are fragmented and chunked", () 
     expect(texts).toEqual(all.map(([payload]) => payload.toString("latin1")));
     expect(taken).toHaveLength(all.length + frames.length / 2);
   });
-  fc.assert(property, seeded);
+  await fc.assert(property, seeded);
 });
 
-test("a stream that is cut yields only its complete messages", () => {
+test("a stream that is cut yields only its complete messages", async () => {
   const property = fc.property(payloads, fc.nat(), (payload, at) => {
     const one = frame(textFrame, payload);
     const { taken } = read([one, one.subarray(0, at % one.length)]);
     expect(taken).toEqual([[textFrame, payload.toString("latin1")]]);
   });
-  fc.assert(property, seeded);
+  await fc.assert(property, seeded);
 });
 
-test("damaged bytes have the same effect in any chunks, and never yield more than the limit", () => {
+test("damaged bytes have the same effect in any chunks, and never yield more than the limit", async () => {
   const parts = [
     frame(1, Buffer.alloc(130), false),
     frame(9, Buffer.alloc(2)),
@@ -84,7 +84,7 @@ test("damaged bytes have the same effect in any chunks, and never yield more tha
     expect(whole.taken.filter(([, text]) => text.length > 200)).toEqual([]);
     errors.add(whole.error);
   });
-  fc.assert(property, { ...seeded, numRuns: 2_000 });
+  await fc.assert(property, { ...seeded, numRuns: 2_000 });
   // Every check was reached, and some streams passed.
   expect(errors.size).toBe(5);
 });
@@ -97,7 +97,7 @@ test("a message above the limit is rejected at its header, also in fragments", (
   expect(read([first, frame(0, Buffer.alloc(4))], 10).taken).toHaveLength(1);
 });
 
-test("a client's frame is a server's frame with a mask", () => {
+test("a client's frame is a server's frame with a mask", async () => {
   const property = fc.property(payloads, (payload) => {
     const plain = frame(binaryFrame, payload);
     const start = plain.length - payload.length;
@@ -106,5 +106,5 @@ test("a client's frame is a server's frame with a mask", () => {
     plain[1] = (plain[1] ?? 0) + 128;
     expect(Buffer.concat([masked.subarray(0, start), body]).equals(plain)).toBe(true);
   });
-  fc.assert(property, { ...seeded, numRuns: 50 });
+  await fc.assert(property, { ...seeded, numRuns: 50 });
 });

@@ -1,6 +1,6 @@
 // Cuts bytes at arbitrary places, as pipes and sockets do.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export const anyCuts: fc.Arbitrary<number[]> = fc.array(fc.nat(), { maxLength: 12 });
 

@@ -124,15 +124,15 @@ it("a quoted value is not mistaken for a term about retries", () => {
 });
 
 describe("for all filters", () => {
-  it("what is written is read as the same", () => {
-    fc.assert(
+  it("what is written is read as the same", async () => {
+    await fc.assert(
       fc.property(fc.array(jobTerm, { maxLength: 6 }), (terms) => {
         expect(parse(filterText(terms))).toEqual(terms);
       }),
     );
   });
 
-  it("whatever is sent is read or refused with a reason, never more", () => {
+  it("whatever is sent is read or refused with a reason, never more", async () => {
     const piece = fc.constantFrom(
       "state",
       ":",
@@ -151,7 +151,7 @@ describe("for all filters", () => {
       fc.array(piece, { maxLength: 12 }).map((all) => all.join("")),
     );
     const resource = fc.constantFrom(...(Object.keys(filterFields) as FilterResource[]));
-    fc.assert(
+    await fc.assert(
       fc.property(text, resource, (filter, of) => {
         expect(refusal(filter, of)).toMatch(/^(accepted|bad_request filter: .+\. .+)$/s);
       }),
@@ -159,9 +159,9 @@ describe("for all filters", () => {
     );
   });
 
-  it("of a term and its opposite exactly one holds, for every item", () => {
+  it("of a term and its opposite exactly one holds, for every item", async () => {
     const has = fc.option(fc.oneof(value, fc.integer({ min: 0, max: 4_000_000_000_000 })));
-    fc.assert(
+    await fc.assert(
       fc.property(jobTerm, has, (term, it) => {
         const opposite = { ...term, not: !term.not };
         expect(holds([term], () => it)).not.toBe(holds([opposite], () => it));
@@ -169,8 +169,8 @@ describe("for all filters", () => {
     );
   });
 
-  it("more terms hold for fewer items", () => {
-    fc.assert(
+  it("more terms hold for fewer items", async () => {
+    await fc.assert(
       fc.property(jobTerm, jobTerm, value, (a, b, it) => {
         expect(holds([a, b], () => it)).toBe(holds([a], () => it) && holds([b], () => it));
       }),

@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { isReferenceLine, splitLines } from "./lines.ts";
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 describe("lines of inputs", () => {
-  it("offsets cut them apart again, whatever JSON they hold", () => {
-    fc.assert(
+  it("offsets cut them apart again, whatever JSON they hold", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.jsonValue()), (values) => {
         const lines = values.map((value) => JSON.stringify(value));
         const bytes = bytesOf(lines.map((line) => `${line}\n`).join(""));
@@ -29,8 +29,8 @@ describe("lines of inputs", () => {
     expect(() => splitLines(bytesOf(text), count)).toThrow(RangeError);
   });
 
-  it("no JSON is taken for a reference, and a reference is", () => {
-    fc.assert(
+  it("no JSON is taken for a reference, and a reference is", async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         expect(isReferenceLine(bytesOf(JSON.stringify(value)))).toBe(false);
       }),

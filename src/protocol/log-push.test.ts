@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { cutRecords, decodePieces, encodePiece, logStart, placeFlags } from "./log-push.ts";
 import { encodeLogRecord, encodeLogTime, LogRecordReader } from "./log-record.ts";
@@ -15,8 +15,8 @@ const piece = fc.record({
 });
 
 describe("a body of pieces", () => {
-  it("comes back as it was", () => {
-    fc.assert(
+  it("comes back as it was", async () => {
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 8 }), (pieces) => {
         const body = Buffer.concat(pieces.map((one) => encodePiece(one, crc32)));
         const found = decodePieces(body, crc32).map((one) => {
@@ -27,8 +27,8 @@ describe("a body of pieces", () => {
     );
   });
 
-  it("that was damaged or cut is refused, or as it was, and nothing else", () => {
-    fc.assert(
+  it("that was damaged or cut is refused, or as it was, and nothing else", async () => {
+    await fc.assert(
       fc.property(piece, fc.nat(), fc.integer({ min: 1, max: 255 }), (one, at, by) => {
         const body = encodePiece(one, crc32);
         // The CRC covers only the log bytes, not the header.
@@ -41,8 +41,8 @@ describe("a body of pieces", () => {
     );
   });
 
-  it("of random bytes is refused without another error", () => {
-    fc.assert(
+  it("of random bytes is refused without another error", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (bytes) => {
         expect(() => decodePieces(bytes, crc32)).toThrow("not a valid sequence of log pieces");
       }),

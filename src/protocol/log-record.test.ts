@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   encodeLogRecord,
@@ -29,8 +29,8 @@ describe("log records", () => {
     }
   });
 
-  it("come back however they are cut", () => {
-    fc.assert(
+  it("come back however they are cut", async () => {
+    await fc.assert(
       fc.property(
         fc.array(record, { maxLength: 10 }),
         fc.integer({ min: 1, max: 50 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { decodeOutcomes, decodeStored, encodeOutcomes } from "./outcome-block.ts";
 import { encodeStored, outcomeItem, storedBit } from "./outcome-block.ts";
@@ -19,8 +19,8 @@ const itemsOf = (block: Uint8Array): OutcomeItem[] => {
 };
 
 describe("outcome blocks", () => {
-  it("items come back as they were given, in any order of tasks", () => {
-    fc.assert(
+  it("items come back as they were given, in any order of tasks", async () => {
+    await fc.assert(
       fc.property(fc.array(item, { maxLength: 40 }), (items) => {
         expect(itemsOf(encodeOutcomes(items))).toEqual(items);
       }),
@@ -42,8 +42,8 @@ describe("outcome blocks", () => {
     expect(itemsOf(encodeOutcomes([of(-3)]))[0]?.micros).toBe(0);
   });
 
-  it("any cut, and any byte too many, is a RangeError", () => {
-    fc.assert(
+  it("any cut, and any byte too many, is a RangeError", async () => {
+    await fc.assert(
       fc.property(fc.array(item, { minLength: 1, maxLength: 5 }), fc.nat(), (items, seed) => {
         const block = encodeOutcomes(items);
         expect(() => decodeOutcomes(block.subarray(0, seed % block.length))).toThrow(RangeError);
@@ -52,8 +52,8 @@ describe("outcome blocks", () => {
     );
   });
 
-  it("bytes of any kind are a block or a RangeError, and cost no memory that they do not fill", () => {
-    fc.assert(
+  it("bytes of any kind are a block or a RangeError, and cost no memory that they do not fill", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         try {
           expect(decodeOutcomes(bytes).count).toBeLessThanOrEqual(bytes.length);
@@ -66,12 +66,12 @@ describe("outcome blocks", () => {
 });
 
 describe("stored values", () => {
-  it("hash, size and encoding come back", () => {
+  it("hash, size and encoding come back", async () => {
     const hash = fc
       .uint8Array({ minLength: 32, maxLength: 32 })
       .map((bytes) => Buffer.from(bytes).toString("hex"));
     const encoding = fc.constantFrom("json" as const, "bytes" as const);
-    fc.assert(
+    await fc.assert(
       fc.property(hash, fc.maxSafeNat(), encoding, (h, size, e) => {
         const stored = { hash: h, size, encoding: e };
         expect(decodeStored(encodeStored(stored))).toEqual(stored);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeRecord, formatPosition, parsePosition, RecordReader } from "./outcome-stream.ts";
 import type { OutcomeRecord } from "./outcome-stream.ts";
@@ -22,8 +22,8 @@ function chunks(bytes: Uint8Array, cuts: readonly number[]): Uint8Array[] {
 }
 
 describe("the outcome stream", () => {
-  it("records come back however the network cuts them", () => {
-    fc.assert(
+  it("records come back however the network cuts them", async () => {
+    await fc.assert(
       fc.property(fc.array(record, { maxLength: 12 }), fc.array(fc.nat()), (records, cuts) => {
         const bytes = Uint8Array.from(records.flatMap((one) => [...encodeRecord(one)]));
         const reader = new RecordReader();
@@ -45,8 +45,8 @@ describe("the outcome stream", () => {
     expect(() => new RecordReader().push(Uint8Array.of(9))).toThrow(RangeError);
   });
 
-  it("positions read as they are written, and nothing else does", () => {
-    fc.assert(
+  it("positions read as they are written, and nothing else does", async () => {
+    await fc.assert(
       fc.property(at, (one) => {
         expect(parsePosition(formatPosition(one))).toEqual(one);
       }),

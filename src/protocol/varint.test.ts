@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader, ByteWriter } from "./varint.ts";
 
@@ -6,8 +6,8 @@ const safe = fc.maxSafeNat();
 const signed = fc.integer({ min: -(2 ** 52) + 1, max: 2 ** 52 - 1 });
 
 describe("varints", () => {
-  it("every integer from 0 to 2^53 - 1 comes back", () => {
-    fc.assert(
+  it("every integer from 0 to 2^53 - 1 comes back", async () => {
+    await fc.assert(
       fc.property(fc.array(safe), (values) => {
         const writer = new ByteWriter(1);
         for (const value of values) writer.varint(value);
@@ -31,8 +31,8 @@ describe("varints", () => {
     expect([...writer.done()]).toEqual(bytes);
   });
 
-  it("signed integers come back, small ones as one byte", () => {
-    fc.assert(
+  it("signed integers come back, small ones as one byte", async () => {
+    await fc.assert(
       fc.property(signed, (value) => {
         const writer = new ByteWriter();
         writer.zigzag(value);
@@ -54,8 +54,8 @@ describe("varints", () => {
     expect(() => new ByteReader(Uint8Array.of(1, 2)).bytes(3)).toThrow(RangeError);
   });
 
-  it("no value of more than 2^53 - 1 is ever read", () => {
-    fc.assert(
+  it("no value of more than 2^53 - 1 is ever read", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 12 }), (bytes) => {
         let value: number;
         try {

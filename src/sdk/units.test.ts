@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { defineCommand } from "./define-task.ts";
 import { toSpec } from "./spec.ts";
@@ -61,7 +61,7 @@ describe("a duration", () => {
     expect(() => parseDuration(text)).toThrow(expect.objectContaining({ hint }));
   });
 
-  it("is the same in the spelling of Go, systemd, Slurm and ISO 8601", () => {
+  it("is the same in the spelling of Go, systemd, Slurm and ISO 8601", async () => {
     const parts = fc.tuple(fc.nat(400), fc.nat(23), fc.nat(59), fc.nat(59));
     const two = (n: number) => String(n).padStart(2, "0");
     const property = fc.property(parts, ([d, h, m, s]) => {
@@ -75,7 +75,7 @@ describe("a duration", () => {
       const ms = (((d * 24 + h) * 60 + m) * 60 + s) * 1_000;
       expect(texts.map((text) => parseDuration(text))).toEqual(texts.map(() => ms));
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it.each([-1, Number.NaN, Infinity, 1e13])("%d is refused", (ms) => {
@@ -101,7 +101,7 @@ describe("a size", () => {
     },
   );
 
-  it("counts in 1000 only with a unit such as GB, in any case", () => {
+  it("counts in 1000 only with a unit such as GB, in any case", async () => {
     const end = fc.constantFrom("", "i", "iB", "B");
     const property = fc.property(
       fc.nat(4_000),
@@ -114,7 +114,7 @@ describe("a size", () => {
         expect(parseSize(isLower ? text.toLowerCase() : text)).toBe(bytes);
       },
     );
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it("of memory may be a number of MiB", () => {

@@ -2,7 +2,7 @@
 
 import { randomBytes, randomUUID } from "node:crypto";
 import { inspect } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { defineTask } from "../sdk/index.ts";
@@ -218,5 +218,5 @@ test("whatever a schema returns, a replay gets the first value or reports a diff
     const { inputs, warnings } = await seenBy(schema, given);
     expect(new Set(inputs).size === 1 || warnings.length > 0).toBe(true);
   };
-  await fc.assert(fc.asyncProperty(json, parsed, parsed, holds), { numRuns: 200 });
+  await fc.assert(fc.property(json, parsed, parsed, holds), { numRuns: 200 });
 });

@@ -2,13 +2,12 @@
 
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import type { Page } from "playwright-core";
-import { globSync } from "tinyglobby";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { root } from "../suites/projects.ts";
 import { checkLinks } from "../tidy/documents.ts";
@@ -69,7 +68,7 @@ describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)
   test("has a page for every document", () => {
     // These are working notes, and two redirects for the messages of released versions.
     const ignore = ["docs/{PLAN,limits,metrics}.md"];
-    const documents = globSync(["*.md", "docs/**/*.md"], { cwd: checkout, ignore });
+    const documents = globSync(["*.md", "docs/**/*.md"], { cwd: checkout, exclude: ignore });
     expect(documents.filter((path) => !pages.has(htmlOf(path)))).toEqual([]);
   });
 

@@ -2,7 +2,7 @@
 // shapes come from the golden journals, which hold every kind of entry.
 
 import { readdirSync, readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Entry } from "../../src/core/entry.ts";
 import { anyText, oddNumber } from "../../src/lib/odd-values.fixture.ts";
@@ -46,12 +46,12 @@ test("the shapes cover every kind of entry", () => {
   expect(untold({ kinds })).toEqual([]);
 });
 
-test.each(Object.keys(shapes))("any entry %s is decoded as it was applied", (kind) => {
+test.each(Object.keys(shapes))("any entry %s is decoded as it was applied", async (kind) => {
   const entries = fc.constantFrom(...(shapes[kind] ?? [])).chain(like);
   const property = fc.property(entries, (entry) => {
     expect(replayed(entry)).toStrictEqual(entry);
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });
 
 test("a field that is undefined does not come back as null", () => {

@@ -1,6 +1,6 @@
 // Generates lines for `skein map --bash`, each with the outcome that its construction implies.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 export interface GeneratedLine {
   readonly line: string;

@@ -3,7 +3,7 @@
 
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { folderWith } from "../../src/files/folder.fixture.ts";
@@ -41,7 +41,7 @@ const path = (more?: readonly string[]) =>
   fc.array(name(more), { minLength: 1, maxLength: 3 }).map((parts) => parts.join("/"));
 const some = <T>(values: fc.Arbitrary<T>, numRuns: number) => fc.sample(values, { seed, numRuns });
 
-describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
+describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await startTestCluster({ cpus: 2 });
@@ -78,7 +78,7 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
   }
 
   const print = ["printf", "<%s>\\n"];
-  const lines = some(path(), 40).join("\n");
+  const lines = (await some(path(), 40)).join("\n");
 
   test("every placeholder has the same value for a line", async () => {
     const command = [...print, ...placeholders, "a{.}b{/}"];
@@ -92,12 +92,12 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
 
   test("a line without a placeholder gets the same argument, also with line breaks in it", async () => {
     const line = "printf '<%s>\\n'";
-    const stdin = some(path(["\n"]), 20).join("\0");
+    const stdin = (await some(path(["\n"]), 20)).join("\0");
     await expectEqual(["-0", line], ["-0", "--input", "-", "--shell", line], stdin);
   });
 
   test("files that are sent have the same paths and contents", async () => {
-    const names = some(fc.tuple(name(), name(["\n"])), 20)
+    const names = (await some(fc.tuple(name(), name(["\n"])), 20))
       .map(([folder, file]) => `d${folder}/${file}`)
       .toSorted();
     const at = await folderWith(Object.fromEntries(names.map((one, i) => [one, `${i}\n`])));
@@ -107,13 +107,13 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
   });
 
   test("a grid has the same combinations in the same order, with --tag", async () => {
-    const words = some(
+    const words = await some(
       name().filter((one) => one === one.trim() && !/\.\.|\\$/.test(one)),
       3,
     );
     const list = words.map((one) => one.replaceAll(",", "\\,")).join(",");
     const line = "printf '<%s>\\n' {1} {1/.} {word} {rate} {3} {#}";
-    const inputs = some(path(), 3);
+    const inputs = await some(path(), 3);
     const sources = [
       ":::",
       "in",

@@ -2,7 +2,7 @@
 // and exit codes must be equal, except that Skein fails a task if a member of its last pipeline has failed.
 
 import { existsSync, readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { folderWith } from "../../src/files/folder.fixture.ts";
 import { findTool } from "../tools/find-tool.ts";
@@ -100,7 +100,7 @@ test.each([
   ["[[ {} -gt 1 ]]", `a[\`touch ${canary}\`]`],
   ["let a[{}]", `$(touch ${canary})`],
   ["echo >& {}.log", `$(touch ${canary})`],
-  ...fc.sample(evaluatingLines, { seed, numRuns: 6 }),
+  ...(await fc.sample(evaluatingLines, { seed, numRuns: 6 })),
 ])("%j refuses %j, which plain bash runs", async (LINE, VALUE) => {
   const at = await folderWith();
   await runScript(

@@ -1,5 +1,5 @@
 /** A leader dies and loses its payloads after a result is uploaded, but before the outcome is recorded. */
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { copyFileSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFailed, test } from "vitest";

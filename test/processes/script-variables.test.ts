@@ -2,7 +2,7 @@
 // depends on the variable's inherited value, --bash must not run it without that variable.
 
 import { execFileSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
 import { neededVariables } from "../../src/cli/inputs/exported-names.ts";
@@ -123,7 +123,7 @@ describe.skipIf(process.platform === "win32").each(["LIMIT", "SLURM_JOB_ID"])("%
   test("stops every line whose output depends on it", async () => {
     let needed = 0;
     const wrappers = [...branches, ...branches.map(() => "BODY")];
-    const property = fc.asyncProperty(programsWith(wrappers), async (program) => {
+    const property = fc.property(programsWith(wrappers), async (program) => {
       const { isNeeded, isRefused } = await judge(program, name);
       if (isNeeded) expect(isRefused).toBe(true);
       needed += Number(isNeeded);
@@ -135,7 +135,7 @@ describe.skipIf(process.platform === "win32").each(["LIMIT", "SLURM_JOB_ID"])("%
   test("stops a line without branches only if its output depends on it", async () => {
     // This assignment uses the variable, whether or not its result is printed.
     const programs = programsWith(["BODY"]).filter((texts) => !texts.join().includes("=2$"));
-    const property = fc.asyncProperty(programs, async (program) => {
+    const property = fc.property(programs, async (program) => {
       const { isNeeded, isRefused } = await judge(program, name);
       expect(isRefused).toBe(isNeeded);
     });

@@ -2,7 +2,7 @@
  * A leader is paused while it holds the journal's file lock. Its commit cannot finish, and no other commit
  * can start.
  */
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { execFileSync, type ChildProcess } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -81,7 +81,7 @@ async function settled(cluster: ProcessCluster): Promise<MasterProcess> {
   return cluster.leader();
 }
 
-async function stopInCommit(leader: MasterProcess, probe: DatabaseSyncInstance): Promise<void> {
+async function stopInCommit(leader: MasterProcess, probe: DatabaseSync): Promise<void> {
   for (;;) {
     await sleep(between(5, 25));
     leader.pause();
@@ -112,7 +112,7 @@ function everyThreadStands(pid: number): boolean {
   );
 }
 
-function mayWrite(probe: DatabaseSyncInstance): boolean {
+function mayWrite(probe: DatabaseSync): boolean {
   try {
     probe.exec("BEGIN IMMEDIATE; ROLLBACK");
     return true;
@@ -121,7 +121,7 @@ function mayWrite(probe: DatabaseSyncInstance): boolean {
   }
 }
 
-function open(path: string): { readonly db: DatabaseSyncInstance } & Disposable {
+function open(path: string): { readonly db: DatabaseSync } & Disposable {
   const db = new DatabaseSync(path, { timeout: 0 });
   db.exec("PRAGMA wal_autocheckpoint = 0");
   return { db, [Symbol.dispose]: () => db.close() };

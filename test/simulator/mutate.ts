@@ -99,7 +99,7 @@ export async function bundleHarness(contents: string, plugins: Plugin[]): Promis
     absWorkingDir: root,
     logLevel: "silent",
     // These have native parts.
-    external: ["@photostructure/sqlite", "esbuild"],
+    external: ["esbuild"],
     // The calendar loads its package from here.
     define: { "import.meta.url": JSON.stringify(import.meta.url) },
     plugins,

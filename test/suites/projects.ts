@@ -1,7 +1,7 @@
 // Assigns every test file to one Vitest project. CONTRIBUTING.md says where a new test belongs.
 
+import { globSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { globSync } from "tinyglobby";
 
 export const root: string = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -152,5 +152,5 @@ export function globsOf(project: Project): { include: string[]; exclude: string[
 export function filesOf(projects: readonly Project[]): string[] {
   return projects
     .map(globsOf)
-    .flatMap(({ include, exclude }) => globSync(include, { cwd: root, ignore: exclude }));
+    .flatMap(({ include, exclude }) => globSync(include, { cwd: root, exclude }));
 }

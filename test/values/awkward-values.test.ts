@@ -22,8 +22,12 @@ const rare: Probe[] = [
 ];
 
 test.each([
-  ["without", undefined, [...probes(2, ["wrapThrow"]), ...bareProbes("return", "throw"), ...rare]],
-  ["with", wrap, probes(1)],
+  [
+    "without",
+    undefined,
+    [...(await probes(2, ["wrapThrow"])), ...bareProbes("return", "throw"), ...rare],
+  ],
+  ["with", wrap, await probes(1)],
 ])(
   "a hosted worker %s a wrap ends each job as promised, and emits one event for it",
   async (_, given, all) => {
@@ -56,7 +60,7 @@ test("runTask ends each job as a cluster does", async () => {
     "enqueueMany",
     "send",
   ] as const;
-  for (const one of probes(2, [...needCluster, "options", "wrapThrow"])) {
+  for (const one of await probes(2, [...needCluster, "options", "wrapThrow"])) {
     const seen = await runTask(probe, one).then(
       (ran) => observed(one, () => ran.result),
       () => "failed",

@@ -1,6 +1,6 @@
 // Generates the probes of awkward values, says how each must end, and runs them on a cluster.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { createProducer } from "../../src/producer/index.ts";
 import type { Skein } from "../../src/sdk/index.ts";
@@ -13,7 +13,10 @@ export const seed = Number(process.env["VALUES_SEED"] ?? 1);
 const keysOf = <T extends object>(table: T) => Object.keys(table) as (keyof T)[];
 
 /** Every call gets `count` different values, or all of them. Half of the values are nested in others. */
-export function probes(count: number, without: readonly Probe["call"][] = []): Probe[] {
+export async function probes(
+  count: number,
+  without: readonly Probe["call"][] = [],
+): Promise<Probe[]> {
   const names = keysOf(leaves);
   const length = Math.min(count, names.length);
   const size = { minLength: length, maxLength: length };
@@ -23,7 +26,11 @@ export function probes(count: number, without: readonly Probe["call"][] = []): P
     fc.array(fc.oneof(fc.constant([]), nesting), size),
   );
   const wanted = keysOf(calls).filter((call) => !without.includes(call));
-  const draws = fc.sample(draw, { seed: seed + count, numRuns: wanted.length, unbiased: true });
+  const draws = await fc.sample(draw, {
+    seed: seed + count,
+    numRuns: wanted.length,
+    unbiased: true,
+  });
   return wanted.flatMap((call, n) => {
     const [chosen, nestings] = draws[n] ?? [[], []];
     return chosen.map((leaf, i) => ({ call, leaf, around: nestings[i] ?? [] }));

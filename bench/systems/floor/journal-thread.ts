@@ -1,6 +1,6 @@
 /** The floor's journal. It stores each message as a row, with the driver and the durability of Skein's. */
 import { parentPort, workerData } from "node:worker_threads";
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 
 const db = new DatabaseSync(String(workerData));
 db.exec("PRAGMA journal_mode = WAL");

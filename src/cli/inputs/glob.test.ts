@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { glob } from "./glob.ts";
 
@@ -94,7 +94,7 @@ test("a pattern finds the names that its wildcards describe, whatever else is in
   const letters = fc.constantFrom(..."ab.ü ()!+@^$|,\"'-}#~".split(""));
   const names = [
     ...new Set(
-      fc.sample(fc.string({ unit: letters, minLength: 1, maxLength: 4 }), {
+      await fc.sample(fc.string({ unit: letters, minLength: 1, maxLength: 4 }), {
         numRuns: 150,
       }),
     ),
@@ -105,7 +105,7 @@ test("a pattern finds the names that its wildcards describe, whatever else is in
     maxLength: 4,
   });
   const expressions: Record<string, string> = { "?": ".", "*": ".*", "[!a]": "[^a]" };
-  const property = fc.asyncProperty(fc.constantFrom(...names), wildcards, async (name, marks) => {
+  const property = fc.property(fc.constantFrom(...names), wildcards, async (name, marks) => {
     const pieces = name.split("").map((letter, i) => marks[i] || letter);
     const source = pieces.map((piece) => expressions[piece] ?? `[${piece.replace("^", "\\^")}]`);
     const wanted = names.filter((one) => new RegExp(`^${source.join("")}$`).test(one));

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { encodeValue } from "../../protocol/data/encode.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -82,7 +82,7 @@ describe("inputs", () => {
       const range = fc
         .tuple(ends, ends, fc.constantFrom("", "..7", "..-2"))
         .map(([a, b, by]) => `${a}..${b}${by}`);
-      const words = [...fc.sample(range, { numRuns: 100 }), "a..e", "Z..A..5"];
+      const words = [...(await fc.sample(range, { numRuns: 100 })), "a..e", "Z..A..5"];
       const script = words.map((word) => `echo {${word}}`).join("\n");
       const lines = execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\n");
       for (const [i, word] of words.entries()) {
@@ -146,18 +146,13 @@ describe("inputs", () => {
       .string({ unit: fc.constantFrom(...'1e."\\[{} '.split("")) })
       .map((one) => JSON.stringify(one));
     const value = fc.oneof(number, text, fc.constantFrom("null", "true", "[]"));
-    const property = fc.asyncProperty(
-      value,
-      value,
-      fc.constantFrom("", "\n"),
-      async (a, b, gap) => {
-        const row = `{${gap}"z":${a},${gap}"7":[${gap}${b}]}`;
-        await writeFile(join(cwd, "row.ndjson"), `${row}\n${row}`);
-        const { list } = await all(["row.ndjson"], { isCommand: true });
-        const line = row.replaceAll("\n", "");
-        expect(list.map((one) => encodeValue(one))).toEqual([line, line]);
-      },
-    );
+    const property = fc.property(value, value, fc.constantFrom("", "\n"), async (a, b, gap) => {
+      const row = `{${gap}"z":${a},${gap}"7":[${gap}${b}]}`;
+      await writeFile(join(cwd, "row.ndjson"), `${row}\n${row}`);
+      const { list } = await all(["row.ndjson"], { isCommand: true });
+      const line = row.replaceAll("\n", "");
+      expect(list.map((one) => encodeValue(one))).toEqual([line, line]);
+    });
     await fc.assert(property, { numRuns: 200 });
   });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { commandArguments } from "../../protocol/data/command-input.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
@@ -183,7 +183,7 @@ test("each cell arrives unchanged by its name and by its number, whatever it hol
     maxLength: 6,
     selector: ([key]) => key,
   });
-  const property = fc.asyncProperty(row, async (pairs) => {
+  const property = fc.property(row, async (pairs) => {
     const words = pairs.map(([key], i) => `{${key}}|{${i + 1}}`);
     const { all } = await ran(["x", ...words], [objectInOrder(pairs)]);
     expect(all).toEqual([["x", ...pairs.map(([, text]) => `${text}|${text}`)]]);

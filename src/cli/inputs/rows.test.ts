@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { fakeIo } from "../fakes.fixture.ts";
 import { readRowFiles, type RowOptions } from "./inputs.ts";
@@ -173,7 +173,7 @@ describe("rows of a table", () => {
     });
     const quoted = (text: string) =>
       /^[ab1ü€]*$/.test(text) ? text : `"${text.replaceAll('"', '""')}"`;
-    const property = fc.asyncProperty(
+    const property = fc.property(
       tables,
       saving,
       async (table, { separator, end, encoding, size }) => {

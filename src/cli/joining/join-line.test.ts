@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatToken } from "../../protocol/access/token.ts";
 import { parseJoinLine } from "./join-line.ts";
@@ -41,7 +41,7 @@ const anyToken = fc
   .uint8Array({ minLength: 16, maxLength: 16 })
   .map((secret) => formatToken({ secret, pin: "ab".repeat(16) }));
 
-test("any invitation is read, whatever a chat or a terminal has put around it", () => {
+test("any invitation is read, whatever a chat or a terminal has put around it", async () => {
   const address = fc.constantFrom<[string, string]>(
     ["atlas", "https://atlas:7420"],
     ["10.0.0.5:9000", "https://10.0.0.5:9000"],
@@ -62,10 +62,10 @@ test("any invitation is read, whatever a chat or a terminal has put around it", 
     const text = `${before}${q}${host}${q}${between}${q}${secret}${q}${after}`;
     expect(parseJoinLine(text)).toEqual({ kind: "new", url, token: secret });
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
-test("a token that was damaged anywhere is never quoted, nor taken for an address", () => {
+test("a token that was damaged anywhere is never quoted, nor taken for an address", async () => {
   const damage = fc.tuple(fc.nat(46), fc.nat(3), fc.constantFrom("", " ", "\n", "*", "x"));
   const before = fc.constantFrom("", "atlas ", "atlas");
   const property = fc.property(before, anyToken, damage, (address, secret, [at, cut, put]) => {
@@ -78,5 +78,5 @@ test("a token that was damaged anywhere is never quoted, nor taken for an addres
     }
     return [4, 12, 18].every((from) => !shown.includes(secret.slice(from, from + 8)));
   });
-  fc.assert(property, { numRuns: 1_000 });
+  await fc.assert(property, { numRuns: 1_000 });
 });

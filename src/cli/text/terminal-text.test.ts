@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { TerminalText } from "./terminal-text.ts";
 
@@ -56,7 +56,7 @@ describe("what a task printed, on a terminal", () => {
     expect(shown(`${esc}[${"1".repeat(100)}\nnext\n`)).toContain("\nnext\n");
   });
 
-  it("is the same however it is cut, and never has an escape but that of a colour", () => {
+  it("is the same however it is cut, and never has an escape but that of a colour", async () => {
     const part = fc.constantFrom(
       esc,
       "[",
@@ -71,7 +71,7 @@ describe("what a task printed, on a terminal", () => {
       "\u0007",
       "ä",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(part, { maxLength: 30 }), fc.nat(60), (parts, cutAt) => {
         const text = parts.join("");
         expect(shown(text, cutAt)).toBe(shown(text));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { taskState, type JobSpec } from "../../protocol/model.ts";
 import { Cluster } from "../cluster.fixture.ts";
@@ -170,8 +170,8 @@ describe("the smallest change", () => {
     expect(look(cluster, job).change).toEqual([{ kind: "undrain", worker: "drained" }]);
   });
 
-  it("lets the task run, whatever stood in its way, once what goes first has ended", () => {
-    fc.assert(
+  it("lets the task run, whatever stood in its way, once what goes first has ended", async () => {
+    await fc.assert(
       fc.property(worlds, (world) => {
         const { cluster, job } = build(world);
         if (stateOf(job.tasks, 0) !== taskState.ready) return;

@@ -1,6 +1,6 @@
 // Checks that no task waits while a worker would take it (P6), according to the filters that `explain` uses.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
 import { taskState } from "../../protocol/model.ts";
@@ -68,8 +68,8 @@ function leftOut({ state }: Cluster): string[] {
   return left;
 }
 
-it("no task waits beside a worker that would take it", () => {
-  fc.assert(
+it("no task waits beside a worker that would take it", async () => {
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 30, maxLength: 120 }), (changes) => {
       const cluster = new Cluster();
       cluster.setQueue({ runningMax: 2 }, null, "q0");

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Rate } from "../../protocol/model.ts";
 import { changeRate, freeStarts, makePace, nextStartAt, useStarts } from "./pace.ts";
@@ -25,13 +25,13 @@ describe("a rate", () => {
     expect(times.filter((time) => time >= 315e9 + 3_600_000)).toHaveLength(1_000_000);
   });
 
-  it("allows in any span at most its count for that span plus 100 ms, rounded up", () => {
+  it("allows in any span at most its count for that span plus 100 ms, rounded up", async () => {
     const rates = fc.record({
       count: fc.integer({ min: 1, max: 60 }),
       perMs: fc.integer({ min: 200, max: 5_000 }),
     });
     const delays = fc.array(fc.oneof(fc.nat(3), fc.nat(130), fc.nat(900)), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(rates, delays, (rate, late) => {
         const times = startsOf(rate, 2_000, (n) => late[n % late.length] ?? 0);
         const tooMany = times.some((first, i) =>

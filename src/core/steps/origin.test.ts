@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { Origin } from "../../protocol/model.ts";
@@ -7,9 +7,9 @@ import { endOfRun, originOfRetry, taskOrigin } from "./origin.ts";
 const first = { id: "first", spec: {} };
 const jobWith = (origin: Origin) => ({ id: "retry", spec: { origin } });
 
-test("each task keeps its seed and its original number through any number of retries", () => {
+test("each task keeps its seed and its original number through any number of retries", async () => {
   const failures = fc.array(fc.boolean(), { minLength: 30, maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(failures, { maxLength: 4 }), (rounds) => {
       let job: Parameters<typeof taskOrigin>[0] = first;
       let originals = Array.from({ length: 30 }, (_, task) => task);

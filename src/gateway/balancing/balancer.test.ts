@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import type { SkeinError } from "../../protocol/errors.ts";
@@ -396,9 +396,9 @@ describe("the counters", () => {
     expect(world.load?.buckets.slice(3, 8)).toEqual([0, 1, 0, 1, 0]);
   });
 
-  it("stay true through any history, and every call ends", () => {
+  it("stay true through any history, and every call ends", async () => {
     const step = fc.tuple(fc.nat(11), fc.nat(1_000));
-    fc.assert(fc.property(fc.array(step, { minLength: 200, maxLength: 400 }), playHistory), {
+    await fc.assert(fc.property(fc.array(step, { minLength: 200, maxLength: 400 }), playHistory), {
       numRuns: 30,
     });
   });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodeBatch } from "../batch.ts";
 import { headOf } from "../chain.ts";
@@ -20,8 +20,8 @@ const count = fc.oneof(fc.integer({ min: 0, max: 3 }), fc.maxSafeInteger().map(M
 const hash = fc.constantFrom("0".repeat(64), "f".repeat(64), "7".repeat(64));
 
 describe("the fence in etcd's compares", () => {
-  it("holds exactly for the expected index, its hash, and no higher term", () => {
-    fc.assert(
+  it("holds exactly for the expected index, its hash, and no higher term", async () => {
+    await fc.assert(
       fc.property(count, hash, count, fc.constantFrom(-1, 0, 1), hash, count, (...given) => {
         const [index, headHash, headTerm, shift, previousHash, term] = given;
         const expected = Math.min(Math.max(0, index + shift), Number.MAX_SAFE_INTEGER - 1);

@@ -1,6 +1,6 @@
 import { createServer as createHttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { EngineUnavailable } from "../unavailable.ts";
 import { parseMetrics, readMetrics } from "./metrics.ts";
@@ -35,7 +35,7 @@ function listening(server: Server): Promise<number> {
   });
 }
 
-it("finds a figure among any other lines, in every form that Prometheus allows", () => {
+it("finds a figure among any other lines, in every form that Prometheus allows", async () => {
   const name = "etcd_mvcc_db_total_size_in_bytes";
   const others = fc.array(
     fc.constantFrom(`# HELP ${name} 7`, `${name}_total 7`, `old_${name} 7`, "up 1", ""),
@@ -56,5 +56,5 @@ it("finds a figure among any other lines, in every form that Prometheus allows",
       expect(parseMetrics(page)).toEqual({ bytes, bytesInUse: undefined, quota: undefined });
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });

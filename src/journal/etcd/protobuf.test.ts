@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { GrpcFrameReader, frame } from "./frames.ts";
 import { bytesField, fieldsOf, messageField, numberField } from "./protobuf.ts";
 
@@ -17,8 +17,8 @@ describe("protobuf by hand", () => {
     expect(messageField(1).toString("hex")).toBe("0a00");
   });
 
-  it("reads back all 64 bits of an id", () => {
-    fc.assert(
+  it("reads back all 64 bits of an id", async () => {
+    await fc.assert(
       fc.property(fc.bigInt(1n, 2n ** 64n - 1n), (value) => {
         expect(fieldsOf(numberField(3, value))).toMatchObject([{ field: 3, value }]);
       }),
@@ -44,9 +44,9 @@ describe("protobuf by hand", () => {
 });
 
 describe("frames of gRPC", () => {
-  it("come back whole from chunks of any size", () => {
+  it("come back whole from chunks of any size", async () => {
     const messages = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(messages, fc.integer({ min: 1, max: 60 }), (given, size) => {
         const bytes = Buffer.concat(given.map(frame));
         const reader = new GrpcFrameReader();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { openJournal } from "../engines.ts";
 import { JournalHalt } from "../halt.ts";
@@ -81,7 +81,7 @@ describe("any etcd URL", () => {
   const member = fc.tuple(host, fc.integer({ min: 1, max: 65_535 })).map((both) => both.join(":"));
   const members = fc.uniqueArray(member, { minLength: 1, maxLength: 3 });
 
-  it("gives back the user, members and prefix that it was made of", () => {
+  it("gives back the user, members and prefix that it was made of", async () => {
     const property = fc.property(text, text, members, text, (name, password, all, folder) => {
       const [user, secret, path] = [name, password, `${folder}x`].map(encodeURIComponent);
       expect(parseEtcdUrl(`${user}:${secret}@${all.join(",")}/${path}`, false)).toEqual({
@@ -90,10 +90,10 @@ describe("any etcd URL", () => {
         user: { name, password },
       });
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
-  it("with a password that is not encoded is read rightly, or refused without quoting it", () => {
+  it("with a password that is not encoded is read rightly, or refused without quoting it", async () => {
     const piece = fc.constantFrom("s3cret", "12", "/", "?", "#", "@", ":", ",", "&", "=");
     const password = fc.array(piece, { minLength: 1, maxLength: 5 }).map((all) => all.join(""));
     const property = fc.property(password, (given) => {
@@ -105,10 +105,10 @@ describe("any etcd URL", () => {
       }
       return place.user?.password === given && place.endpoints.join() === "http://a:2379";
     });
-    fc.assert(property, { numRuns: 1_000 });
+    await fc.assert(property, { numRuns: 1_000 });
   });
 
-  it("has only members that lead to the host and port that were written", () => {
+  it("has only members that lead to the host and port that were written", async () => {
     const odd = fc.stringMatching(/^[a\\ \t%.:[\]]{1,5}$/);
     const property = fc.property(odd, (name) => {
       try {
@@ -120,6 +120,6 @@ describe("any etcd URL", () => {
         return error instanceof JournalHalt;
       }
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

@@ -1,7 +1,4 @@
 // Creates a journal that starts at a later index, for restoring a backup. Earlier indexes count as trimmed.
-//
-// It uses a thread, because @photostructure/sqlite keeps a closed connection open until its statements are garbage
-// collected or its thread exits. Until then, the connection would keep its lock and the WAL.
 
 import { systemClock } from "../../lib/clock.ts";
 import { JournalHalt } from "../halt.ts";

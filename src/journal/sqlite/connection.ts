@@ -2,10 +2,8 @@
 //
 // - WAL mode and `synchronous=FULL` are read back, because some builds default to weaker settings.
 // - Automatic checkpoints are off, because they would add milliseconds to a commit.
-// - The `DatabaseSync` must outlive its statements. @photostructure/sqlite does not keep it alive, and a
-//   statement of a garbage-collected database crashes the process.
 
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { checkJournalId, newJournalId } from "../batch.ts";
 import { foreignJournal } from "../chain.ts";
 import { JournalHalt } from "../halt.ts";
@@ -16,8 +14,7 @@ import type { OpenAsk, Opened, SqliteSettings } from "./calls.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
 export interface JournalDatabase {
-  /** This reference keeps the database alive for its statements. */
-  readonly db: DatabaseSyncInstance;
+  readonly db: DatabaseSync;
   readonly path: string;
   readonly journalId: string;
   readonly pageBytes: number;
@@ -102,7 +99,7 @@ function open(ask: OpenAsk): JournalDatabase {
 }
 
 /** Refuses another application's database, or a newer layout, before changing anything. */
-function checkOwner(db: DatabaseSyncInstance, path: string): void {
+function checkOwner(db: DatabaseSync, path: string): void {
   const owner = Number(pragma(db, "PRAGMA application_id"));
   const tables = Number(pragma(db, "SELECT count(*) FROM sqlite_schema"));
   if (owner !== applicationId && tables > 0) {
@@ -119,7 +116,7 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
   }
 }
 
-function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
+function configure(db: DatabaseSync, ask: OpenAsk): SqliteSettings {
   db.exec(`PRAGMA page_size = ${pageBytesWanted}`); // Only takes effect in an empty database.
   const journalMode = String(pragma(db, "PRAGMA journal_mode = WAL"));
   if (journalMode !== "wal") {
@@ -142,7 +139,7 @@ function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
 }
 
 /** Creates the tables if they are missing, and returns the journal id. */
-function create(db: DatabaseSyncInstance, wanted: string | undefined): string {
+function create(db: DatabaseSync, wanted: string | undefined): string {
   if (wanted !== undefined) checkJournalId(wanted);
   // Always take the write lock, so that a stuck lock shows up now instead of at the first append.
   db.exec("BEGIN IMMEDIATE");
@@ -193,7 +190,7 @@ function cannotOpen(path: string, error: unknown): JournalHalt {
 }
 
 /** The single value of a pragma or a query with one row. */
-export function pragma(db: DatabaseSyncInstance, sql: string): unknown {
+export function pragma(db: DatabaseSync, sql: string): unknown {
   const row: unknown = db.prepare(sql).get();
   return typeof row === "object" && row !== null ? Object.values(row)[0] : undefined;
 }

@@ -4,7 +4,7 @@
 // batches that its history has and its journal lacks. So the transaction of the last batch also closes the
 // file. A trigger stops the processes that have it open, and a layout number stops every version that opens it.
 
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { existsSync } from "node:fs";
 import { decodeBatch } from "../batch.ts";
 import type { AppendResult, EncodedBatch, StoredBatch } from "../journal.ts";

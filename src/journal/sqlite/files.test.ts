@@ -1,6 +1,6 @@
 // Tests an open SQLite journal whose files are deleted, moved, replaced or read by another program.
 
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import {

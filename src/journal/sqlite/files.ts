@@ -5,7 +5,7 @@
 // - Opening the journal while others use a deleted WAL or index would create a second one and corrupt the
 //   database. So opening waits until the others have closed it.
 
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { existsSync, realpathSync } from "node:fs";
 import { realpath, rm, stat } from "node:fs/promises";
 import { lockReaders } from "../../lib/files/lock-holders.ts";

@@ -17,7 +17,7 @@ export function checkSqliteVersion(version: string): void {
   throw new JournalHalt("preflight", {
     what: `SQLite ${version} is too old for a journal`,
     why: `versions before ${versionMin.join(".")} can corrupt a WAL when two connections write to it`,
-    todo: "Install the version of @photostructure/sqlite that this package requires",
+    todo: "Install a newer Node, or one that is built with its own SQLite",
   });
 }
 

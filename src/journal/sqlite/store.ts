@@ -5,7 +5,7 @@
 // - A read of several rows uses one transaction, so a trim cannot cut it short.
 // - No iterator is left open, because its read mark would keep the WAL from restarting.
 
-import type { DatabaseSyncInstance, StatementSyncInstance } from "@photostructure/sqlite";
+import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { renameSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncFileSync, syncFolderSync } from "../../lib/files/whole-file.ts";
@@ -33,13 +33,13 @@ const insertNext = `
 
 export class SqliteStore {
   readonly #connection: JournalDatabase;
-  readonly #db: DatabaseSyncInstance;
-  readonly #insertNext: StatementSyncInstance;
-  readonly #selectHead: StatementSyncInstance;
-  readonly #selectHash: StatementSyncInstance;
-  readonly #selectSizes: StatementSyncInstance;
-  readonly #selectBytes: StatementSyncInstance;
-  readonly #selectTrimmed: StatementSyncInstance;
+  readonly #db: DatabaseSync;
+  readonly #insertNext: StatementSync;
+  readonly #selectHead: StatementSync;
+  readonly #selectHash: StatementSync;
+  readonly #selectSizes: StatementSync;
+  readonly #selectBytes: StatementSync;
+  readonly #selectTrimmed: StatementSync;
 
   constructor(connection: JournalDatabase) {
     const { db } = connection;
@@ -199,7 +199,7 @@ export class SqliteStore {
     const { journalId } = this.#connection;
     let previous: Head | undefined = after === 0 ? emptyHead : this.#linkAt(after);
     // The columns are those of the statement.
-    const rows = this.#selectBytes.all(after, last) as BytesRow[];
+    const rows = this.#selectBytes.all(after, last) as unknown as BytesRow[];
     if (rows.length === 0) throw gap(after + 1, undefined);
     return rows.map(({ idx, hash, bytes }) => {
       const batch = decodeBatch(bytes, idx);

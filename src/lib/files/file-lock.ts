@@ -5,7 +5,7 @@
 // another namespace, and two processes that find a stale file can each remove the other's. `file` itself only
 // describes the holder.
 
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { accessSync, appendFileSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
@@ -38,7 +38,7 @@ export interface LockWaitOptions {
 }
 
 /** Held locks and their files. Without this reference, garbage collection would release the lock. */
-const held = new Map<DatabaseSyncInstance, string>();
+const held = new Map<DatabaseSync, string>();
 const graceMsDefault = 1_000;
 /** Longer than a worker needs to finish its tasks and reports, or a master needs to hand over. */
 const endingMsMax = 30_000;
@@ -100,7 +100,7 @@ export function takeFileLock(file: string): FileLock | LockHeld {
   };
 }
 
-function open(path: string): DatabaseSyncInstance {
+function open(path: string): DatabaseSync {
   try {
     return new DatabaseSync(path, { timeout: 0 });
   } catch (error) {

@@ -1,4 +1,4 @@
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -12,7 +12,7 @@ const elsewhere = process.platform !== "linux";
 
 let dir: string;
 let file: string;
-let db: DatabaseSyncInstance;
+let db: DatabaseSync;
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "skein-"));
   file = join(dir, "a.db");
@@ -57,7 +57,7 @@ test("a file that this process has no lock on is not told of", () => {
 /** A program that starts a write transaction, reports it, and keeps running. */
 function writesTo(path: string): string {
   return `
-    const { DatabaseSync } = require("@photostructure/sqlite");
+    const { DatabaseSync } = require("node:sqlite");
     const db = new DatabaseSync(${JSON.stringify(path)});
     db.exec("BEGIN IMMEDIATE");
     console.log("writes");

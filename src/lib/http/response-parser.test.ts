@@ -1,5 +1,5 @@
 import { validateHeaderName, validateHeaderValue } from "node:http";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MalformedResponse, ResponseParser } from "./response-parser.ts";
 
@@ -81,16 +81,16 @@ describe("the parser, with random input", () => {
     });
   const runs = { numRuns: 3_000 };
 
-  it("finds the body and the end, however the bytes are split", () => {
+  it("finds the body and the end, however the bytes are split", async () => {
     const property = fc.property(response, sizes, ({ text, body }, split) => {
       const whole = { status: 200, body, isComplete: true, rest: "HTTP/1.1 next" };
       expect(parse(text + whole.rest, split)).toMatchObject(whole);
       expect(parse(text.slice(0, -1), split).isComplete).toBe(false);
     });
-    fc.assert(property, runs);
+    await fc.assert(property, runs);
   });
 
-  it("refuses a damaged response, or reads it the same way in any split, with fields that Node takes", () => {
+  it("refuses a damaged response, or reads it the same way in any split, with fields that Node takes", async () => {
     const damages = fc.array(
       fc.tuple(fc.nat(150), fc.nat(2), fc.string({ unit: byte, maxLength: 2 })),
       {
@@ -110,7 +110,7 @@ describe("the parser, with random input", () => {
         validateHeaderValue("any", fields[n + 1] ?? "");
       }
     });
-    fc.assert(property, runs);
+    await fc.assert(property, runs);
   });
 });
 

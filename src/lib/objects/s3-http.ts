@@ -171,7 +171,7 @@ export class S3Http {
       headers: Object.fromEntries(signed.headers),
       // Each slice that leaves counts as progress, so a slow line causes no timeout.
       body: body?.length ? Readable.from(slicesOf(body)) : null,
-      signal,
+      signal: signal ?? null,
       dispatcher: this.#dispatcher,
     });
     // The body may fail before its reader begins, who then gets the error.

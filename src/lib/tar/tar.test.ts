@@ -3,7 +3,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { ageAmong, ageOn, timeline } from "./ages.ts";
 import { archiveOf, type TestEntry } from "./archive.fixture.ts";
@@ -107,7 +107,7 @@ describe("a packed folder", () => {
     const timesIn = (folder: string) =>
       names.map((name) => fs.statSync(join(folder, name)).mtimeMs);
     const orderOf = (all: number[]) => all.map((a) => all.map((b) => Math.sign(a - b)));
-    const property = fc.asyncProperty(times, fc.boolean(), async (seconds, readOnly) => {
+    const property = fc.property(times, fc.boolean(), async (seconds, readOnly) => {
       const from = folderOf({ a: "", b: "", "d/c": "", e: "" });
       const [copy, second] = [folderOf(), folderOf()];
       names.forEach((name, i) => fs.utimesSync(join(from, name), 0, 4e9 + (seconds[i] ?? 0) / 100));
@@ -119,7 +119,7 @@ describe("a packed folder", () => {
     await fc.assert(property, { numRuns: 40 });
   });
 
-  test("can be put in order with the files of another folder", () => {
+  test("can be put in order with the files of another folder", async () => {
     const times = fc.array(fc.nat(12), { minLength: 1 });
     const property = fc.property(times, times, (own, others) => {
       const [line, both] = [timeline(own), timeline([...own, ...others])];
@@ -131,12 +131,12 @@ describe("a packed folder", () => {
         expect(among(time - 0.5)).toBeGreaterThan(among(time));
       }
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   test("has any mode and age in its headers", async () => {
     const entry = fc.record({ path: fc.constant("a"), mode: fc.nat(0o777), age: fc.nat(9e8) });
-    const property = fc.asyncProperty(entry, async (written) => {
+    const property = fc.property(entry, async (written) => {
       expect(await new TarReader(chunksOf(archiveOf(written))).next()).toMatchObject(written);
     });
     await fc.assert(property);
@@ -261,16 +261,11 @@ describe("an archive is refused", () => {
     });
     const path = parts.map((all) => all.join("/"));
     const entries = fc.array(fc.record({ path, target: path }, { requiredKeys: ["path"] }));
-    const property = fc.asyncProperty(
-      entries,
-      fc.nat(4_000),
-      fc.nat(255),
-      async (all, at, byte) => {
-        const archive = archiveOf({ path: long }, ...all);
-        archive[at] = byte;
-        await unpack(archive).catch((error: unknown) => expect(error).toBeInstanceOf(TarError));
-      },
-    );
+    const property = fc.property(entries, fc.nat(4_000), fc.nat(255), async (all, at, byte) => {
+      const archive = archiveOf({ path: long }, ...all);
+      archive[at] = byte;
+      await unpack(archive).catch((error: unknown) => expect(error).toBeInstanceOf(TarError));
+    });
     await fc.assert(property, { numRuns: 200 });
   });
 });

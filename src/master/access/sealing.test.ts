@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { seal, unseal } from "./sealing.ts";
 
 describe("a sealed value", () => {
-  it("opens to what was sealed, also if that is empty", () => {
+  it("opens to what was sealed, also if that is empty", async () => {
     const roundTrip = (value: string) => unseal("token", "A", seal("token", "A", value)) === value;
-    fc.assert(fc.property(fc.string({ unit: "grapheme" }), roundTrip), { examples: [[""]] });
+    await fc.assert(fc.property(fc.string({ unit: "grapheme" }), roundTrip), { examples: [[""]] });
   });
 
   it("is equal for an equal name and value, and otherwise shares not even its nonce", () => {

@@ -1,5 +1,5 @@
 // Loads Fastify, which the package contains as a bundle (scripts/bundle-commonjs.mjs). As a dependency, it would bring
-// in its testing tools. Those need Node 22, so Yarn 1 would refuse to install Skein on Node 20.
+// in a logger, schema compilers and testing tools that a master does not use.
 
 import { createRequire } from "node:module";
 import type * as Fastify from "fastify";

@@ -123,7 +123,9 @@ test("what a dashboard or a scraper polls does not visit the jobs that only wait
   expect(tasks).toMatchObject({ waiting: 2, ready: 3, backoff: 1, assigned: 0 });
   const { states } = (await world.get("/v1/jobs:counts")).json;
   expect(states).toMatchObject({ open: 1, waiting: 2, running: 1 });
-  expect(items(await list("/v1/jobs", { filter: "state:retrying" }))).toMatchObject([{ id: again }]);
+  expect(items(await list("/v1/jobs", { filter: "state:retrying" }))).toMatchObject([
+    { id: again },
+  ]);
   for (const path of ["/metrics", "/v1/overview"]) expect((await world.get(path)).status).toBe(200);
   expect(visits).not.toHaveBeenCalled();
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
 import { appWorker, enqueue, manifestOf } from "../../core/apps/apps.fixture.ts";
@@ -257,7 +257,7 @@ describe("on a worker with amounts", () => {
     expect(cluster.all(b, other, awaited)).toBe("ara");
   });
 
-  test("any graph of waits without a cycle finishes, whatever the sizes of its jobs", () => {
+  test("any graph of waits without a cycle finishes, whatever the sizes of its jobs", async () => {
     const sketch = fc.record({
       perSlot: fc.constantFrom(0, 2, 3),
       awaits: fc.array(fc.nat(), { maxLength: 3 }),
@@ -278,7 +278,7 @@ describe("on a worker with amounts", () => {
       }
       expect(cluster.all(...jobs)).toBe("S".repeat(jobs.length));
     });
-    fc.assert(finishes, { numRuns: 60 });
+    await fc.assert(finishes, { numRuns: 60 });
   });
 });
 

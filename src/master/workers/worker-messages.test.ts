@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { packHashes, unpackHashes } from "../../protocol/data/hash-block.ts";
 import { MessageError } from "../access/sockets/message-fields.ts";
@@ -35,12 +35,12 @@ test("a list needs one size for each hash, and an offer needs a port", () => {
   for (const port of [0, 65_536, "80"]) expect(() => checkOffer({ port, room })).toThrow("port");
 });
 
-test("a block of hashes is their bytes, one after the other", () => {
+test("a block of hashes is their bytes, one after the other", async () => {
   const lists = fc.array(fc.uint8Array({ minLength: 32, maxLength: 32 }));
   const property = fc.property(lists, (list) => {
     const texts = list.map((bytes) => Buffer.from(bytes).toString("hex"));
     expect(unpackHashes(Buffer.concat(list))).toEqual(texts);
     expect(Buffer.from(packHashes(texts))).toEqual(Buffer.concat(list));
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

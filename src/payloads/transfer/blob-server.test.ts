@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -157,7 +157,7 @@ describe("limits", () => {
 
   it("lists of chunks survive the wire, wherever it cuts them", async () => {
     const lists = fc.uniqueArray(fc.nat(4_095));
-    const survives = fc.asyncProperty(lists, fc.nat(20), async (chunks, cut) => {
+    const survives = fc.property(lists, fc.nat(20), async (chunks, cut) => {
       expect(decodeWant(encodeWant(chunks), 4_096)).toEqual(chunks.toSorted((a, b) => a - b));
       const wire = encodeChunks(chunks);
       const read = decodeChunks(Readable.from([wire.subarray(0, cut), wire.subarray(cut)]));

@@ -1,27 +1,27 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatToken, newToken, parseToken, tokenTraits } from "./token.ts";
 
 const half = fc.uint8Array({ minLength: 16, maxLength: 16 });
 
-test("a token is its secret and its pin in base64url, and reads back", () => {
+test("a token is its secret and its pin in base64url, and reads back", async () => {
   const holds = fc.property(half, half, (secret, pinBytes) => {
     const pin = pinBytes.some(Boolean) ? Buffer.from(pinBytes).toString("hex") : undefined;
     const text = formatToken({ secret, pin });
     expect(text).toBe(`skn_${Buffer.concat([secret, pinBytes]).toString("base64url")}`);
     expect(parseToken(text)).toEqual({ secret, pin });
   });
-  fc.assert(holds);
+  await fc.assert(holds);
 });
 
-test("a token with a changed character is either refused or has exactly that spelling", () => {
+test("a token with a changed character is either refused or has exactly that spelling", async () => {
   const token = formatToken({ secret: new Uint8Array(16).fill(7), pin: "ab".repeat(16) });
   const holds = fc.property(fc.nat(token.length), fc.string({ maxLength: 2 }), (at, put) => {
     const text = token.slice(0, at) + put + token.slice(at + 1);
     const parts = parseToken(text);
     return parts === undefined || formatToken(parts) === text;
   });
-  fc.assert(holds, { numRuns: 2_000 });
+  await fc.assert(holds, { numRuns: 2_000 });
 });
 
 test("new tokens differ, and a pin of zeros means none", () => {
@@ -39,7 +39,7 @@ test("a pass has a pin as every token does, and one spelling", () => {
   }
 });
 
-test("a token has a pin if any of its 128 bits is set, whatever its secret is", () => {
+test("a token has a pin if any of its 128 bits is set, whatever its secret is", async () => {
   const secret = new Uint8Array(16).fill(255);
   const pass = { job: 1, task: 0, attempt: 1 };
   for (let bit = 0n; bit < 128n; bit++) {
@@ -50,6 +50,6 @@ test("a token has a pin if any of its 128 bits is set, whatever its secret is", 
     const text = formatToken({ secret: any, pin: undefined, pass });
     expect(tokenTraits(text)).toEqual({ hasPin: false, isPass: true });
   });
-  fc.assert(holds);
+  await fc.assert(holds);
   expect(tokenTraits("the cluster's own")).toEqual({ hasPin: false, isPass: false });
 });

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { capture, captureInputs } from "./capture.ts";
 import { encodeValue } from "./encode.ts";
 import { parseExact } from "./exact-json.ts";
 
-test("a copy is serialized as its original is", () => {
+test("a copy is serialized as its original is", async () => {
   const kinds = {
     withBigInt: true,
     withDate: true,
@@ -18,7 +18,7 @@ test("a copy is serialized as its original is", () => {
     fc.anything(kinds),
     (value) => encodeValue(capture([value])) === encodeValue([value]),
   );
-  fc.assert(holds, { seed: 1 });
+  await fc.assert(holds, { seed: 1 });
   const row = '{"b":1,"2025":12345678901234567890123}';
   expect(encodeValue(capture(parseExact(row)))).toBe(row);
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { capture } from "./capture.ts";
 import { commandArguments } from "./command-input.ts";
@@ -8,21 +8,21 @@ import { isRounded, parseExact, parseWith, stringifyExact } from "./exact-json.t
 
 const id = "1234567890123456789";
 
-test("any JSON is read as JSON.parse reads it, and written back", () => {
+test("any JSON is read as JSON.parse reads it, and written back", async () => {
   const property = fc.property(fc.json({ maxDepth: 4 }), (json) => {
     const value = parseWith(json, Number);
     expect(value).toEqual(JSON.parse(json));
     expect(stringifyExact(value)).toBe(JSON.stringify(JSON.parse(json)));
   });
-  fc.assert(property, { numRuns: 100 });
+  await fc.assert(property, { numRuns: 100 });
 });
 
-test("a double that a program has written stays that number", () => {
+test("a double that a program has written stays that number", async () => {
   const property = fc.property(fc.double({ noNaN: true, noDefaultInfinity: true }), (value) => {
     expect([String(value), value.toExponential(18)].filter(isRounded)).toEqual([]);
     expect(decodeValue(`[${value}]`, () => {})).toEqual([value + 0]);
   });
-  fc.assert(property, { numRuns: 2_000 });
+  await fc.assert(property, { numRuns: 2_000 });
 });
 
 test("a long id in a line of the API keeps its digits for a function, a command and a view", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { filesIn } from "../lines.ts";
 import { decodeValue, toPlain } from "./decode.ts";
@@ -8,7 +8,7 @@ import { fileJson, fileTag } from "./values.ts";
 const file = { hash: "a".repeat(64), size: 1, encoding: "bytes", name: "tool" } as const;
 const asIs = (ref: unknown) => ref;
 
-test("a file keeps its mode, and is the same tag as before for a reader that knows no modes", () => {
+test("a file keeps its mode, and is the same tag as before for a reader that knows no modes", async () => {
   const odd = fc.constantFrom('"encoding"', fileJson({ ...file, mode: 0o700 }), "$&");
   const property = fc.property(
     fc.nat(0o777),
@@ -21,7 +21,7 @@ test("a file keeps its mode, and is the same tag as before for a reader that kno
       expect(filesIn(Buffer.from(json))).toEqual([{ ...file, name }]);
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test("the outputs of a command have the modes of its layout, and print as before", () => {

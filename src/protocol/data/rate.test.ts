@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { parseRate, rateText } from "./rate.ts";
 
@@ -34,12 +34,12 @@ it.each([
   expect(() => parseRate(text, "--rate")).toThrow(`--rate: "${text}" is not a valid rate.`);
 });
 
-it("a rate is read as it is written, and a fraction keeps its pace", () => {
+it("a rate is read as it is written, and a fraction keeps its pace", async () => {
   const numbers = [fc.integer({ min: 1, max: 1e5 }), fc.integer({ min: 1, max: 864_000 })] as const;
   const property = fc.property(...numbers, (count, perMs) => {
     expect(parseRate(rateText({ count, perMs }))).toEqual({ count, perMs });
     const rate = parseRate(`${count / 100}/${perMs}ms`);
     expect(rate.count * perMs * 100).toBe(count * rate.perMs);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseFilter } from "../filter.ts";
 import { parseWhen } from "../past/as-of.ts";
 import { exactTime } from "./time.ts";
 
-test("a time is the same in each program's spelling, for the API and for a filter", () => {
+test("a time is the same in each program's spelling, for the API and for a filter", async () => {
   const offsets = fc.integer({ min: -48, max: 56 }).map((quarters) => quarters * 15);
   const property = fc.property(fc.nat(4e9), offsets, (seconds, minutes) => {
     const date = new Date(seconds * 1_000);
@@ -28,7 +28,7 @@ test("a time is the same in each program's spelling, for the API and for a filte
       expect(parseFilter("jobs", `created>"${text}"`, 0)).toMatchObject([{ at: date.getTime() }]);
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.each([

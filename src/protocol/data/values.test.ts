@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { filesIn } from "../lines.ts";
 import { decodeValue, shownInput, toPlain } from "./decode.ts";
@@ -51,7 +51,7 @@ describe("a value", () => {
     expect(toPlain(tagged)).toBe(plain);
   });
 
-  it("arrives as it was sent, and the search finds exactly its files", () => {
+  it("arrives as it was sent, and the search finds exactly its files", async () => {
     const holds = fc.property(values, (value) => {
       const hashes = new Set<string>();
       const json = encodeValue(value, { onFile: ({ hash }) => hashes.add(hash) });
@@ -59,10 +59,10 @@ describe("a value", () => {
       expect(found(json).map(({ hash }) => hash)).toEqual([...hashes]);
       expect(json).not.toContain('{"$skein":0}');
     });
-    fc.assert(holds, settings);
+    await fc.assert(holds, settings);
   });
 
-  it("is written as JSON.stringify writes it wherever JSON is right, also beside a tag", () => {
+  it("is written as JSON.stringify writes it wherever JSON is right, also beside a tag", async () => {
     class Point {
       x = 1;
       norm = () => this.x;
@@ -81,7 +81,7 @@ describe("a value", () => {
       expect(encodeValue(value)).toBe(json);
       expect(toPlain(encodeValue([value, 1n]))).toBe(`[${json},"1"]`);
     });
-    fc.assert(holds, { ...settings, examples: odd.map((value) => [value]) });
+    await fc.assert(holds, { ...settings, examples: odd.map((value) => [value]) });
   });
 
   it("that is a view sends only its own bytes, and owns them when it arrives", () => {
@@ -208,7 +208,7 @@ describe("JSON that no encoder wrote", () => {
     }
   });
 
-  it("never hides a file from the search, however it is damaged", () => {
+  it("never hides a file from the search, however it is damaged", async () => {
     const holds = fc.property(values, fc.nat(), fc.nat(3), (value, place, length) => {
       const whole = encodeValue([value, makeFile(ref)]);
       const json =
@@ -222,6 +222,6 @@ describe("JSON that no encoder wrote", () => {
       }
       expect(searched).toEqual(expect.arrayContaining(decoded));
     });
-    fc.assert(holds, settings);
+    await fc.assert(holds, settings);
   });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatTraceparent, parseTraceparent } from "./traceparent.ts";
 
@@ -31,7 +31,7 @@ test.each([
   expect(parseTraceparent(header)).toBe(undefined);
 });
 
-test("a header with any one change is accepted exactly if the standard allows it", () => {
+test("a header with any one change is accepted exactly if the standard allows it", async () => {
   const id = (length: number) =>
     fc.oneof(
       fc.stringMatching(new RegExp(`^[0-9a-f]{${length}}$`)),
@@ -55,5 +55,5 @@ test("a header with any one change is accepted exactly if the standard allows it
       isValid ? `00-${traceId}-${spanId}-${flags}` : undefined,
     );
   });
-  fc.assert(property, { numRuns: 1_000 });
+  await fc.assert(property, { numRuns: 1_000 });
 });

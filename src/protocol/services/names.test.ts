@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SkeinError } from "../errors.ts";
 import { checkServiceName, parseRoute, routeText, serviceNameProblem } from "./names.ts";
@@ -68,7 +68,7 @@ describe("any text", () => {
   );
   const text = fc.array(piece, { maxLength: 6 }).map((pieces) => pieces.join(""));
 
-  it("is refused as a route, or names the path that a browser would ask for, and reads back", () => {
+  it("is refused as a route, or names the path that a browser would ask for, and reads back", async () => {
     const property = fc.property(text, (given) => {
       let route;
       try {
@@ -80,6 +80,6 @@ describe("any text", () => {
       expect(`${route.host}${route.path}/`.toLowerCase()).toContain(given.toLowerCase());
       return new URL(`http://gateway${route.path}`).pathname === route.path;
     });
-    fc.assert(property, { numRuns: 3_000 });
+    await fc.assert(property, { numRuns: 3_000 });
   });
 });

@@ -1,6 +1,6 @@
 import { runInNewContext } from "node:vm";
 import { transformSync } from "esbuild";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { withClassNames, withoutClassNames } from "./class-names.ts";
 
@@ -20,7 +20,7 @@ function withMap(code: string, names: readonly string[], mappings: string): stri
 
 const namesOf = (code: string): unknown => runInNewContext(`const all = [];\n${code}\n;all;`);
 
-test("a class gets the name of its segment, whatever the numbers in the segments around it", () => {
+test("a class gets the name of its segment, whatever the numbers in the segments around it", async () => {
   const far = fc.integer({ min: -(2 ** 29), max: 2 ** 29 });
   const other = fc.oneof(fc.constant([]), fc.tuple(far, far, far));
   const line = fc.record({
@@ -44,10 +44,10 @@ test("a class gets the name of its segment, whatever the numbers in the segments
     const bundle = withMap(code.join("\n"), names, mappings.join(";;"));
     expect(namesOf(withClassNames(bundle))).toEqual(lines.map(({ name }) => names[name]));
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
-test("classes have the names that they have in their source, however esbuild renames them", () => {
+test("classes have the names that they have in their source, however esbuild renames them", async () => {
   const name = fc.constantFrom("A", "A2", "_A", "$b", "Über", "Größe", "Http404");
   const base = fc.constantFrom(
     "",
@@ -82,5 +82,5 @@ test("classes have the names that they have in their source, however esbuild ren
     expect(namesOf(named)).toEqual(namesOf(source));
     expect(withoutClassNames(named)).toBe(code);
   });
-  fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });

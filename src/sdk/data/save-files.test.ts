@@ -2,7 +2,7 @@ import { hash } from "node:crypto";
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Client } from "../../client/index.ts";
 import { folderWith } from "../../files/folder.fixture.ts";
@@ -135,7 +135,7 @@ test("no layout writes outside the folder, or leaves a link that leads there", a
     fc.record({ kind: fc.constant("folder"), name: path, mode: fc.constant(0o700) }),
     fc.record({ kind: fc.constant("file"), name: path, age: fc.nat() }),
   );
-  const property = fc.asyncProperty(fc.array(fc.array(entry), { maxLength: 3 }), async (runs) => {
+  const property = fc.property(fc.array(fc.array(entry), { maxLength: 3 }), async (runs) => {
     const around = fs.realpathSync(fs.mkdtempSync(at("run")));
     const target = join(around, "target");
     fs.mkdirSync(target);

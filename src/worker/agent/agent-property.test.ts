@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { AttemptRange } from "../../protocol/messages.ts";
 import { endsIn, jobOf, namesIn, rangeOf, startOf, World } from "./agent.fixture.ts";
@@ -296,8 +296,8 @@ function actOnSlot(world: World, { at, does, count }: Extract<Step, { kind: "slo
   else if (does === "short") slot.finish(count, 0, 3);
 }
 
-test("any mix of orders, losses and slots: each attempt starts at most once and ends exactly once", () => {
-  fc.assert(
+test("any mix of orders, losses and slots: each attempt starts at most once and ends exactly once", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: "max" }), (steps) => {
       const leader = new Leader();
       leader.connect(true);

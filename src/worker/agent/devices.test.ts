@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor, StartRange } from "../../protocol/messages.ts";
@@ -85,7 +85,7 @@ test("a process that does not die keeps its device, and the worker ails until it
   expect(world.alive.map(namesOf)).toEqual([["a"]]);
 });
 
-test("no name is held twice under random kills and slow exits, and all work ends", () => {
+test("no name is held twice under random kills and slow exits, and all work ends", async () => {
   const act = fc.constantFrom("task", "command", "replica", "gang", "end", "end", "kill", "wait");
   const steps = fc.array(fc.tuple(act, fc.nat(11)), { minLength: 40, maxLength: 80 });
   const property = fc.property(steps, (drawn) => {
@@ -117,5 +117,5 @@ test("no name is held twice under random kills and slow exits, and all work ends
     const returned = namesIn(world.reports().flatMap((report) => report.returned));
     expect(endsIn(world.reports()).length + returned.length).toBe(ordered);
   });
-  fc.assert(property, { numRuns: 60 });
+  await fc.assert(property, { numRuns: 60 });
 });

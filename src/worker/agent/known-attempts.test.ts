@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { KnownAttempts } from "./known-attempts.ts";
@@ -9,8 +9,8 @@ const step = fc.record({
   task: fc.constantFrom(0, 1, 16, 30, 31, 32, 33, 63, 64, limits.tasksPerJobMax - 1),
 });
 
-test("known attempts behave like a set, also at the edges of words", () => {
-  fc.assert(
+test("known attempts behave like a set, also at the edges of words", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 100 }), (steps) => {
       const known = new KnownAttempts();
       const model = new Set<string>();

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { listenersOf } from "./processes.ts";
 
@@ -8,7 +8,7 @@ test.runIf(process.platform === "linux")(
   "any listener on loopback is found (needs /proc)",
   async () => {
     const byte = fc.integer({ min: 1, max: 254 });
-    const property = fc.asyncProperty(fc.tuple(byte, byte, byte), async (bytes) => {
+    const property = fc.property(fc.tuple(byte, byte, byte), async (bytes) => {
       const host = `127.${bytes.join(".")}`;
       const server = createServer().listen(0, host);
       await once(server, "listening");

@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import type { WorkerReport } from "../../protocol/messages.ts";
@@ -157,7 +157,7 @@ describe("after a crash", () => {
   }
 
   test("a spool that is cut at any byte has exactly the reports before the cut", async () => {
-    const property = fc.asyncProperty(anySizes, async (sizes) => {
+    const property = fc.property(anySizes, async (sizes) => {
       const { bytes, upTo } = await written(sizes);
       for (let at = 0; at <= bytes.length; at++) {
         expect(await reportsIn(bytes.subarray(0, at))).toEqual(upTo(at));
@@ -168,7 +168,7 @@ describe("after a crash", () => {
 
   test("a flipped bit changes no report, and loses none before it", async () => {
     const { bytes, upTo } = await written([0, 30, 7]);
-    const property = fc.asyncProperty(fc.nat(bytes.length - 1), fc.nat(7), async (at, bit) => {
+    const property = fc.property(fc.nat(bytes.length - 1), fc.nat(7), async (at, bit) => {
       const flipped = bytes.map((byte, i) => (i === at ? byte ^ (1 << bit) : byte));
       expect(await reportsIn(flipped)).toEqual(upTo(at));
     });
@@ -181,7 +181,7 @@ describe("after a crash", () => {
     const zeros = fc.integer({ min: 1, max: 5_000 }).map((length) => new Uint8Array(length));
     const places = fc.oneof(fc.constantFrom(0, bytes.length), fc.nat(bytes.length));
     const tails = fc.oneof(zeros, fc.uint8Array({ minLength: 1, maxLength: 40 }));
-    const property = fc.asyncProperty(places, tails, async (at, tail) => {
+    const property = fc.property(places, tails, async (at, tail) => {
       fc.pre(tail[0] !== bytes[at]);
       expect(await reportsIn(bytes.subarray(0, at), tail)).toEqual(upTo(at));
     });
@@ -190,7 +190,7 @@ describe("after a crash", () => {
 
   test("every unrecorded report is found, with the position of the last write", async () => {
     const steps = fc.array(fc.constantFrom("append", "record", "advance"), { maxLength: 10 });
-    const property = fc.asyncProperty(steps, async (all) => {
+    const property = fc.property(steps, async (all) => {
       let [appended, recorded] = [0, 0];
       let last: JournalPosition | null = (position = null);
       await using spool = await open();

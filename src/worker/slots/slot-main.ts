@@ -59,7 +59,7 @@ const thread = new Worker(threadFile, {
 });
 thread.unref();
 // Without its watchdog a slot must not run anything.
-thread.on("error", (error) => exit(`its watchdog failed: ${error.message}`));
+thread.on("error", (error: Error) => exit(`its watchdog failed: ${error.message}`));
 
 trackDescendants(process.env[cookieName] ?? "0");
 const app = takeAppOrder();
@@ -96,7 +96,7 @@ confineChdir({
 });
 if (app?.announced) offerToApp(producer, () => !isLeaving && runningSkein());
 else offerConnect(() => runningSkein() ?? outsideRun());
-socket.on("data", (chunk) => {
+socket.on("data", (chunk: Buffer) => {
   for (const message of reader.push(chunk)) take(message as ToSlot);
 });
 // The worker has exited. The watchdog thread detects that too, but it may not have started yet.

@@ -45,7 +45,7 @@ let cpu: CpuWatch | undefined;
 
 socket.on("error", () => killSlot(cells));
 socket.on("close", () => killSlot(cells));
-socket.on("data", (chunk) => {
+socket.on("data", (chunk: Buffer) => {
   // The worker sends nothing else on this pipe.
   for (const message of reader.push(chunk)) withdraw(message as SlotWithdraw);
 });

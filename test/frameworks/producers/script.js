@@ -19,8 +19,14 @@ seen.deleted = [await square.delete(), await square.delete()];
 await jobs.enqueueMany(["order", "count", "refuse"].map((task) => ({ task, id })));
 seen.plain = await jobs.job("count", id).result();
 const order = jobs.job("order", id);
-seen.sent = [await order.send("paid", { cents: 5 }), await order.send("paid", { cents: 6 }, { keepFirst: true })];
-seen.conflicts = [await jobs.enqueue("order", 1, { id }).catch(code), await order.send("paid").catch(code)];
+seen.sent = [
+  await order.send("paid", { cents: 5 }),
+  await order.send("paid", { cents: 6 }, { keepFirst: true }),
+];
+seen.conflicts = [
+  await jobs.enqueue("order", 1, { id }).catch(code),
+  await order.send("paid").catch(code),
+];
 seen.paid = await order.result();
 
 const refuse = jobs.job("refuse", id);

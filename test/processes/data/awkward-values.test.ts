@@ -18,7 +18,7 @@ import { bareProbes, checkOnCluster, probes } from "../../values/probes.ts";
 
 test("a hosted worker ends the job of every pair as promised", async () => {
   await using cluster = await startHosted([probe, give, take], { wrap });
-  await checkOnCluster(cluster.skein, probes(Infinity));
+  await checkOnCluster(cluster.skein, await probes(Infinity));
 });
 
 test("an app's process ends each job as promised", async () => {
@@ -29,7 +29,7 @@ test("an app's process ends each job as promised", async () => {
   await build({ entryPoints, outfile: app, bundle: true, format: "esm", platform: "node" });
   await using cluster = await startTestCluster({ app, cpus: 4 });
   const bare = bareProbes("return", "returnStep", "throw", "throwAfterStep", "stepError", "log");
-  await checkOnCluster(cluster.skein, [...probes(3, ["wrapThrow"]), ...bare]);
+  await checkOnCluster(cluster.skein, [...(await probes(3, ["wrapThrow"])), ...bare]);
 });
 
 test("a script's calls send their inputs and options as they were, even before its bundle is built", async () => {

@@ -1,5 +1,5 @@
 /** Workers and leaders die, drain and return while blobs are made, copied and freed. */
-import { DatabaseSync } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { cpSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { StoredFile } from "skein";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { checkJson } from "./json-check.ts";
 
@@ -43,9 +43,9 @@ test("a long integer keeps its digits, with a notice", () => {
   });
 });
 
-test("the check agrees with JSON.parse on damaged JSON, except where that would lose data", () => {
+test("the check agrees with JSON.parse on damaged JSON, except where that would lose data", async () => {
   const damage = fc.constantFrom(...Array.from('",:[]{}\\e-. '), "");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.json(), fc.nat(), damage, (json, place, char) => {
       expect(checkJson(json, Infinity).kind).toBe("valid");
       const at = place % json.length;

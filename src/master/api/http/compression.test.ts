@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
@@ -69,7 +69,7 @@ test("streams are sent as they come", async () => {
   expect(outcomes.bytes.length).toBeGreaterThan(8_000);
 });
 
-test("gzip is used exactly if the header names it with a weight above zero", () => {
+test("gzip is used exactly if the header names it with a weight above zero", async () => {
   const coding = fc.constantFrom("gzip", "GZip", "br", "identity", "pack200-gzip", "gzip-next");
   const weight = fc.constantFrom(undefined, "0", "0.", "0.000", "0.001", "0.5", "1.0");
   const gap = fc.constantFrom("", " ", "\t");
@@ -81,5 +81,5 @@ test("gzip is used exactly if the header names it with a weight above zero", () 
     const meant = all.some(([name, q = "1"]) => name.toLowerCase() === "gzip" && Number(q) > 0);
     return takesGzip({ "accept-encoding": items.join(",") }) === meant;
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });

@@ -4,7 +4,7 @@ import { mkdtemp, mkdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Clock } from "../../../lib/clock.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
@@ -382,7 +382,7 @@ describe("a cookie header", () => {
   const sessionOf = (text: string) =>
     login.sessionOf({ headers: { cookie: text, "skein-page": key } });
 
-  test("has the session among any other cookies of the host, even stale ones of its name", () => {
+  test("has the session among any other cookies of the host, even stale ones of its name", async () => {
     const stale = fc.string().map((value) => `${own.split("=")[0]}=${value}`);
     const others = fc.array(fc.oneof(fc.string({ unit: "binary-ascii" }), stale));
     const property = fc.property(
@@ -393,15 +393,15 @@ describe("a cookie header", () => {
         expect(sessionOf([...before, own, ...after].join(gap))).toMatchObject({ hash: "abc" });
       },
     );
-    fc.assert(property);
+    await fc.assert(property);
   });
 
-  test("has no session if any character of the cookie is changed", () => {
+  test("has no session if any character of the cookie is changed", async () => {
     const char = fc.string({ maxLength: 1, unit: "binary" });
     const property = fc.property(fc.nat(own.length - 1), char, (at, put) => {
       fc.pre(put !== own[at]);
       return sessionOf(own.slice(0, at) + put + own.slice(at + 1)) === undefined;
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

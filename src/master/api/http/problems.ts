@@ -27,13 +27,11 @@ export function sendProblem(reply: FastifyReply, error: SkeinError, status?: num
   const problem = problemOf(error, reply.request.id);
   const seconds = retryAfterOf(problem.status, error.details.retryAfter);
   if (seconds !== undefined) reply.header("retry-after", seconds);
-  return (
-    reply
-      .code(status ?? problem.status)
-      .header("content-type", problemType)
-      // Send bytes. For a string, Fastify would add a charset, which this media type does not have.
-      .send(Buffer.from(JSON.stringify(status === undefined ? problem : { ...problem, status })))
-  );
+  return reply
+    .code(status ?? problem.status)
+    .header("content-type", problemType)
+    // Send bytes. For a string, Fastify would add a charset, which this media type does not have.
+    .send(Buffer.from(JSON.stringify(status === undefined ? problem : { ...problem, status })));
 }
 
 /** Sends a problem on a response that Fastify does not manage. */

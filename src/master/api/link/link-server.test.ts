@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import { WebSocket } from "ws";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
@@ -143,7 +143,7 @@ test("a damaged message gets a response or closes its link, and breaks nothing",
     }),
   );
   const ends = new Set<unknown>();
-  const property = fc.asyncProperty(messages, async (message) => {
+  const property = fc.property(messages, async (message) => {
     const { socket } = await upgrade(world, linkPath, web);
     socket.send(message);
     const [end] = await Promise.race([once(socket, "message"), once(socket, "close")]);

@@ -1,5 +1,5 @@
 import { Cron } from "croner";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { calendar, checkCron, warningOf } from "./calendar.ts";
 import { readCronLine, spelledOut } from "./cron-line.ts";
@@ -74,7 +74,7 @@ function field(min: number, max: number) {
   });
 }
 
-test("a line runs when cron would run it, and what Croner reads already is left alone", () => {
+test("a line runs when cron would run it, and what Croner reads already is left alone", async () => {
   const property = fc.property(field(0, 23), field(1, 31), field(0, 6), (hour, day, weekday) => {
     const line = `0 ${hour.text} ${day.text} * ${weekday.text}`;
     if (Cron.validate(line).valid) expect(spelledOut(line)).toBe(line);
@@ -100,5 +100,5 @@ test("a line runs when cron would run it, and what Croner reads already is left 
     }
     expect(timing.kind === "cron" && Cron.validate(timing.cron).valid).toBe(true);
   });
-  fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });

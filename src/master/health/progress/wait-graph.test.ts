@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { WaitGraph, type NodeStatus } from "./wait-graph.ts";
 
@@ -12,7 +12,7 @@ const standing = fc.oneof(
   }),
 );
 
-test("a node is judged by the first status in the order of precedence that it reaches, and otherwise is in a cycle", () => {
+test("a node is judged by the first status in the order of precedence that it reaches, and otherwise is in a cycle", async () => {
   const graphs = fc.array(standing, { minLength: size, maxLength: size });
   const property = fc.property(graphs, (graph: NodeStatus<number>[]) => {
     const statusOf = (one: number) => graph[one] ?? {};
@@ -28,7 +28,7 @@ test("a node is judged by the first status in the order of precedence that it re
       expect(judged.greatest((one) => one)(start)?.value).toBe(Math.max(...reached));
     }
   });
-  fc.assert(property, { numRuns: 1_000 });
+  await fc.assert(property, { numRuns: 1_000 });
 });
 
 test("a deadlock is blamed on one of its members, and not on an older node that only waits for it", () => {

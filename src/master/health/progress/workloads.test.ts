@@ -4,7 +4,7 @@
 // The times are those of the finders, so they leave out the patience with which a trouble is shown and journaled.
 // There is no database here, so the rows marked "given" begin with what a master would have measured.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { appWorker, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { command, needs } from "../../../core/flows/flows.fixture.ts";
@@ -846,7 +846,7 @@ describe("generated jobs that cut each other off", () => {
     return w.run(seconds);
   }
 
-  test("are reported if none finishes, and page if a unique name's jobs hang", () => {
+  test("are reported if none finishes, and page if a unique name's jobs hang", async () => {
     const property = fc.property(streams, (stream) => {
       const { way, handler, gaps } = stream;
       // A debounce lets the running job continue, so one that advances is healthy.
@@ -856,15 +856,15 @@ describe("generated jobs that cut each other off", () => {
       const changes = changesOf(stream, handlers[handler], pages ? 610 + gap : 70 + 6 * gap);
       expect(changes).toMatch(pages ? /bad \d+ WorkStalled$/ : /^warn/);
     });
-    fc.assert(property, { numRuns: 40 });
+    await fc.assert(property, { numRuns: 40 });
   });
 
-  test("are not reported if some finish within a minute of each other", () => {
+  test("are not reported if some finish within a minute of each other", async () => {
     const property = fc.property(streams, (stream) => {
       const gaps = [...stream.gaps.map((gap) => 1 + (gap % 8)), 20];
       expect(changesOf({ ...stream, gaps }, takes(10), 400)).toBe("");
     });
-    fc.assert(property, { numRuns: 20 });
+    await fc.assert(property, { numRuns: 20 });
   });
 });
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
@@ -343,7 +343,7 @@ async function ask(archive: Archive, step: Step): Promise<unknown> {
 
 test("any history gives the same answers as the naive model", async () => {
   await fc.assert(
-    fc.asyncProperty(stepsArbitrary, async (steps) => {
+    fc.property(stepsArbitrary, async (steps) => {
       const [real, model] = [sqlite(), memory()];
       let both = [await real.open(), await model.open()] as const;
       const scenario = new Scenario();

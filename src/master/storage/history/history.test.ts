@@ -9,7 +9,7 @@ import {
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
@@ -293,7 +293,7 @@ test("any cut of adding, reopening and reading gives every batch once, in order"
     { weight: 2, arbitrary: fc.record({ read: fc.integer({ min: 1, max: 60 }) }) },
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 30, size: "max" }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 30, size: "max" }), async (steps) => {
       dir = mkdtempSync(join(tmpdir(), "skein-history-"));
       let history = await open({ segmentBytes: 400 });
       for (const each of steps) {

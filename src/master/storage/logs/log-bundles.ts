@@ -4,7 +4,7 @@
 // Job ids are random, so each push would rewrite most pages of an index of them. Therefore the index is in
 // memory while the segment is written, and goes to the disk once, when the segment is sealed.
 
-import type { DatabaseSyncInstance } from "@photostructure/sqlite";
+import type { DatabaseSync } from "node:sqlite";
 import { hashOfJob, type LogPiece, pieceFlags, piecesOfJob } from "../../../protocol/log-push.ts";
 import { uncheckedPieces } from "../../../protocol/log-push.ts";
 
@@ -54,12 +54,12 @@ export class LogBundles {
   #index: Index | undefined;
 
   /** Undefined for a segment of 0.6.0 or earlier. */
-  static of(db: DatabaseSyncInstance): LogBundles | undefined {
+  static of(db: DatabaseSync): LogBundles | undefined {
     const table = db.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'bundles'").get();
     return table === undefined ? undefined : new LogBundles(db);
   }
 
-  private constructor(db: DatabaseSyncInstance) {
+  private constructor(db: DatabaseSync) {
     this.#sql = prepare(db);
     this.#isSealed = this.#sql.anyBucket.get() !== undefined;
   }
@@ -142,7 +142,7 @@ function enter({ hashes, bundles }: Index, pieces: Iterable<LogPiece>, bundle: n
   }
 }
 
-function prepare(db: DatabaseSyncInstance) {
+function prepare(db: DatabaseSync) {
   return {
     add: db.prepare("INSERT INTO bundles (last, bytes) VALUES (?, ?)"),
     newest: db.prepare("SELECT last FROM bundles ORDER BY number DESC LIMIT 1"),

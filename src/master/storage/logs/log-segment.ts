@@ -1,18 +1,10 @@
 // One segment of a master's logs: an SQLite file of pieces that is deleted as a whole. Only the old output of
 // replicas goes earlier. Runs in the log thread.
-//
-// The `DatabaseSync` must outlive its statements. @photostructure/sqlite does not keep it alive, and a
-// statement of a garbage-collected database crashes the process. A closed database also keeps its file open
-// until its statements are collected. So segments take no exclusive lock, and are truncated before they are
-// unlinked.
 
-import { existsSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
+import { renameSync, rmSync, statSync } from "node:fs";
 import { crc32 } from "node:zlib";
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
-import { delay } from "../../../lib/abort.ts";
+import { DatabaseSync } from "node:sqlite";
 import { sqliteCode, sqliteCodes } from "../../../lib/files/sqlite-code.ts";
-import { collectInSteps } from "../../../lib/garbage.ts";
-import { isWindows } from "../../../lib/platform.ts";
 import type { LogPiece } from "../../../protocol/log-push.ts";
 import { cutRecords, logStart, pieceFlags } from "../../../protocol/log-push.ts";
 import { type Bundle, bundlesSchema, LogBundles, type NumberedPiece } from "./log-bundles.ts";
@@ -74,9 +66,6 @@ const insertSql = `
     crc = excluded.crc, bytes = excluded.bytes
   WHERE length = 0 AND excluded.length > 0`;
 
-/** Statements are finalized shortly after the collection that finds them. */
-const finalizeMs = 100;
-const collectionsMax = 5;
 const fewPieces = 500;
 const knownJobsMax = 1_000;
 const cacheKiB = { written: 2_048, sealed: 256 };
@@ -86,7 +75,7 @@ const ofAttempt = "job = ? AND task = ? AND attempt = ?";
 export class LogSegment {
   readonly file: string;
   readonly number: number;
-  readonly #db: DatabaseSyncInstance;
+  readonly #db: DatabaseSync;
   readonly #jobs = new Map<string, number>();
   readonly #sql: ReturnType<typeof prepare>;
   readonly #bundles: LogBundles | undefined;
@@ -318,41 +307,13 @@ export class LogSegment {
 }
 
 function removeSegment(database: string): void {
-  onceClosed(() => {
-    for (const suffix of ["", "-wal", "-shm"]) {
-      const file = `${database}${suffix}`;
-      if (suffix !== "-shm" && !isWindows && existsSync(file)) truncateSync(file);
-      rmSync(file, { force: true });
-    }
-  });
+  for (const suffix of ["", "-wal", "-shm"]) rmSync(`${database}${suffix}`, { force: true });
 }
 
 /** Keeps a damaged segment for inspection. */
 export function setAside(file: string): void {
-  onceClosed(() => {
-    renameSync(file, `${file}.damaged`);
-    for (const suffix of ["-wal", "-shm"]) rmSync(`${file}${suffix}`, { force: true });
-  });
-}
-
-/** Deletes or renames the files of a closed segment. Windows allows that only after its statements are collected. */
-function onceClosed(change: () => void): void {
-  if (!isWindows) change();
-  // This thread allocates so little that V8 would leave hundreds of segments open. A failure only leaves that to V8,
-  // and the files to the next start.
-  (isWindows ? afterCollection(change) : collectInSteps()).catch(() => {});
-}
-
-async function afterCollection(change: () => void): Promise<void> {
-  for (let tries = 1; ; tries++) {
-    await collectInSteps();
-    await delay(finalizeMs);
-    try {
-      return change();
-    } catch (error) {
-      if (tries === collectionsMax) throw error;
-    }
-  }
+  renameSync(file, `${file}.damaged`);
+  for (const suffix of ["-wal", "-shm"]) rmSync(`${file}${suffix}`, { force: true });
 }
 
 interface Row extends StoredPiece {
@@ -363,7 +324,7 @@ function isSound({ crc, bytes }: Row): boolean {
   return crc32(bytes) === crc;
 }
 
-function prepare(db: DatabaseSyncInstance) {
+function prepare(db: DatabaseSync) {
   return {
     came: db.prepare("SELECT value FROM meta WHERE key = 'came'"),
     setCame: db.prepare("UPDATE meta SET value = ? WHERE key = 'came'"),
@@ -411,7 +372,7 @@ function piecesSql(how: string): string {
     ORDER BY at, task, attempt, start LIMIT ?`;
 }
 
-function configure(db: DatabaseSyncInstance): void {
+function configure(db: DatabaseSync): void {
   db.exec("PRAGMA page_size = 16384");
   db.exec("PRAGMA auto_vacuum = INCREMENTAL");
   db.exec("PRAGMA journal_mode = WAL");

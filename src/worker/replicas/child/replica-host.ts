@@ -23,7 +23,7 @@ export class ReplicaHost {
 
   constructor(onOrder: (order: ReplicaOrder) => void, onPrepare: () => void) {
     const reader = new SlotFrameReader();
-    this.#pipe.on("data", (chunk) => {
+    this.#pipe.on("data", (chunk: Buffer) => {
       // Only the worker writes to this end.
       for (const message of reader.push(chunk) as ToReplica[]) {
         if (message.kind === "serve") onOrder(message);

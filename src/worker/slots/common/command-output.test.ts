@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { anyCuts, cutAt } from "../../../protocol/chunks.fixture.ts";
 import { OutputTail, ProgressScanner, type ProgressLine } from "./command-output.ts";
@@ -35,17 +35,17 @@ function feed(target: Pick<OutputTail, "push">, text: string, cuts: readonly num
   }
 }
 
-test("exactly the progress lines are found, wherever the output is cut", () => {
+test("exactly the progress lines are found, wherever the output is cut", async () => {
   const property = fc.property(fc.array(line), anyCuts, (lines, cuts) => {
     const seen: ProgressLine[] = [];
     const scanner = new ProgressScanner((one) => seen.push(one));
     feed(scanner, lines.map(([text]) => `${text}\n`).join(""), cuts);
     expect(seen).toEqual(lines.flatMap(([, meant]) => meant ?? []));
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });
 
-test("the tail is the longest end of the output that fits and has only whole characters", () => {
+test("the tail is the longest end of the output that fits and has only whole characters", async () => {
   const text = fc.string({ unit: "binary", maxLength: 60 });
   const property = fc.property(
     text,
@@ -58,5 +58,5 @@ test("the tail is the longest end of the output that fits and has only whole cha
       expect(tail.toString()).toBe(ends.find((end) => Buffer.byteLength(end) <= most) ?? "");
     },
   );
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

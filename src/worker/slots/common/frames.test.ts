@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { anyCuts, cutAt } from "../../../protocol/chunks.fixture.ts";
 import { encodeSlotFrame, SlotFrameReader } from "./frames.ts";
@@ -9,7 +9,7 @@ const message = fc.record(
 );
 const batches = fc.array(fc.array(message, { maxLength: 3 }), { maxLength: 4 });
 
-test("each message arrives once, in order, and as soon as its frame is whole", () => {
+test("each message arrives once, in order, and as soon as its frame is whole", async () => {
   const property = fc.property(batches, anyCuts, (all, cuts) => {
     const frames = all.map((batch) => encodeSlotFrame(batch));
     const reader = new SlotFrameReader();
@@ -22,10 +22,10 @@ test("each message arrives once, in order, and as soon as its frame is whole", (
       expect(seen).toEqual(whole.flat());
     }
   });
-  fc.assert(property, { numRuns: 200 });
+  await fc.assert(property, { numRuns: 200 });
 });
 
-test("a task's garbage on the pipe does not disturb the frames of another slot", () => {
+test("a task's garbage on the pipe does not disturb the frames of another slot", async () => {
   const property = fc.property(fc.uint8Array({ maxLength: 30 }), message, (garbage, next) => {
     try {
       new SlotFrameReader().push(Uint8Array.of(0, 0, 0, garbage.length, ...garbage));
@@ -34,10 +34,10 @@ test("a task's garbage on the pipe does not disturb the frames of another slot",
     }
     expect(new SlotFrameReader().push(encodeSlotFrame([next]))).toEqual([next]);
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
-test("a length above the limit is refused before its bytes are collected", () => {
+test("a length above the limit is refused before its bytes are collected", async () => {
   const property = fc.property(
     fc.integer({ min: 101, max: 2 ** 31 - 1 }),
     anyCuts,
@@ -48,5 +48,5 @@ test("a length above the limit is refused before its bytes are collected", () =>
       expect(() => cutAt(head, cuts).map((chunk) => reader.push(chunk))).toThrow(RangeError);
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });

@@ -1,13 +1,13 @@
 import { PassThrough, Duplex } from "node:stream";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { type Clock, systemClock } from "../../../lib/clock.ts";
 import { frameHead, frameKind, GangFrameReader } from "./frames.ts";
 import { Link } from "./link.ts";
 
-it("messages come out as they went in, wherever the stream is cut", () => {
+it("messages come out as they went in, wherever the stream is cut", async () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 100 })), cuts, (sent, sizes) => {
       const barrier = frameHead(frameKind.barrier);
       const stream = Buffer.concat(
@@ -34,7 +34,7 @@ it("any bytes on a link end in an error of the gang, never in a crash or a hang"
     .tuple(fc.nat(6), fc.oneof(fc.nat(20), fc.nat(2 ** 32 - 1)))
     .map(([kind, number]) => frameHead(kind as never, number));
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.oneof(head, fc.uint8Array())), async (pieces) => {
+    fc.property(fc.array(fc.oneof(head, fc.uint8Array())), async (pieces) => {
       const readable = new PassThrough();
       const link = new Link(1, clock);
       link.attach(Duplex.from({ readable, writable: new PassThrough().resume() }));

@@ -1,6 +1,6 @@
 // What retries do with a step that has `once` and has begun. The tests play the worker w1.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import { stepsSchema } from "../../../../protocol/apps/step-views.ts";
 import { endReasons } from "../../../../protocol/model.ts";
@@ -379,7 +379,7 @@ describe("the evidence for an undo", () => {
   });
 });
 
-describe("in generated histories", () => {
+describe("in generated histories", async () => {
   /** How a child ends, and whether it must not run again. */
   const fates = {
     succeeded: [false, (id) => succeed(world, id)],
@@ -403,7 +403,7 @@ describe("in generated histories", () => {
   const addChild = (parent: string, task: string, step: string | undefined) =>
     step === undefined ? childOf(parent, task, "submitted") : invoke(parent, task, step);
 
-  test.for(fc.sample(families, 30))(
+  test.for(await fc.sample(families, 30))(
     "a restart names exactly the children that it would repeat: %j",
     async ({ all, resumes }) => {
       let parent = await submit("campaign");
@@ -428,29 +428,28 @@ describe("in generated histories", () => {
 
   const moves = fc.constantFrom("submit", "fail", "lose", "acknowledge");
 
-  test.for(fc.sample(fc.array(moves, { minLength: 8, maxLength: 14 }), 20).map((all) => ({ all })))(
-    "a bulk retry refuses exactly the jobs that a loss has not listed: %j",
-    async ({ all }) => {
-      const [unfinished, ended, unlisted] = [[] as string[], [] as string[], new Set<string>()];
-      /** By batch, the jobs that existed at each loss that awaits its acknowledgement. */
-      const losses = new Map<number, string[]>();
-      for (const [i, move] of all.entries()) {
-        world.clock.pass(10);
-        if (move === "submit") unfinished.push(await submit("post"));
-        if (move === "fail") ended.push(await failed(unfinished.shift() ?? (await submit("post"))));
-        if (move === "lose") {
-          await lose(String(i + 1));
-          losses.set(i + 1, [...unfinished, ...ended]);
-        }
-        for (const [batch, exposed] of move === "acknowledge" ? [...losses].slice(0, 1) : []) {
-          await propose(world.master, { kind: "acknowledgeLoss", batch });
-          losses.delete(batch);
-          for (const id of exposed) if (ended.includes(id)) unlisted.add(id);
-        }
+  test.for(
+    (await fc.sample(fc.array(moves, { minLength: 8, maxLength: 14 }), 20)).map((all) => ({ all })),
+  )("a bulk retry refuses exactly the jobs that a loss has not listed: %j", async ({ all }) => {
+    const [unfinished, ended, unlisted] = [[] as string[], [] as string[], new Set<string>()];
+    /** By batch, the jobs that existed at each loss that awaits its acknowledgement. */
+    const losses = new Map<number, string[]>();
+    for (const [i, move] of all.entries()) {
+      world.clock.pass(10);
+      if (move === "submit") unfinished.push(await submit("post"));
+      if (move === "fail") ended.push(await failed(unfinished.shift() ?? (await submit("post"))));
+      if (move === "lose") {
+        await lose(String(i + 1));
+        losses.set(i + 1, [...unfinished, ...ended]);
       }
-      for (const id of [...losses.values()].flat()) unlisted.add(id);
-      for (const id of ended)
-        expect((await retryInBulk(id, { dryRun: true }))?.ok, id).toBe(!unlisted.has(id));
-    },
-  );
+      for (const [batch, exposed] of move === "acknowledge" ? [...losses].slice(0, 1) : []) {
+        await propose(world.master, { kind: "acknowledgeLoss", batch });
+        losses.delete(batch);
+        for (const id of exposed) if (ended.includes(id)) unlisted.add(id);
+      }
+    }
+    for (const id of [...losses.values()].flat()) unlisted.add(id);
+    for (const id of ended)
+      expect((await retryInBulk(id, { dryRun: true }))?.ok, id).toBe(!unlisted.has(id));
+  });
 });

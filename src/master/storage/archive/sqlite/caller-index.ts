@@ -44,7 +44,11 @@ export class CallerIndex {
   async filter(): Promise<FilterBits> {
     const bits = createBits(this.#hashes.spans().reduce((sum, { jobs }) => sum + jobs, 0));
     for (let after = 0; ; await this.#pause()) {
-      const rows = this.#statements.after.all(after) as [number, string, string | null][];
+      const rows = this.#statements.after.all(after) as unknown as [
+        number,
+        string,
+        string | null,
+      ][];
       for (const [number, task, id] of rows) {
         if (id !== null) addTo(bits, { task, id });
         after = number;

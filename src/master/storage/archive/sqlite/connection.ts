@@ -1,11 +1,9 @@
 // Opens the archive's database: checks its owner, configures it, and migrates its tables.
 //
-// - The `DatabaseSync` must live as long as its statements. @photostructure/sqlite does not keep it alive for
-//   them, and using a statement of a collected database crashes the process.
-// - Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
+// Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
 
 import { closeSync, openSync } from "node:fs";
-import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
+import { DatabaseSync } from "node:sqlite";
 import { checkJournalId } from "../../../../journal/batch.ts";
 import {
   isSqliteNoSpace,
@@ -29,7 +27,7 @@ import {
 import { describeCause, StoreError } from "../../store-error.ts";
 
 export interface ArchiveConnection {
-  readonly db: DatabaseSyncInstance;
+  readonly db: DatabaseSync;
   readonly path: string;
   /** The file's only descriptor besides SQLite's own. It still works after the folder is deleted. */
   readonly fd: number;
@@ -50,7 +48,7 @@ const applicationId = 0x534b4152; // "SKAR"
 const pageBytes = 16_384;
 
 export function openArchiveConnection(options: ArchiveOptions): ArchiveConnection {
-  let db: DatabaseSyncInstance | undefined;
+  let db: DatabaseSync | undefined;
   try {
     db = new DatabaseSync(options.path, { timeout: 1000 });
     checkOwner(db, options.path);
@@ -69,7 +67,7 @@ export function closeArchiveConnection({ db, fd }: ArchiveConnection): void {
   closeSync(fd);
 }
 
-function checkOwner(db: DatabaseSyncInstance, path: string): void {
+function checkOwner(db: DatabaseSync, path: string): void {
   const owner = Number(single(db, "PRAGMA application_id"));
   const tables = Number(single(db, "SELECT count(*) FROM sqlite_schema"));
   if (owner !== applicationId && tables > 0) {
@@ -89,7 +87,7 @@ function checkOwner(db: DatabaseSyncInstance, path: string): void {
   }
 }
 
-function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void {
+function configure(db: DatabaseSync, { pagesMax }: ArchiveOptions): void {
   db.exec(`PRAGMA page_size = ${pageBytes}`);
   db.exec("PRAGMA auto_vacuum = INCREMENTAL"); // Like page_size, this must precede the first table.
   db.exec("PRAGMA locking_mode = EXCLUSIVE");
@@ -113,7 +111,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void
   if (pagesMax !== undefined) db.exec(`PRAGMA max_page_count = ${pagesMax}`);
 }
 
-function createOrCheck(db: DatabaseSyncInstance, options: ArchiveOptions): void {
+function createOrCheck(db: DatabaseSync, options: ArchiveOptions): void {
   db.exec("BEGIN IMMEDIATE");
   try {
     const version = Number(single(db, "PRAGMA user_version"));
@@ -142,7 +140,7 @@ function createOrCheck(db: DatabaseSyncInstance, options: ArchiveOptions): void 
   }
 }
 
-function checkJournal(db: DatabaseSyncInstance, { path, journalId }: ArchiveOptions): void {
+function checkJournal(db: DatabaseSync, { path, journalId }: ArchiveOptions): void {
   const owner = String(single(db, "SELECT value FROM meta WHERE key = 'journal_id'"));
   if (owner === journalId) return;
   throw new StoreError("foreign", {
@@ -152,7 +150,7 @@ function checkJournal(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpti
   });
 }
 
-function convertToNarrow(db: DatabaseSyncInstance): void {
+function convertToNarrow(db: DatabaseSync): void {
   if (!single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'job_rows'")) db.exec(narrowTables);
   const meta = (key: string) => single(db, `SELECT value FROM meta WHERE key = '${key}'`);
   // Old versions move only the watermark.
@@ -160,7 +158,7 @@ function convertToNarrow(db: DatabaseSyncInstance): void {
   db.exec(narrowOnly);
 }
 
-function initialize(db: DatabaseSyncInstance, journalId: string): void {
+function initialize(db: DatabaseSync, journalId: string): void {
   db.exec(`PRAGMA application_id = ${applicationId}`);
   const insert = db.prepare("INSERT INTO meta (key, value) VALUES (?, ?)");
   insert.run("journal_id", journalId);
@@ -174,7 +172,7 @@ export function begin({ db }: ArchiveConnection): void {
 }
 
 /** The single value of a pragma or a query with one row. */
-export function single(db: DatabaseSyncInstance, sql: string): unknown {
+export function single(db: DatabaseSync, sql: string): unknown {
   const row: unknown = db.prepare(sql).get();
   return typeof row === "object" && row !== null ? Object.values(row)[0] : undefined;
 }
@@ -224,14 +222,10 @@ export function reassignArchive(
   path: string,
   { from, to }: { readonly from: string; readonly to: string },
 ): void {
-  for (const id of [from, to]) {
-    checkJournalId(id);
-    if (/['\\]/.test(id)) throw new TypeError(`journal id contains a quote: ${id}`);
-  }
+  for (const id of [from, to]) checkJournalId(id);
   const db = new DatabaseSync(path, { timeout: 0 });
   try {
-    // No prepared statement here: it would keep the file open until it is garbage collected.
-    db.exec(`UPDATE meta SET value = '${to}' WHERE key = 'journal_id' AND value = '${from}'`);
+    db.prepare("UPDATE meta SET value = ? WHERE key = 'journal_id' AND value = ?").run(to, from);
   } finally {
     db.close();
   }

@@ -35,7 +35,7 @@ export class FactTables {
 
   cached(by: string, { input, code }: CacheKey): CacheEntry | undefined {
     const { exact, nearest } = this.#statements;
-    const row: KeyRow | undefined = exact.get(by, input, code) ?? nearest.get(by, input);
+    const row = (exact.get(by, input, code) ?? nearest.get(by, input)) as KeyRow | undefined;
     return row && { ...row, origin: JSON.parse(row.origin), payloads: JSON.parse(row.payloads) };
   }
 

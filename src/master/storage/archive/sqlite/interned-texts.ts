@@ -43,7 +43,7 @@ export class InternedTexts<Value> {
   get(id: number): InternedText<Value> {
     const known = this.#byId.get(id);
     if (known) return known;
-    const [text, ...counts] = this.#statements.byId.get(id) as [string, ...number[]];
+    const [text, ...counts] = this.#statements.byId.get(id) as unknown as [string, ...number[]];
     return this.#cache(id, text, counts);
   }
 

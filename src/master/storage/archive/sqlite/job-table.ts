@@ -399,7 +399,7 @@ export class JobTable implements JobsKnown {
     const [$first, $last] = [hashOfId(prefix.padEnd(7, "0")), hashOfId(prefix.padEnd(7, "f"))];
     // A whole id has one job at most, so the search can stop at the newest span that has it.
     const statement = prefix.length === 16 ? byId : byPrefix;
-    const rows = statement.all({ $from: prefix, $to: end, $first, $last }) as Row[];
+    const rows = statement.all({ $from: prefix, $to: end, $first, $last }) as unknown as Row[];
     const old = this.lacksOld ? this.#old.numbersBetween(prefix, end, most) : [];
     return [...new Set([...rows.map(({ number }) => number), ...old])]
       .flatMap((number) => this.byNumber(number))
@@ -426,7 +426,11 @@ export class JobTable implements JobsKnown {
     const before = this.bytes > bytesMax ? Number.MAX_SAFE_INTEGER : endedBefore;
     const gone: number[] = [];
     let last: Pruning["after"] | undefined;
-    for (const job of this.#statements.oldest.all(before, ...after, count) as ExpiredJobRow[]) {
+    for (const job of this.#statements.oldest.all(
+      before,
+      ...after,
+      count,
+    ) as unknown as ExpiredJobRow[]) {
       const [number, , , , ended, , , , mayBeChild] = job;
       if (ended >= endedBefore && this.bytes <= bytesMax) break;
       last = [ended, number];
@@ -456,7 +460,9 @@ export class JobTable implements JobsKnown {
     for (const old of this.#old.from(number, -1)) this.#change(old.number);
     this.flush();
     remove.run(
-      JSON.stringify((from.all(number) as ExpiredJobRow[]).map((job) => this.#release(job))),
+      JSON.stringify(
+        (from.all(number) as unknown as ExpiredJobRow[]).map((job) => this.#release(job)),
+      ),
     );
   }
 

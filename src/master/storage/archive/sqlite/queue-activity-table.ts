@@ -73,7 +73,7 @@ export class QueueActivityTable {
     const { stepMs } = activitySpans[query.span];
     const { buckets, peaks } = this.#statements;
     const rows = [buckets, peaks].flatMap((read) => read.all(stepMs, JSON.stringify(query.queues)));
-    return activityOf(query, rows as QueueBucket[], totals);
+    return activityOf(query, rows as unknown as QueueBucket[], totals);
   }
 }
 

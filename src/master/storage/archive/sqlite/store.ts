@@ -3,7 +3,7 @@
 // - The watermark is committed in the same transaction as the batches that it covers.
 // - `rollBack` returns the store to the last commit. The caller must keep later batches and add them again.
 
-import type { StatementSyncInstance } from "@photostructure/sqlite";
+import type { StatementSync } from "node:sqlite";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { JobTable } from "./job-table.ts";
 import { setWatermark } from "./layouts.ts";
@@ -96,7 +96,7 @@ export class ArchiveStore {
   }
 
   lacks(): IndexRange[] {
-    const rows = this.#statements.lacks.all() as IndexRange[];
+    const rows = this.#statements.lacks.all() as unknown as IndexRange[];
     return rows.map(({ first, last }) => ({ first, last }));
   }
 
@@ -286,7 +286,7 @@ export class ArchiveStore {
 const attemptBytes = 64;
 
 function prepareAll({ db }: ArchiveConnection) {
-  const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
+  const prepare = (sql: string): StatementSync => db.prepare(sql);
   return {
     pages: prepare(
       "SELECT page_count AS total, freelist_count AS free, page_size AS size " +

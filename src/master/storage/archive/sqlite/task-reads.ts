@@ -2,7 +2,7 @@
 // its own row instead of the tables for blocks and inputs.
 
 import { ranTasksOf, type RanTask } from "../ran-tasks.ts";
-import type { StatementSyncInstance } from "@photostructure/sqlite";
+import type { StatementSync } from "node:sqlite";
 import { decodeOutcomes, outcomeCount, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
@@ -68,10 +68,10 @@ export class TaskReads {
   }
 
   /** The blocks that a statement finds after a position, and before them the block in the job's row. */
-  *#after(statement: StatementSyncInstance, job: number, after: Position): Generator<StoredBlock> {
+  *#after(statement: StatementSync, job: number, after: Position): Generator<StoredBlock> {
     const first = firstBlockOf(this.#rowOf(job));
     if (first && isBefore(after, { index: first.idx, n: first.n })) yield first;
-    for (const row of statement.iterate(job, blockAt(after))) yield row as StoredBlock;
+    for (const row of statement.iterate(job, blockAt(after))) yield row as unknown as StoredBlock;
   }
 
   results(job: number, query: ResultsQuery): ResultsPage {
@@ -103,13 +103,13 @@ export class TaskReads {
     const rows = own ? [own] : [];
     if (row?.spilled === 0) return rows;
     for (const { from, to } of binsOver(first, last)) {
-      rows.push(...(this.#statements.blocksInBins.all(job, from, to) as StoredBlock[]));
+      rows.push(...(this.#statements.blocksInBins.all(job, from, to) as unknown as StoredBlock[]));
     }
     return rows.sort((a, b) => a.idx - b.idx || a.n - b.n);
   }
 
   task(job: number, task: number): TaskRecord {
-    const attempts = this.#statements.attempts.all(job, task) as StoredAttempt[];
+    const attempts = this.#statements.attempts.all(job, task) as unknown as StoredAttempt[];
     for (const { block, idx, n, wall, worker } of this.#over(job, task, task)) {
       const columns = decodeOutcomes(block);
       const place = columns.tasks.indexOf(task);
@@ -175,7 +175,7 @@ export class TaskReads {
   /** The last part that begins at or before a task. */
   #partAt(job: number, task: number): InputLines | undefined {
     const part = this.#statements.input.get(inputAt(job, task), inputAt(job, 0));
-    if (part) return part as InputLines;
+    if (part) return part as unknown as InputLines;
     const row = this.#rowOf(job);
     return row?.input ? { first: 0, count: row.lines, bytes: row.input } : undefined;
   }
@@ -201,7 +201,10 @@ export class TaskReads {
       *attempts() {
         let left = ends;
         for (const row of attemptsAfter.iterate(job, place.attempt)) {
-          const stored = row as StoredAttempt & { readonly seq: number; readonly task: number };
+          const stored = row as unknown as StoredAttempt & {
+            readonly seq: number;
+            readonly task: number;
+          };
           place.attempt = stored.seq;
           yield { task: stored.task, ...toAttempt(stored) };
           if (--left > 0) continue;
@@ -219,7 +222,7 @@ export class TaskReads {
       blocks: () => this.#after(unsuccessfulAfter, job, start),
       *attempts() {
         for (const row of attemptsAfter.iterate(job, 0)) {
-          const stored = row as StoredAttempt & { readonly task: number };
+          const stored = row as unknown as StoredAttempt & { readonly task: number };
           yield { task: stored.task, ...toAttempt(stored) };
         }
       },
@@ -248,7 +251,7 @@ export class TaskReads {
     return pageOfAttempts(query, {
       blocks: this.#blocksDown(query, before),
       rows: this.#rowsDown(query, before.seq),
-      rowsOf: (job, task) => this.#statements.attempts.all(job, task) as StoredAttempt[],
+      rowsOf: (job, task) => this.#statements.attempts.all(job, task) as unknown as StoredAttempt[],
     });
   }
 
@@ -272,7 +275,7 @@ export class TaskReads {
       return [
         ...workerBlocks.all(of.worker, blockAt(upTo), blocksAtOnce),
         ...workerFirstBlocks.all(of.worker, upTo.index, upTo.n, blocksAtOnce),
-      ] as JobBlock[];
+      ] as unknown as JobBlock[];
     }
     const failed = terms.some(
       (term) =>
@@ -282,7 +285,7 @@ export class TaskReads {
         !term.values.includes("succeeded"),
     );
     const ofJob = failed ? unsuccessfulBlocks : jobBlocks;
-    const rows = ofJob.all(of.job, blockAt(upTo), blocksAtOnce) as JobBlock[];
+    const rows = ofJob.all(of.job, blockAt(upTo), blocksAtOnce) as unknown as JobBlock[];
     const first = firstBlockOf(this.#rowOf(of.job));
     const isLater = !first || isBefore(upTo, { index: first.idx, n: first.n });
     return isLater ? rows : [...rows, { ...first, job: of.job }];
@@ -382,7 +385,7 @@ function toAttempt(row: StoredAttempt): AttemptRecord {
 }
 
 function prepareAll({ db }: ArchiveConnection) {
-  const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
+  const prepare = (sql: string): StatementSync => db.prepare(sql);
   const block = "SELECT at >> 20 AS idx, at & 1048575 AS n, wall, worker, block FROM blocks";
   const down = "SELECT at >> 20 AS idx, at & 1048575 AS n, job, wall, worker, block FROM blocks";
   const downTo = "AND at <= ? ORDER BY at DESC LIMIT ?";

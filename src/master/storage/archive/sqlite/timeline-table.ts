@@ -1,7 +1,7 @@
 // The SQL that writes, reads and prunes the timeline.
 
 import type { Term } from "../../../../protocol/filter.ts";
-import type { StatementSyncInstance } from "@photostructure/sqlite";
+import type { StatementSync } from "node:sqlite";
 import { eventGroupOf, eventGroups, type EventFacts } from "../../../../protocol/event.ts";
 import { oldRowFacts } from "../../../../protocol/old-messages.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
@@ -158,7 +158,7 @@ function whereOf(terms: readonly Term[]): { sql: string; values: (string | numbe
 }
 
 function prepareAll({ db }: ArchiveConnection) {
-  const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
+  const prepare = (sql: string): StatementSync => db.prepare(sql);
   return {
     setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),
     insert: prepare(

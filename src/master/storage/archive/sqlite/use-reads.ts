@@ -23,8 +23,8 @@ export function readUse({ db }: ArchiveConnection, jobs: readonly number[]): Rec
   const use: RecordedUse = { latest: [], largest: undefined, ranOutOfMemory: false };
   for (const job of jobs) {
     for (const { text } of newest.all(job, latestUsesMax - use.latest.length))
-      use.latest.push(JSON.parse(text));
-    const found: RecordedUse["largest"] = highest.get(job);
+      use.latest.push(JSON.parse(String(text)));
+    const found = highest.get(job) as RecordedUse["largest"];
     if (found && found.peakBytes > (use.largest?.peakBytes ?? 0)) use.largest = { ...found };
     use.ranOutOfMemory ||= killed.get(job) !== undefined;
   }
