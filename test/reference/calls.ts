@@ -1,7 +1,7 @@
 // Asks the compiler for every call that a program can reach from the package's exports, and for its parameters.
 
-import { SignatureKind, SymbolFlags, TypeFlags } from "typescript/unstable/sync";
-import type { Checker, Signature, Symbol as Named, Type } from "typescript/unstable/sync";
+import { SignatureKind, SymbolFlags, TypeFlags } from "typescript/sync";
+import type { Checker, Signature, Symbol as Named, Type } from "typescript/sync";
 import { mapEntryPoints } from "./exports.ts";
 
 export interface PublicCall {

@@ -3,9 +3,9 @@
 
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { SyntaxKind, type Node } from "typescript/unstable/ast";
-import { API, SymbolFlags, TypeFlags } from "typescript/unstable/sync";
-import type { Checker, Symbol as Named, Type } from "typescript/unstable/sync";
+import { SyntaxKind, type Node } from "typescript/ast";
+import { API, SymbolFlags, TypeFlags } from "typescript/sync";
+import type { Checker, Symbol as Named, Type } from "typescript/sync";
 import { oneLine } from "./markdown.ts";
 
 export interface EntryPoint {
