@@ -27,8 +27,8 @@ export default defineConfig({
     isolate: false,
     // Tests make much short-lived garbage, and a larger young generation collects it less often.
     execArgv: ["--max-semi-space-size=64"],
-    // Transforming the source takes as long as most files' tests. A mutant is not part of the cache's key.
-    fsModuleCache: process.env["SKEIN_MUTANT"] === undefined,
+    // Node loads the source several times faster than Vite, which only a mutant needs.
+    experimental: { viteModuleRunner: process.env["SKEIN_MUTANT"] !== undefined },
     // Node imports `dist` directly, which is faster than through Vite.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     setupFiles: ["test/each-file.ts"],

@@ -53,6 +53,10 @@ const talkers = new Set([
   "sdk/services/gateway-list.ts",
   // It reads a named pipe through a socket, which Ctrl-C can interrupt.
   "cli/inputs/inputs.ts",
+  // It only checks whether a port is open.
+  "sdk/own-cluster.ts",
+  // It forwards the requests of the dashboard, which uses the client.
+  "cli/tunnel/browser-tunnel.ts",
   "client/transport.ts",
   "sdk/laptop.ts",
   "cli/doctor/machine.ts",

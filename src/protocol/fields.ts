@@ -60,14 +60,7 @@ export const pageQuery = {
   fields: z.string().max(1_000).optional(),
 };
 /** Rejects unknown parameters, because a misspelled one would silently list everything. */
-export const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
-  z.strictObject(shape, {
-    error: (issue) =>
-      issue.code === "unrecognized_keys"
-        ? `unknown parameter ${issue.keys.join(", ")}; valid parameters are ${Object.keys(shape).join(", ")}, ` +
-          "and lists are filtered with ?filter=NAME:VALUE"
-        : undefined,
-  });
+export const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) => z.strictObject(shape);
 
 export const devicesSchema = z.record(
   z.string().max(128),

@@ -259,7 +259,9 @@ describe("a cursor", () => {
 describe("a list is refused", () => {
   test("with a parameter that it does not have, whatever it would show", async () => {
     const answer = problem(await world.get("/v1/jobs?state=failed"));
-    expect(answer).toContain("400 bad_request The query: unknown parameter state;");
+    expect(answer).toContain(
+      '400 bad_request This request does not take the query parameter "state"',
+    );
     expect(answer).toContain("?filter=NAME:VALUE");
     expect((await world.get("/v1/jobs?atLeast=1&limit=1")).status).toBe(200);
   });

@@ -182,8 +182,8 @@ describe("JSON that no encoder wrote", () => {
 
   it("is refused if its bytes are broken", () => {
     const bytes = (of: string) => () => decode(`{"a":{"$skein":"Float32Array","of":"${of}"}}`);
-    for (const of of ["AA!!AA==", "A", "AAAA AA==", "=="]) {
-      expect(bytes(of)).toThrow("at .a: the Float32Array data is not valid base64");
+    for (const text of ["AA!!AA==", "A", "AAAA AA==", "=="]) {
+      expect(bytes(text)).toThrow("at .a: the Float32Array data is not valid base64");
     }
     expect(bytes("AAAA")).toThrow("at .a: the Float32Array has 3 bytes");
   });

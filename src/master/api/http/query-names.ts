@@ -28,7 +28,7 @@ function adviceFor(name: string, known: readonly string[], route: Route): string
   const meant = misspelled(name, known);
   if (meant) return `Did you mean ${meant}?`;
   if (route.body) return "Pass options in the body. GET /v1/reference lists its fields.";
-  return known.length > 0
-    ? `This route has only ${known.join(", ")}.`
-    : "This route has no options.";
+  if (known.length === 0) return "This route has no options.";
+  const ofLists = known.includes("filter") ? " Lists are filtered with ?filter=NAME:VALUE." : "";
+  return `This route has only ${known.join(", ")}.${ofLists}`;
 }

@@ -12,7 +12,6 @@ import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
-import type { Member } from "../named/members.ts";
 import { deletedJobs } from "./deleted-jobs.ts";
 import { isCreatedBy, markedId } from "./marked-ids.ts";
 import { isOfCall, requestIdOf, sentKeyOf, type Receipts, type Try } from "./receipts.ts";
@@ -22,7 +21,12 @@ interface Wanted extends CallerRef {
   readonly name: string;
   /** Its position in the request. */
   readonly index: number;
-  readonly member: Pick<Member, "id" | "reusesId" | "input" | "own">;
+  readonly member: {
+    readonly id: string | undefined;
+    readonly reusesId: boolean;
+    readonly input: { readonly part: { readonly sum: number } };
+    readonly own: { readonly tenant?: string | undefined } | undefined;
+  };
 }
 
 /** Jobs without an id share a record of keys, which takes less memory than one each. */
