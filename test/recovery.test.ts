@@ -215,8 +215,8 @@ describe("a recovery", () => {
     for (const one of [child, undo]) await fail(world, one);
     await fail(world, await undoOf(child));
     const recovery = recover({ ids: [order] }, restart);
-    for (const of of [child, order])
-      expect((await viewOf(world, await endUndo(succeed))).undoOf?.job).toBe(of);
+    for (const job of [child, order])
+      expect((await viewOf(world, await endUndo(succeed))).undoOf?.job).toBe(job);
     expect((await recovery).jobs).toMatchObject([{ id: order, ok: true }]);
   });
 

@@ -90,7 +90,7 @@ function ownMembers(type: Type, checker: Checker): Named[] {
     /node_modules|^bundled:/.test(first?.path ?? "");
   return checker
     .getPropertiesOfType(type)
-    .filter((one) => !one.name.startsWith("__") && !isForeign(one));
+    .filter((one) => !/^(#|__)/.test(one.name) && !isForeign(one));
 }
 
 function parametersOf(signatures: readonly Signature[], checker: Checker): Parameter[] {

@@ -70,7 +70,7 @@ export function mapEntryPoints<T>(read: (module: Module, checker: Checker) => T)
   const api = new API({ cwd: pathOf("") });
   try {
     const openProjects = [pathOf("test/reference/entry-points.json")];
-    const [project] = api.updateSnapshot({ openProjects }).getProjects();
+    const [project] = api.createSnapshot({ openProjects }).getProjects();
     return Object.entries(manifest.exports).flatMap(([key, target]) => {
       const built = target.default?.types;
       if (built === undefined) return [];
@@ -132,8 +132,8 @@ function membersOf(type: Type, owner: Node, checker: Checker): Member[] {
   return checker.getPropertiesOfType(type).flatMap((symbol) => {
     const nodes = declarationsOf(unmapped(symbol, owner, checker));
     const [node] = nodes;
-    // The compiler's names for private fields and for symbols begin with two underscores.
-    if (symbol.name.startsWith("__") || (node && isForeign(node))) return [];
+    // The compiler's names for symbols begin with two underscores.
+    if (/^(#|__)/.test(symbol.name) || (node && isForeign(node))) return [];
     const isMethod =
       node?.kind === SyntaxKind.MethodDeclaration || node?.kind === SyntaxKind.MethodSignature;
     const written = isMethod ? signaturesOf(nodes) : node?.type?.getText();
