@@ -4,15 +4,12 @@ import { statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { previousRelease, releases, type Release } from "../test/released/releases.ts";
-import { findNode } from "../test/tools/find-node.ts";
 import { findPostgres } from "../test/tools/postgres.ts";
 import { describeMachine, skeinVersion } from "./lib/machine.ts";
 import { findRelease, hostedReleases } from "./lib/release.ts";
 import { ensurePeersInstalled, peerVersion } from "./peers/install.ts";
 import type { Conditions } from "./results.ts";
 
-/** The version that the manual recommends. All parts run on it, so that their figures can be published together. */
-const nodeMajor = 24;
 const tmpfsType = 0x01_02_19_94;
 
 /** Each returns names with their versions, or throws. */
@@ -32,15 +29,10 @@ const finders = {
 };
 export type Dependency = keyof typeof finders;
 
-/** Returns the Node binary that runs every system. */
-export function findBenchNode(): string {
-  return findNode(nodeMajor);
-}
-
-export function conditionsOf(needs: readonly Dependency[], node: string): Conditions {
+export function conditionsOf(needs: readonly Dependency[]): Conditions {
   if (statfsSync(tmpdir()).type === tmpfsType)
     throw new Error(`Commits must reach a disk, but ${tmpdir()} is in memory. Set TMPDIR.`);
-  const machine = describeMachine(`v${versionOf("Node", node)}`);
+  const machine = describeMachine();
   return { version: skeinVersion(), machine, peers: needs.flatMap((name) => finders[name]()) };
 }
 

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual, parseArgs } from "node:util";
 import { previousRelease } from "../test/released/releases.ts";
-import { conditionsOf, findBenchNode } from "./conditions.ts";
+import { conditionsOf } from "./conditions.ts";
 import { comparedCellOf, ratiosOf, spreadOf, type Row } from "./lib/rows.ts";
 import { total } from "./lib/statistics.ts";
 import { parts, type Part } from "./list.ts";
@@ -49,8 +49,7 @@ function usage(): string {
 /** Continues after a part has failed, and throws at the end. */
 function run(names: readonly string[], quick: boolean): void {
   const wanted = partsNamed(names);
-  const node = findBenchNode();
-  const chosen = wanted.map((part) => ({ part, conditions: conditionsOf(part.needs, node) }));
+  const chosen = wanted.map((part) => ({ part, conditions: conditionsOf(part.needs) }));
   if (spawnSync("npm", ["run", "build"], { cwd: root, stdio: "inherit" }).status !== 0)
     throw new Error("The build failed.");
   for (const folder of ["bench", "docs"]) mkdirSync(new URL(folder, scratch), { recursive: true });
@@ -61,7 +60,7 @@ function run(names: readonly string[], quick: boolean): void {
       console.log(`${part.name} has a current result. To measure it again, name it.`);
       continue;
     }
-    const rows = measure(part, node, quick);
+    const rows = measure(part, quick);
     if (!rows) {
       problems.push(`${part.name} failed. Its error is above.`);
       continue;
@@ -85,14 +84,14 @@ function partsNamed(names: readonly string[]): readonly Part[] {
 }
 
 /** Each part has its own process, so that it leaves nothing behind for the next. Returns nothing if it fails. */
-function measure(part: Part, node: string, quick: boolean): Row[] | undefined {
+function measure(part: Part, quick: boolean): Row[] | undefined {
   const { name, minutes } = part;
   console.log(`\n${name}${quick ? "" : `, about ${minutes} min`} …`);
   const began = performance.now();
   const file = fileURLToPath(new URL("rows.json", scratch));
   const program = fileURLToPath(new URL("./measure.ts", import.meta.url));
   const args = [...process.execArgv, program, name, file, ...(quick ? ["--quick"] : [])];
-  if (spawnSync(node, args, { stdio: "inherit" }).status !== 0) return undefined;
+  if (spawnSync(process.execPath, args, { stdio: "inherit" }).status !== 0) return undefined;
   const rows: Row[] = JSON.parse(readFileSync(file, "utf8"));
   for (const row of rows) print(part, row);
   console.log(`${name} took ${Math.round((performance.now() - began) / 1_000)} s`);

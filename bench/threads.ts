@@ -1,6 +1,6 @@
 /**
  * `threads.ts [--quick]` prints the table of docs/internals/memory.md: what each thread of a master and of a hosted
- * worker takes at rest and at 100 jobs per second, beside the last release. It needs Node 24 and a build.
+ * worker takes at rest and at 100 jobs per second, beside the last release. It needs a build.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Closer } from "../src/lib/closer.ts";

@@ -70,8 +70,8 @@ jobs:
             --env "SKEIN_SEED=$((GITHUB_RUN_ID * 16 % 2 ** 30))"
           )
           # The copy belongs to root, because git refuses another user's repository.
-          docker run --rm "${options[@]}" node:20-bookworm \
-            bash -c "cp -r /checkout/. . && npm install --global npm@11 && .ci/run $PART"
+          docker run --rm "${options[@]}" node:26-bookworm \
+            bash -c "cp -r /checkout/. . && .ci/run $PART"
       - uses: actions/upload-artifact@v7
         if: always()
         with:
@@ -92,7 +92,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci
       - name: Run the first job from a tarball
         run: npm run try-package 2>&1 | tee smoke.log

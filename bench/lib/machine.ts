@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { arch, cpus, release } from "node:os";
 
-export function describeMachine(node = process.version): string {
+export function describeMachine(): string {
   const [cpu] = cpus();
-  return `${cpus().length} × ${cpu?.model ?? "?"}, ${arch()}, Linux ${release()}, Node ${node}`;
+  return `${cpus().length} × ${cpu?.model ?? "?"}, ${arch()}, Linux ${release()}, Node ${process.version}`;
 }
 
 export function skeinVersion(): string {

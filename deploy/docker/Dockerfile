@@ -5,7 +5,7 @@
 #
 # An image for the workers of your app can begin with `FROM skein:local`, and copy the app to /app.
 
-ARG NODE=node:24-bookworm-slim
+ARG NODE=node:26-bookworm-slim
 
 FROM ${NODE} AS build
 WORKDIR /source

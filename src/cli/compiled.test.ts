@@ -34,6 +34,18 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true, force: true, maxRetries: 3 }));
 
+test("an older Node gets one message, before any module is loaded", () => {
+  const older = `Object.defineProperty(process.versions, "node", { value: "25.9.0" });
+    Object.defineProperty(process, "version", { value: "v25.9.0" });
+    delete process.getBuiltinModule;`;
+  const argv = ["--import", `data:text/javascript,${encodeURIComponent(older)}`, compiled("main.js")];
+  expect(spawnSync(process.execPath, [...argv, "doctor"], { encoding: "utf8" })).toMatchObject({
+    status: 1,
+    stdout: "",
+    stderr: `Skein needs Node 26 or later, but ${process.execPath} is v25.9.0. Install it from https://nodejs.org.\n`,
+  });
+});
+
 describe("a command that starts processes, as it is seen in a terminal, a pipe and by programs", () => {
   test.each(Object.entries(compiledCases))("skein %s", async (command, lines) => {
     const { runCli } = (await import(compiled("program.js"))) as { readonly runCli: Run };

@@ -7,9 +7,13 @@
 
 type Program = typeof import("./program.ts") & typeof import("./process/io.ts");
 
-// npm only warns about `engines`, and everything below would fail with a TypeError.
-if (typeof process.getBuiltinModule !== "function") {
-  console.error(`Skein needs Node 20.19, or 22.11 or later. This is ${process.version}.`);
+// npm only warns about `engines`, and an older Node would fail obscurely, perhaps long after the start. Bun and Deno
+// report the version of Node that they imitate, which says little about their features.
+const isNode = !("bun" in process.versions || "deno" in process.versions);
+if (isNode && Number.parseInt(process.versions.node, 10) < 26) {
+  console.error(
+    `Skein needs Node 26 or later, but ${process.execPath} is ${process.version}. Install it from https://nodejs.org.`,
+  );
   process.exit(1);
 }
 
@@ -44,21 +48,17 @@ function loadBundle(): Program | undefined {
 }
 
 /**
- * Saves about a fifth of a daemon's start, since Node 22.8. Whoever can write to the cache can run code in a master, so
+ * Saves about a fifth of a daemon's start. Whoever can write to the cache can run code in a master, so
  * it is kept inside this package, and not in Node's default folder in /tmp. Only the package's owner uses it, so that
  * `sudo skein` leaves no files that the owner cannot delete. Node ignores a folder that it cannot write to.
  */
 function cacheCompiledCode(): void {
-  const enable: unknown = Reflect.get(
-    process.getBuiltinModule("node:module"),
-    "enableCompileCache",
-  );
-  if (typeof enable !== "function") return;
   const root = process
     .getBuiltinModule("node:url")
     .fileURLToPath(new URL("../..", import.meta.url));
   if (process.getBuiltinModule("node:fs").statSync(root).uid !== process.getuid?.()) return;
-  Reflect.apply(enable, undefined, [`${root}node_modules/.cache/skein-compiled`]);
+  const { enableCompileCache } = process.getBuiltinModule("node:module");
+  enableCompileCache(`${root}node_modules/.cache/skein-compiled`);
 }
 
 function writtenAt(path: string): number | undefined {

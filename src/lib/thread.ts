@@ -108,7 +108,7 @@ function bundle(source: string, href: string): string {
     write: false,
     platform: "node",
     format: "esm",
-    target: "node20",
+    target: "node26",
     packages: "external",
     sourcemap: "inline",
     sourcesContent: false,

@@ -2,7 +2,7 @@
 
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { cp, readFile, symlink, writeFile } from "node:fs/promises";
+import { cp, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Browser, Page } from "playwright-core";
@@ -12,7 +12,6 @@ import { linkSkein } from "../tools/frameworks.ts";
 import { chromiumFound, launchBrowser, violations } from "./dashboard.fixture.ts";
 
 const example = fileURLToPath(new URL("../../examples/agent", import.meta.url));
-const tsx = fileURLToPath(new URL("../../node_modules/tsx", import.meta.url));
 const plan = "Three days in Lisbon: the old town first, then the museums, and a day by the water. ";
 const offer = "I have reserved room 204 near the station. Shall I keep it? ";
 
@@ -53,8 +52,6 @@ describe.skipIf(!chromiumFound)("the agent example (needs Chromium)", () => {
     cluster = await ProcessCluster.start({ masters: 2, workers: 0, env });
     await cp(example, file("."), { recursive: true });
     await linkSkein(cluster.dir);
-    // Node 20 cannot load TypeScript by itself.
-    await symlink(tsx, join(cluster.dir, "node_modules", "tsx"));
     await writeFile(file("package.json"), '{ "name": "agent", "type": "module" }');
     const word = `readFileSync(${JSON.stringify(join(cluster.dir, "pause"))}, "utf8")`;
     const wait = `while (["", token.trim()].includes(${word})) await setTimeout(5,`;

@@ -5,7 +5,6 @@ import { createServer, request, type Server } from "node:http";
 import { connect, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { findNewestNode } from "../tools/find-node.ts";
 import { installApp, linkSkein } from "../tools/frameworks.ts";
 import { Relay } from "../tools/relay.ts";
 import { Terminal } from "../tools/terminal.ts";
@@ -19,7 +18,6 @@ interface Setup {
   readonly by?: "fetch";
   readonly preload?: string;
   readonly env?: (proxy: string) => Record<string, string>;
-  readonly needsNewNode?: true;
   /** The worker has `data` instead of a pinned token. */
   readonly isLocal?: true;
 }
@@ -39,16 +37,15 @@ const setups: Record<string, Setup> = {
   "nock 13": { library: "nock13", effect: "mocks" },
   "nock 14": { library: "nock14", effect: "mocks" },
   "nock 14, and a local master": { library: "nock14", effect: "mocks", isLocal: true },
-  "nock 15": { library: "nock15", effect: "mocks", needsNewNode: true },
+  "nock 15": { library: "nock15", effect: "mocks" },
   "msw 2": { library: "msw2", effect: "mocks", by: "fetch" },
-  "msw 3": { library: "msw3", effect: "mocks", needsNewNode: true },
+  "msw 3": { library: "msw3", effect: "mocks" },
   OpenTelemetry: { library: "openTelemetry", effect: "traces" },
   "undici's MockAgent": { library: "MockAgent", effect: "mocks", by: "fetch" },
   "undici's ProxyAgent": { library: "ProxyAgent", effect: "proxies", by: "fetch" },
   NODE_USE_ENV_PROXY: {
     library: "none",
     effect: "proxies",
-    needsNewNode: true,
     env: (proxy) => ({ NODE_USE_ENV_PROXY: "1", http_proxy: proxy, https_proxy: proxy }),
   },
 };
@@ -76,8 +73,7 @@ test.skipIf(!hasLibraries).for(Object.entries(setups))(
         async () => void (await terminal.type(`skein master stop --data ${env.DATA}`)),
       );
     writeFileSync(env.STRAYS, "");
-    const node = setup.needsNewNode ? findNewestNode() : process.execPath;
-    const { code, stdout, stderr } = await terminal.type(`timeout 90 ${node} shop.js`, env);
+    const { code, stdout, stderr } = await terminal.type(`timeout 90 node shop.js`, env);
     if (preload && !isLocal) {
       const access = { SKEIN_URL: network.master, SKEIN_TOKEN: token };
       const typed = await terminal.type("skein enqueue idle --wait", { ...env, ...access });

@@ -53,7 +53,7 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
     network.drop(`iifname ${worker.port} meta length > 1400`);
     network.drop(`oifname ${laptop.port} meta length > 1400`);
     const [out, back] = await Promise.all([doctor(worker), doctor(laptop)]);
-    // From Node 22 on, the keys of the TLS handshake may themselves fill a packet.
+    // The keys of the TLS handshake may themselves fill a packet.
     const causeIn = (found: typeof out) => found["large packets"] ?? found["masters"];
     expect(causeIn(out)).toMatch(
       /^bad.*(1 KB gets through, but 64 KB to https|large packets are being dropped).*mtu 1280/,

@@ -64,4 +64,6 @@ test("a job resumes at its interrupted step when its worker is killed, and keeps
     { step: "ship", worker: "w2" },
   ]);
   expect(cluster.errors).toEqual([]);
+  // Node's warnings look like "(node:123) [DEP0123] DeprecationWarning: …".
+  expect(cluster.stderr).not.toMatch(/\(node:\d+\)/);
 });

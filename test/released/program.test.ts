@@ -1,10 +1,7 @@
 // The typical programs of the previous release, which are the code blocks of a page in its folder.
 
-import { execFile } from "node:child_process";
 import { readFileSync, symlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { promisify } from "node:util";
-import { build } from "esbuild";
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { programsIn, projectOf } from "../tools/document-programs.ts";
 import { fileOf, installRelease, previousRelease } from "./releases.ts";
@@ -35,18 +32,5 @@ test.for(programs)(`%s of ${previousRelease} runs today`, async (file) => {
   // A worker loads an app in TypeScript with the project's own tsx.
   const tsx = join("node_modules", "tsx");
   symlinkSync(join(import.meta.dirname, "..", "..", tsx), join(project.folder, tsx));
-  const output = file.endsWith(".cts")
-    ? runCommonJs(join(project.folder, file))
-    : project.run(file);
-  expect(await output).toBe(`${lastLine}\n`);
+  expect(await project.run(file)).toBe(`${lastLine}\n`);
 });
-
-/** Uses Node's own `require`. The one that tsx gives to a .cts file cannot load an ES module on Node 20. */
-async function runCommonJs(file: string): Promise<string> {
-  const outfile = file.replace(/\.cts$/, ".cjs");
-  await build({ entryPoints: [file], outfile, format: "cjs", target: "node20" });
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, [outfile], {
-    cwd: dirname(file),
-  });
-  return stdout + stderr;
-}

@@ -95,7 +95,7 @@ export async function bundleHarness(contents: string, plugins: Plugin[]): Promis
     write: false,
     format: "cjs",
     platform: "node",
-    target: "node20",
+    target: "node26",
     absWorkingDir: root,
     logLevel: "silent",
     // These have native parts.

@@ -54,12 +54,9 @@ export function fileOf({ moduleId }: TestFile): string {
   return relative(root, moduleId).replaceAll("\\", "/");
 }
 
-/**
- * Unit tests always run, because some of them check every file of the repository. So does the file that repeats them on
- * other versions of Node.
- */
+/** Unit tests always run, because some of them check every file of the repository. */
 function isRecorded(test: TestFile): boolean {
-  return test.project.name !== "unit" && fileOf(test) !== "test/versions/other-nodes.test.ts";
+  return test.project.name !== "unit";
 }
 
 function readInputs(): TestInputs {

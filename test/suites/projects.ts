@@ -106,12 +106,11 @@ const patterns = {
   "sweep-serial": [
     "test/fleet/deploys/long-*.test.ts",
     "test/processes/{overload,hosted/starved-master}.test.ts",
-    "test/versions/other-nodes.test.ts",
   ],
 
   /** The sweep: all other tests that start a process, and components that the gate has no room for. */
   sweep: [
-    "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released,versions}/**/*.test.ts",
+    "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released}/**/*.test.ts",
     "test/{chaos/rounds,incidents/round,past/damage,values/lent-places}.test.ts",
     "src/cli/{commands/ui,compiled,invocation/database-flag,tunnel/tunnel,up,watch/watch}.test.ts",
     "src/{core/footprint,gateway/proxy,lib/port/accept-bursts,worker/worker}.test.ts",

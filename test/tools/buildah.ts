@@ -9,7 +9,6 @@ import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { descendantsOf, describeProcess } from "../processes/tools.ts";
 import { cached } from "./cached.ts";
-import { findNode } from "./find-node.ts";
 import { findTool } from "./find-tool.ts";
 import { registryEnv } from "./frameworks.ts";
 import type { Host } from "./hosts.ts";
@@ -25,15 +24,15 @@ export class Buildah implements AsyncDisposable {
   readonly #folder = mkdtempSync(join(tmpdir(), "skein-images-"));
   readonly #storage = [`--root=${this.#folder}/images`, `--runroot=${this.#folder}/state`];
 
-  /** Creates a stand-in for the official slim image: a minimal Debian, Node, and this machine's npm. */
-  async createNodeImage(major: number, suite: string): Promise<string> {
-    const debian = cached(`debian-${suite}`, (folder) =>
-      execFileSync("debootstrap", ["--variant=minbase", suite, folder]),
+  /** Creates a stand-in for the official slim image: a minimal Debian, and this machine's Node and npm. */
+  async createNodeImage(suite: string): Promise<string> {
+    const debian = cached(`debian-for-node-${suite}`, (folder) =>
+      execFileSync("debootstrap", ["--variant=minbase", "--include=libatomic1", suite, folder]),
     );
     const npm = realpathSync(findTool({ name: "npm", debian: "npm" }) ?? "");
     const draft = await this.#call("from", "scratch");
     await this.#call("add", draft, debian, "/");
-    await this.#call("add", draft, findNode(major), "/usr/local/bin/node");
+    await this.#call("add", draft, process.execPath, "/usr/local/bin/node");
     await this.#call("add", draft, join(npm, "../.."), "/usr/local/lib/node_modules/npm");
     const link = "ln -s ../lib/node_modules/npm/bin/npm-cli.js /usr/local/bin/npm";
     await this.#call("run", ...runtimeFlags, draft, "sh", "-c", `${link} && useradd -m node`);

@@ -61,11 +61,6 @@ const attention = (level: "warn" | "bad") => ({
 type Row = readonly [name: string, made: Finding, level: Level, what: string];
 
 const rows: readonly Row[] = [
-  ["a new Node", local.checkNode("v20.19.0"), "ok", "v20.19.0"],
-  ["an old Node", local.checkNode("v20.18.3"), "bad", "v20.18.3 is too old"],
-  ["Node 21", local.checkNode("v21.7.3"), "bad", "v21.7.3 is too old"],
-  ["an early Node 22", local.checkNode("v22.2.0"), "bad", "v22.2.0 is too old"],
-  ["the first LTS of Node 22", local.checkNode("v22.11.0"), "ok", "v22.11.0"],
   ["a local directory", local.checkDataDir(place), "ok", "/data"],
   [
     "a directory on NFS",

@@ -29,7 +29,7 @@ import { checkCopies } from "./copy-checks.ts";
 import { checkCoverage } from "./coverage-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
 import { examineEtcd } from "./etcd-check.ts";
-import { bad, type Finding } from "./finding.ts";
+import { bad, ok, type Finding } from "./finding.ts";
 import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";
@@ -110,7 +110,8 @@ async function examineHere(
     ...(secrets.length > 0 ? [local.checkSecrets(secrets)] : []),
   ];
   return [
-    local.checkNode(process.version),
+    // This is for bug reports. On a version that is too old, no command starts (main.ts).
+    ok("node", process.version),
     local.checkDataDir(place),
     local.checkDiskFree(place),
     local.checkDiskSpeed(syncMs),

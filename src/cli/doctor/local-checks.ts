@@ -6,14 +6,6 @@ import { limits } from "../../protocol/limits.ts";
 import { duration, plural, sizeText } from "../../protocol/text.ts";
 import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 
-export function checkNode(version: string): Finding {
-  const [major = 0, minor = 0] = version.replace(/^v/, "").split(".").map(Number);
-  const isSupported = major > 22 || (major === 22 && minor >= 11) || (major === 20 && minor >= 19);
-  if (isSupported) return ok("node", version);
-  const why = "Skein needs Node 20.19, or 22.11 or later.";
-  return bad("node", `${version} is too old`, why, "Install a newer Node: https://nodejs.org");
-}
-
 export interface DataDirFacts {
   readonly dir: string;
   readonly exists: boolean;

@@ -27,7 +27,7 @@ import { withClassNames } from "./class-names.ts";
 import { differencesIn, nearestConfig } from "./differences.ts";
 import { externals, settingsOf, withVersions } from "./externals.ts";
 import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
-import { checkInstalled, packageRoot } from "./package-root.ts";
+import { bundleTarget, checkInstalled, packageRoot } from "./package-root.ts";
 import { filesLayer, metaMark, withOwnPlaces } from "./project-files.ts";
 import { warnOnce } from "../warn-once.ts";
 import { moduleOf, type Task } from "../task.ts";
@@ -253,7 +253,7 @@ function optionsFor(file: string, plugins: readonly Plugin[], hasFiles: boolean)
     metafile: true,
     platform: "node",
     format: "esm",
-    target: "node20",
+    target: bundleTarget,
     // The source map gives stack traces their original lines. The sources themselves are not shipped.
     sourcemap: "inline",
     sourcesContent: false,

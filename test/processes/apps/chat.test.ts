@@ -4,7 +4,6 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { programsIn } from "../../tools/document-programs.ts";
-import { findNewestNode } from "../../tools/find-node.ts";
 import { installApp, installSkein } from "../../tools/frameworks.ts";
 import { Terminal } from "../../tools/terminal.ts";
 
@@ -34,9 +33,9 @@ test("the chat compiles, and works through a retry, a failure, a reload, a stop 
     .soft(await terminal.type(join(root, "node_modules/.bin/tsc")))
     .toMatchObject({ code: 0, stdout: "" });
 
-  // The AI SDK needs Node 22. Under a test runner, the master would exit with the first server.
+  // Under a test runner, the master would exit with the first server.
   const { code, stdout, stderr } = await terminal.type(
-    `${findNewestNode()} --test-force-exit scenarios.js`,
+    "node --test-force-exit scenarios.js",
     { VITEST: "", NODE_ENV: "development", npm_lifecycle_event: "" },
   );
   await terminal.type("skein master stop");

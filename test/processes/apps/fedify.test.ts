@@ -1,7 +1,6 @@
 // Fedify uses the packed package as its queue. Its fan-out message lists every follower, and its keys are URLs.
 
 import { expect, test } from "vitest";
-import { findNewestNode } from "../../tools/find-node.ts";
 import { installApp, installSkein } from "../../tools/frameworks.ts";
 import { Terminal } from "../../tools/terminal.ts";
 
@@ -11,8 +10,7 @@ test("Fedify delivers a post to 6,000 followers, and keeps the order per key thr
   await using terminal = await Terminal.open();
   skip(!(await installApp(terminal, "fedify")), "needs the npm registry");
   await installSkein(terminal.project);
-  // Fedify needs Node 22.
-  const { code, stdout, stderr } = await terminal.type(`'${findNewestNode()}' post.js`);
+  const { code, stdout, stderr } = await terminal.type("node post.js");
   await terminal.ok("skein master stop");
   expect(code, stderr).toBe(0);
   expect(JSON.parse(stdout)).toEqual({

@@ -20,7 +20,8 @@ describe.skipIf(!mayNetwork || !hasPostgres() || !hasBuildah())("the container i
     buildah = new Buildah();
     network = await Network.make();
     const [, major, suite = ""] = /=node:(\d+)-(\w+)/.exec(readFileSync(dockerfile, "utf8")) ?? [];
-    const base = await buildah.createNodeImage(Number(major), suite);
+    expect(process.versions.node.split(".")[0], "the Node of the stand-in").toBe(major);
+    const base = await buildah.createNodeImage(suite);
     await buildah.build(`--build-arg=NODE=${base}`, "--tag", image, "--file", dockerfile, root);
   }, 900_000);
 
