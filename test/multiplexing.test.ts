@@ -14,7 +14,6 @@ import { running, succeed, viewOf, w1 } from "../src/master/api/jobs/flow-world.
 import { passOf, stall } from "../src/master/api/tokens/holders.fixture.ts";
 import { SkeinError, toProblem } from "../src/protocol/errors.ts";
 import { limits } from "../src/protocol/limits.ts";
-import { defer } from "../src/sdk/deferred.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
 import { takeSeat } from "../src/sdk/flows/seats.ts";
 import { defineCommand, type Task } from "../src/sdk/index.ts";
@@ -208,7 +207,7 @@ test("the own fields of its members do not make a group too large", async () => 
 });
 
 test("a submit in the queue does not get the error of a group that gives up", async () => {
-  const down = defer<void>();
+  const down = Promise.withResolvers<void>();
   const unknown = new SkeinError("outcome_unknown", "It is unknown.");
   const fail = () => down.promise.then(() => refusing(unknown));
   const skein = program(() => (sent.length <= 4 ? fail() : undefined), 0);
@@ -227,7 +226,7 @@ test("a submit in the queue does not get the error of a group that gives up", as
 test("a wait does not get the error of a request that began before it", async () => {
   const id = await world.submit([1]);
   await finish([id]);
-  const cut = defer<never>();
+  const cut = Promise.withResolvers<never>();
   const skein = program(() => (sent.length === 1 ? cut.promise : undefined), 0);
   const early = skein.job(id).wait().catch(codeOf);
   await expect.poll(() => sent.length, { interval: 1 }).toBe(1);

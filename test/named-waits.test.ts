@@ -7,7 +7,6 @@ import { fail, running, viewOf } from "../src/master/api/jobs/flow-world.fixture
 import { holder, passOf } from "../src/master/api/tokens/holders.fixture.ts";
 import { createProducer, type Producer } from "../src/producer/index.ts";
 import { SkeinError } from "../src/protocol/errors.ts";
-import { defer } from "../src/sdk/deferred.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
 import { connect } from "../src/sdk/index.ts";
 
@@ -153,7 +152,7 @@ test("a wait after a retry does not get the replaced job's failure from a slow r
   await fail(world, jobId);
   await expect.poll(async () => (await viewOf(world, jobId)).state).toBe("failed");
   world.master.hub.missed();
-  const [slow, read] = [defer<void>(), world.archive.task.bind(world.archive)];
+  const [slow, read] = [Promise.withResolvers<void>(), world.archive.task.bind(world.archive)];
   using reads = vi.spyOn(world.archive, "task").mockImplementationOnce(async (...task) => {
     await slow.promise;
     return read(...task);

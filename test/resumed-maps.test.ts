@@ -9,7 +9,6 @@ import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { holder, waiting } from "../src/master/api/tokens/holders.fixture.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { commandsLabel, endReasons } from "../src/protocol/model.ts";
-import { defer } from "../src/sdk/deferred.ts";
 
 let world: ApiWorld;
 let worker: number;
@@ -56,7 +55,7 @@ const viewOf = async (job: string) => (await world.get(`/v1/jobs/${job}`)).json;
 
 /** Starts a resume whose copy takes until `finish` is called, and waits until its first request has returned. */
 async function slowResume() {
-  const [reading, over] = [defer<void>(), defer<void>()];
+  const [reading, over] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const results = world.archive.results.bind(world.archive);
   world.archive.results = async (job, query) => {
     reading.resolve();

@@ -42,7 +42,7 @@ test("an older Node gets one message, before any module is loaded", () => {
   expect(spawnSync(process.execPath, [...argv, "doctor"], { encoding: "utf8" })).toMatchObject({
     status: 1,
     stdout: "",
-    stderr: `Skein needs Node 26 or later, but ${process.execPath} is v25.9.0. Install it from https://nodejs.org.\n`,
+    stderr: `Skein needs Node 26 or later, but ${process.execPath} provides v25.9.0. Upgrade it.\n`,
   });
 });
 

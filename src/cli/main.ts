@@ -8,11 +8,10 @@
 type Program = typeof import("./program.ts") & typeof import("./process/io.ts");
 
 // npm only warns about `engines`, and an older Node would fail obscurely, perhaps long after the start. Bun and Deno
-// report the version of Node that they imitate, which says little about their features.
-const isNode = !("bun" in process.versions || "deno" in process.versions);
-if (isNode && Number.parseInt(process.versions.node, 10) < 26) {
+// report the version that they are compatible with.
+if (Number.parseInt(process.versions.node, 10) < 26) {
   console.error(
-    `Skein needs Node 26 or later, but ${process.execPath} is ${process.version}. Install it from https://nodejs.org.`,
+    `Skein needs Node 26 or later, but ${process.execPath} provides ${process.version}. Upgrade it.`,
   );
   process.exit(1);
 }

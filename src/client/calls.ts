@@ -339,9 +339,7 @@ export class Caller {
   }
 
   #headersOf(request: CallRequest): Record<string, string> {
-    // On Node 20, adding a field to the result of a spread takes microseconds.
-    const headers: Record<string, string> = {};
-    Object.assign(headers, this.#headers, request.headers);
+    const headers: Record<string, string> = { ...this.#headers, ...request.headers };
     if (this.#position !== undefined && headers["authorization"] !== undefined) {
       headers[seenHeader] = this.#position;
       headers[witnessHeader] = this.#witness;

@@ -13,15 +13,11 @@ interface ArrayKind<T> {
   readonly BYTES_PER_ELEMENT: number;
 }
 
-/** Node 20 has this form of the constructor, but the types of ES2023 do not. */
-const ResizableBuffer: new (bytes: number, options: { maxByteLength: number }) => ArrayBuffer =
-  ArrayBuffer;
-
 /** Returns an array of zeros. */
 export function allocate<T>(Kind: ArrayKind<T>, length: number): T {
   const bytes = length * Kind.BYTES_PER_ELEMENT;
   if (bytes < mappedBytesMin) return new Kind(length);
-  return new Kind(new ResizableBuffer(bytes, { maxByteLength: bytes }), 0, length);
+  return new Kind(new ArrayBuffer(bytes, { maxByteLength: bytes }), 0, length);
 }
 
 /** Returns an array with a copy of the bytes, which need not be aligned. */

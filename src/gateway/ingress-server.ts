@@ -3,7 +3,6 @@
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { upgradingOnly } from "../lib/port/upgrade-offers.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { callHeaders, gatewayReadyPath } from "../protocol/services/calls.ts";
@@ -33,7 +32,7 @@ const serverOptions = {
   // Probes find the clients that have vanished in a quiet stream.
   keepAlive: true,
   keepAliveInitialDelay: 30_000,
-  ...upgradingOnly(isWebSocket),
+  shouldUpgradeCallback: isWebSocket,
 };
 
 export class IngressServer {

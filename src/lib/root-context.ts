@@ -5,7 +5,7 @@ import { AsyncResource } from "node:async_hooks";
 
 const root = new AsyncResource("skein");
 
-/** Each call gets a resource of its own, because on Node 20 and 22 `enterWith` changes the current one. */
+/** Each call gets a resource of its own, because under `--no-async-context-frame`, `enterWith` changes the current one. */
 export function inRootContext<T>(act: () => T): T {
   return root.runInAsyncScope(() => new AsyncResource("skein").runInAsyncScope(act));
 }

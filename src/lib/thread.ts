@@ -1,6 +1,6 @@
 // Starts a module of ours as a worker thread, whether it runs compiled or from its TypeScript source.
 //
-// Node 20 cannot load `.ts` in a thread, and loader hooks (tsx) cost 200 ms for each. So a source is
+// Each thread would have to strip the types of its sources again, and load them one by one. So a source is
 // bundled once per process (esbuild, about 40 ms) into node_modules/.cache, from where it finds its
 // packages. Compiled modules were packed by the build (scripts/bundle.mjs); esbuild is then never touched.
 //
@@ -26,13 +26,8 @@ export function startThread(url: URL, { name = "" }: { readonly name?: string } 
   return newThread(url, name);
 }
 
-export interface EarlyThreads extends AsyncDisposable {
-  /** Resolves when each thread has begun to load its module, or has failed. */
-  readonly online: Promise<unknown>;
-}
-
 /** Starts threads, by name, for later calls of `startThread`. Disposal ends those that were not taken. */
-export function startThreadsEarly(urls: Readonly<Record<string, URL>>): EarlyThreads {
+export function startThreadsEarly(urls: Readonly<Record<string, URL>>): AsyncDisposable {
   const threads = Object.entries(urls).map(([name, url]) => {
     const thread = newThread(url, name);
     spares.set(thread, { href: url.href, name });
@@ -40,11 +35,7 @@ export function startThreadsEarly(urls: Readonly<Record<string, URL>>): EarlyThr
     const drop = () => spares.delete(thread);
     return thread.once("error", drop).once("exit", drop);
   });
-  const starts = threads.map(
-    (thread) => new Promise((resolve) => thread.once("online", resolve).once("exit", resolve)),
-  );
   return {
-    online: Promise.all(starts),
     async [Symbol.asyncDispose]() {
       for (const thread of threads) if (spares.delete(thread)) await thread.terminate();
     },

@@ -1,7 +1,7 @@
 // Writes and reads the frames of a WebSocket client (RFC 6455, section 5), without extensions.
 //
 // `ws` does this everywhere else in Skein. But applications bundle `skein/producer`, and bundlers break on the
-// optional addons of `ws` and on its `require` calls. The WebSocket of Node 22 cannot let an idle process exit.
+// optional addons of `ws` and on its `require` calls. Node's own WebSocket cannot let an idle process exit.
 
 export const continuationFrame = 0;
 export const textFrame = 1;

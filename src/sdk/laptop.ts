@@ -14,7 +14,6 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { isWindows } from "../lib/platform.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { defer } from "./deferred.ts";
 import { checkNotCompiled } from "./own-runtime.ts";
 import { withoutSecrets } from "./secret-names.ts";
 
@@ -176,7 +175,7 @@ async function readyLine(
   const limit = AbortSignal.timeout(readyMs);
   const over = signal ? AbortSignal.any([signal, limit]) : limit;
   const lines = createInterface({ input: child.stdout, signal: over });
-  const found = defer<Ready>();
+  const found = Promise.withResolvers<Ready>();
   lines.on("line", (line) => {
     const ready = parseReady(line);
     if (ready) found.resolve(ready);

@@ -8,7 +8,6 @@ import { FakeMaster } from "../client/fake-master.fixture.ts";
 import { encodeStored } from "../protocol/outcome-block.ts";
 import { bundleFile } from "./bundling/bundle.ts";
 import { withoutClassNames } from "./bundling/class-names.ts";
-import { defer } from "./deferred.ts";
 import type { JobHandle } from "./job-handle.ts";
 import { connect, defineCommand, defineTask, SkeinError, type Skein, type Task } from "./index.ts";
 
@@ -39,7 +38,7 @@ const job = (master: FakeMaster) => [...master.jobs.values()].at(-1);
 describe("map", () => {
   it("never reads as complete after its iterator has thrown", async () => {
     const { skein } = await connected();
-    const opened = defer<JobHandle<unknown>>();
+    const opened = Promise.withResolvers<JobHandle<unknown>>();
     async function* inputs() {
       yield 1;
       await opened.promise;
@@ -61,7 +60,7 @@ describe("map", () => {
 
   it("ends the outcomes of an endless source without an error when it is aborted", async () => {
     const { master, skein } = await connected();
-    const opened = defer<JobHandle<unknown>>();
+    const opened = Promise.withResolvers<JobHandle<unknown>>();
     const enough = new AbortController();
     async function* endless() {
       yield 1;

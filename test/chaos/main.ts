@@ -69,7 +69,7 @@ console.log(
   `${rounds} rounds in ${minutes} minutes: ${strikes} blows, ${terms} terms, ${tasks} tasks; ` +
     `${failed} rounds broke a promise`,
 );
-// Exit explicitly, because Node 20 spins forever in its cleanup after sockets were reset (links.ts).
+// A round that has failed may leave a connection open.
 process.exit(failed === 0 ? 0 : 1);
 
 /** The seconds since the start. */

@@ -161,7 +161,6 @@ export class Cluster {
     this.#now.master.kill();
     closeAllServers();
     await pause(100);
-    for (const host of this.#allHosts) host.dispose();
   }
 }
 

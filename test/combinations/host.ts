@@ -3,7 +3,6 @@
 
 import { systemClock, type Clock } from "../../src/lib/clock.ts";
 import { inRootContext } from "../../src/lib/root-context.ts";
-import { defer } from "../../src/sdk/deferred.ts";
 import { HostedLife } from "../../src/worker/hosted/hosted-life.ts";
 import { HostedRunner } from "../../src/worker/hosted/hosted-runner.ts";
 import { hostedTasks } from "../../src/worker/hosted/hosted-tasks.ts";
@@ -20,8 +19,8 @@ export interface App {
 export class Host implements Caller {
   readonly id: string;
   readonly version: number;
-  readonly accepted = defer<void>();
-  readonly exited = defer<void>();
+  readonly accepted = Promise.withResolvers<void>();
+  readonly exited = Promise.withResolvers<void>();
   readonly jobsWithProblems = new Set<string>();
   isDead = false;
   leftAt = Infinity;
@@ -103,11 +102,6 @@ export class Host implements Caller {
     this.isDead = true;
     this.#runner.close("its worker has stopped");
     this.exited.resolve();
-  }
-
-  /** Abandoned functions may have enabled the slot's AsyncLocalStorage again, which would slow down later seeds. */
-  dispose(): void {
-    this.#runner.runner.stopTracking(() => {});
   }
 }
 

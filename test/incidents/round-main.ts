@@ -24,7 +24,7 @@ const outcome: Outcome = await playRound(fault, {
     return { kind: "void", why };
   },
 );
-// Exit explicitly, because Node 20 spins forever in its cleanup after sockets were reset (chaos/links.ts).
+// A round that has failed may leave a connection open.
 process.send?.(outcome, () => process.exit(0));
 
 /** If the cleanup fails too, the first error is in `suppressed`. */

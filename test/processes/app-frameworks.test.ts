@@ -9,7 +9,7 @@ import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { createProducer } from "../../src/producer/index.ts";
 import { startTestCluster, type WorkerApp } from "../../src/testing/index.ts";
 import { commandsIn, programsIn } from "../tools/document-programs.ts";
-import { installApp, installSkein, recipeOf, registryEnv } from "../tools/frameworks.ts";
+import { installApp, installSkein, linkSkein, recipeOf, registryEnv } from "../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
 import { hasNginx, startRouter } from "../tools/router.ts";
 import { Terminal } from "../tools/terminal.ts";
@@ -47,6 +47,22 @@ async function open(app: WorkerApp) {
     [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose](),
   };
 }
+
+test("without tsx, an app may have types, and the error for an enum names tsx", async () => {
+  await using plain = await Terminal.open();
+  await linkSkein(plain.project);
+  const app = { file: join(plain.project, "jobs.mts"), dir: plain.project };
+  const double = `import { defineTask } from "skein";
+    export const double = defineTask({ name: "double", run: (n: number) => 2 * n });`;
+  await plain.write("jobs.mts", `${double} enum Size { Small }`);
+  await expect(open(app)).rejects.toMatchObject({
+    code: "app_failed",
+    hint: expect.stringContaining("npm install tsx"),
+  });
+  await plain.write("jobs.mts", double);
+  await using jobs = await open(app);
+  expect(await jobs.run("double", 2)).toBe(4);
+});
 
 withNpm(
   "a compiled NestJS module gets its services by their types (needs the npm registry)",

@@ -8,7 +8,6 @@ import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { fakeIo, run, wordsOf, type FakeOptions } from "../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../src/cli/program.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
-import { defer } from "../../src/sdk/deferred.ts";
 
 let cluster: TestCluster;
 const root = process.cwd();
@@ -106,7 +105,7 @@ test("resumes attach to the running job with their inputs, and wait for one with
 
 test("a resume says that it waits for a running job that has not received all its inputs", async () => {
   await writeFile("wait-2", "");
-  const sent = defer<void>();
+  const sent = Promise.withResolvers<void>();
   const stdin = {
     isTTY: false,
     async *[Symbol.asyncIterator]() {

@@ -8,7 +8,6 @@ import * as nodeProducer from "../../dist/producer/node.js";
 import * as sdk from "../../dist/sdk/index.js";
 import * as testing from "../../dist/testing/index.js";
 import * as hosted from "../../dist/worker/hosted/index.js";
-import { defer } from "../../src/sdk/deferred.ts";
 import { readPublicCalls, type Parameter, type PublicCall } from "../reference/calls.ts";
 
 const skippedTypes = [
@@ -74,7 +73,7 @@ const partsOf = (ctx: sdk.TaskContext<unknown>) => ({
 });
 
 test("so does every call of a task, which parks its job", async () => {
-  const silent = defer<string[]>();
+  const silent = Promise.withResolvers<string[]>();
   await using worker = hosted.createWorker({ app: "shop", url: cluster.url, token: cluster.token });
   const task = sdk.defineTask({
     name: "probe",

@@ -228,7 +228,6 @@ async function runMaster(
   const { ownCode } = await import("../../master/installation.ts");
   const code = ownCode(lifetime?.installation);
   const all = { dataDir, ...secretsIn(cli.io.env), log, onFolderDeleted, code, ...settings };
-  await spareThreads.online;
   using _young = limitYoungGeneration({ execArgv: process.execArgv, env: cli.io.env });
   await using master = await start(all, options.launched ?? false, asked);
   if (!master) return;

@@ -10,7 +10,6 @@ import { fileURLToPath } from "node:url";
 import { isWindows } from "../../lib/platform.ts";
 import type { Unfinished } from "../../master/running-master.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
-import { defer } from "../../sdk/deferred.ts";
 import type { AppFailure } from "../../worker/slots/common/app-launch.ts";
 import type { Io } from "../process/io.ts";
 import type { AppConsole } from "./app-console.ts";
@@ -106,7 +105,7 @@ export function startChild({ name, args, env, onLine, appConsole }: DaemonChildO
     await read;
     return exit;
   });
-  const ready = defer<Ready>();
+  const ready = Promise.withResolvers<Ready>();
   let isReady = false;
   let hasLeft = false;
   let unfinished: Unfinished | undefined;

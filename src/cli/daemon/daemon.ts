@@ -4,7 +4,6 @@ import type { Command } from "commander";
 import { Option } from "commander";
 import { createLog, type Log, type LogLevel } from "../../lib/log.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { defer } from "../../sdk/deferred.ts";
 import { watchNpx } from "./npx-parent.ts";
 import { oneOf } from "../invocation/options.ts";
 
@@ -70,8 +69,8 @@ export function listenForShutdown(
   owned: boolean,
   { onPlatform = false } = {},
 ): ShutdownRequests {
-  const asked = defer<"signal" | "owner">();
-  const insisted = defer<void>();
+  const asked = Promise.withResolvers<"signal" | "owner">();
+  const insisted = Promise.withResolvers<void>();
   let count = 0;
   const told = () => {
     count++;

@@ -25,7 +25,7 @@ test.for([
 
 test("without the flag, the young generation grows only while collecting it is costly", () => {
   const file = runnableFile(new URL("./young-child.fixture.ts", import.meta.url));
-  const { stdout, stderr } = spawnSync(process.execPath, ["--expose-gc", file], {
+  const { stdout, stderr } = spawnSync(process.execPath, [file], {
     encoding: "utf8",
     env: {},
   });

@@ -3,7 +3,6 @@
 // Node and glibc read their settings when a process starts. `skein up` passes both to its daemons. Every other master
 // limits its young generation while it runs, and gets the number of arenas from the launcher or its deployment.
 
-import type { Worker } from "node:worker_threads";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { Io } from "../process/io.ts";
 
@@ -47,11 +46,8 @@ export function withFewArenas(env: Io["env"]): Io["env"] {
  * Keeps the young generation at `semiSpaceMiB` as long as collecting it is cheap. A fixed limit would cost a busy
  * master 5% of its throughput. V8 has read its maximum by now, but reads the growth factor whenever it would grow.
  *
- * A burst grows both halves together to 100 MiB or more on Node 24, and V8 shrinks it only in an idle process, or in a
+ * A burst grows both halves together to 100 MiB or more, and V8 shrinks it only in an idle process, or in a
  * collection that is meant to save memory. So once the load is light again, V8 is told to save memory until it has.
- *
- * Node 20 resets the factor while a thread starts, so call this when no thread is starting. A collection during a later
- * start can still double the generation, until V8 shrinks it again.
  */
 export function limitYoungGeneration(
   launch: Launch,
@@ -79,13 +75,10 @@ export function limitYoungGeneration(
     [factor, isShrinking] = [wanted, shrinks];
     apply();
   });
-  const onThread = (thread: Worker) => void thread.once("online", apply);
   apply();
   collections.observe({ entryTypes: ["gc"] });
-  process.on("worker", onThread);
   return {
     [Symbol.dispose]() {
-      process.off("worker", onThread);
       collections.disconnect();
       [factor, isShrinking] = [2, false];
       apply();

@@ -123,8 +123,7 @@ export async function runWorker(
     retentionClock,
     start: parseToken(token) ? undefined : start,
   });
-  let connect: ((url: string) => void) | undefined;
-  const connected = new Promise<string>((resolve) => (connect = resolve));
+  const { promise: connected, resolve: connect } = Promise.withResolvers<string>();
   const worker = await startWorker({
     id,
     dataDir: join(workersDir, id),

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { defer } from "../../sdk/deferred.ts";
 import type { Child, Exit, Ready } from "./children.ts";
 import { failuresMax, Supervisor, type Service } from "./supervisor.ts";
 
@@ -21,7 +20,7 @@ class FakeService implements Service {
   }
 
   startAgain(): Child {
-    const exited = defer<Exit>();
+    const exited = Promise.withResolvers<Exit>();
     const ready: Ready = {};
     const child = {
       name: `${this.kind} ${this.id}`,

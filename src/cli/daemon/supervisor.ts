@@ -8,7 +8,6 @@
 
 import { delay } from "../../lib/abort.ts";
 import { exponentialMs } from "../../lib/backoff.ts";
-import { defer } from "../../sdk/deferred.ts";
 import type { Child, Exit } from "./children.ts";
 
 /** A master, worker or gateway, across restarts of its process. */
@@ -52,7 +51,7 @@ interface Health {
 export class Supervisor {
   /** Resolves when all masters or all workers are unrecoverable. */
   readonly lost: Promise<{ readonly kind: Service["kind"]; readonly exit: Exit }>;
-  readonly #lost = defer<{ readonly kind: Service["kind"]; readonly exit: Exit }>();
+  readonly #lost = Promise.withResolvers<{ readonly kind: Service["kind"]; readonly exit: Exit }>();
   readonly #o: SupervisorOptions;
   readonly #timing: RestartTiming;
   readonly #health = new Map<Service, Health>();

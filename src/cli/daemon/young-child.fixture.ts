@@ -11,8 +11,6 @@ const survivors: number[][] = [];
 let [now, stepMs] = [0, 3_600_000];
 limitYoungGeneration(process, { now: () => (now += stepMs) });
 const limited = await allocate();
-// No limit applies while a thread starts. The second collection promotes what survived the first, so none is due then.
-for (let i = 0; i < 2; i++) globalThis.gc?.({ type: "minor" });
 await once(new Worker("", { eval: true }), "exit");
 const afterThread = await allocate();
 stepMs = 0;

@@ -101,7 +101,7 @@ export class Lifetime implements Disposable {
   /**
    * Deleting the folder is how a developer starts afresh, and how a test cleans up. A clean stop would write files,
    * either bringing the folder back or damaging that of a successor. Even `process.exit` closes the databases, which
-   * removes their WAL files, and the `rmSync` of Node 26 silently gives up when a file vanishes under it.
+   * removes their WAL files, and `rmSync` silently gives up when a file vanishes under it.
    */
   abandonFolder(): void {
     this.#options.log.warn("master stopping", { reason: "its folder was deleted or replaced" });

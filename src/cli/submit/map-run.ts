@@ -2,7 +2,6 @@
 
 import { delay } from "../../lib/abort.ts";
 import { commandArguments } from "../../protocol/data/command-input.ts";
-import { defer } from "../../sdk/deferred.ts";
 import type { Task } from "../../sdk/task.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Skein } from "../../sdk/skein.ts";
@@ -95,7 +94,7 @@ export class MapRun {
       outputStep(id, shown),
       ...(this.#out ? [this.#out.step(id)] : []),
     ];
-    const watched = defer<void>();
+    const watched = Promise.withResolvers<void>();
     // The promise can reject while inputs are still being sent, before it is awaited.
     watched.promise.catch(() => {});
     let started = false;

@@ -56,8 +56,7 @@ export function withRare(common: JobSettings, rare: RareFields | null): JobSetti
   if (rare === null) return common;
   const { key = "", ...fields } = rare;
   const concurrency = common.concurrency && { ...common.concurrency, key };
-  // On Node 20, a spread that gains a field gets a shape of its own, which slows every reader of a spec.
-  return Object.assign({}, common, fields, { concurrency });
+  return { ...common, ...fields, concurrency };
 }
 
 /** Labels as a job keeps them. One string takes less memory than an object and its values. */

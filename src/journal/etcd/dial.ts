@@ -73,15 +73,13 @@ class Search {
 
   async run(): Promise<DialResult> {
     const { all = false } = this.#options;
-    let first: (() => void) | undefined;
-    let leader: (() => void) | undefined;
-    const firstAnswered = new Promise<void>((resolve) => (first = resolve));
-    const leaderAnswered = new Promise<void>((resolve) => (leader = resolve));
+    const { promise: firstAnswered, resolve: first } = Promise.withResolvers<void>();
+    const { promise: leaderAnswered, resolve: leader } = Promise.withResolvers<void>();
     const ask = async (connection: EtcdConnection) => {
       await this.#ask(connection);
       const usable = this.#usable();
-      if (usable.length > 0) first?.();
-      if (usable.some(leads)) leader?.();
+      if (usable.length > 0) first();
+      if (usable.some(leads)) leader();
     };
     const everyone = Promise.all(this.#connections.map(ask));
     const again = setInterval(() => {

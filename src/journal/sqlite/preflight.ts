@@ -70,10 +70,7 @@ export function unusablePath(
   });
 }
 
-/**
- * A new folder is only durable once its parent is fsynced. Folders are created one at a time, because a
- * recursive `mkdir` never returns under /proc (Node 20).
- */
+/** A new folder is only durable once its parent is fsynced, so folders are created one at a time. */
 function makeFolder(folder: string): void {
   if (existsSync(folder)) return;
   const parent = dirname(folder);

@@ -1,6 +1,6 @@
 // Durably creates a folder and any missing parents.
 //
-// Node's `recursive` option loops forever if a parent exists but accepts no children, as in /proc.
+// Node's `recursive` option would not sync the parents of the folders that it makes.
 
 import { existsSync, mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";

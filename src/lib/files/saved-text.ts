@@ -43,8 +43,7 @@ export function decodeLines(block: Buffer, onGuess?: OnGuess): string {
   return block.toString("latin1").replace(/[^\r\n]+/g, (latin1) => {
     const bytes = Buffer.from(latin1, "latin1");
     if (isUtf8(bytes)) return bytes.toString();
-    // Without `stream`, some versions of Node decode this encoding as Latin-1, which lacks "€".
-    const line = western.decode(bytes, { stream: true });
+    const line = western.decode(bytes);
     onGuess?.(line, bytes);
     return line;
   });

@@ -1,7 +1,7 @@
 // The POSIX tar format: ustar headers, with pax records for long names and for sizes from 8 GiB on.
 //
-// The `tar` package needs Node 22. Stored folders also need less than it offers: files, folders and symbolic
-// links, with their modes and the order of their times.
+// Stored folders need less than the `tar` package offers: files, folders and symbolic links,
+// with their modes and the order of their times.
 //
 // Real times would give equal folders different hashes. So an entry has an age, which counts steps back from
 // the folder's newest file, and is dated that many seconds before the year 2000.

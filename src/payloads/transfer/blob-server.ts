@@ -9,7 +9,6 @@ import { asError } from "../../lib/as-error.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { systemCode } from "../../lib/files/no-space.ts";
 import { silentLog, type Log } from "../../lib/log.ts";
-import { upgradingOnly } from "../../lib/port/upgrade-offers.ts";
 import { certificateFor, newKey, pinOf } from "../../lib/tls/certificate.ts";
 import { OpenConnections } from "../../lib/tls/open-connections.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
@@ -56,7 +55,7 @@ const portsTriedMax = 1_000;
 export async function serveBlobs(options: BlobServerOptions): Promise<BlobServer> {
   const { log = silentLog, upgrades } = options;
   const key = options.tls ? newKey() : undefined;
-  const server = await newServer(key);
+  const server = await newServer(key, upgrades !== undefined);
   const sender = new BlobSender(options.store, options.traffic.sent);
   const { peerConnectionsMax, silentConnectionMs } = limits;
   const connections = new OpenConnections(systemClock, peerConnectionsMax, silentConnectionMs);
@@ -95,7 +94,7 @@ export async function serveBlobs(options: BlobServerOptions): Promise<BlobServer
   };
 }
 
-async function newServer(key: string | undefined): Promise<Server> {
+async function newServer(key: string | undefined, forwards: boolean): Promise<Server> {
   const settings = {
     // An upload may take hours. It ends when it stalls.
     requestTimeout: 0,
@@ -103,7 +102,8 @@ async function newServer(key: string | undefined): Promise<Server> {
     noDelay: true,
     keepAlive: true,
     keepAliveInitialDelay: 30_000,
-    ...upgradingOnly(({ headers }) => headers.upgrade === forwardProtocol),
+    shouldUpgradeCallback: ({ headers }: IncomingMessage) =>
+      forwards && headers.upgrade === forwardProtocol,
   };
   if (key === undefined) return createServer(settings);
   const https = await import("node:https");

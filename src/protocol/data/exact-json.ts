@@ -1,5 +1,5 @@
 // Reads and writes JSON without rounding its numbers. JSON.parse turns 1234567890123456789 into
-// 1234567890123456800, and Node 20 does not show a reviver the digits.
+// 1234567890123456800, and a reviver, which sees the digits, overflows the stack on deep values and loses the order of keys.
 
 /** A number that is written with the digits it was read with. */
 export class JsonNumber {

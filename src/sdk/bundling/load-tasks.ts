@@ -1,4 +1,4 @@
-// Loads tasks from a file that this process cannot import directly, such as TypeScript under plain Node.
+// Loads tasks from a file that this process cannot import directly, such as TypeScript with an enum or a path alias.
 
 import { rmSync } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";

@@ -1,10 +1,9 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { defer } from "../deferred.ts";
 import { pollOnSeat } from "./seats.ts";
 
 test("long polls leave half of a slot's connections free, and give their seats back", async () => {
-  const answer = defer<boolean>();
+  const answer = Promise.withResolvers<boolean>();
   const seated = Array.from({ length: limits.slotConnectionsMax / 2 }, () =>
     pollOnSeat(async (mayWait) => (await answer.promise) && mayWait, undefined),
   );

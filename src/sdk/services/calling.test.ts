@@ -12,7 +12,6 @@ import { certificateFor, newKey, pinOf } from "../../lib/tls/certificate.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { GatewaysView } from "../../protocol/services/gateway-views.ts";
-import { defer } from "../deferred.ts";
 import { defineTask } from "../define-task.ts";
 import { Skein } from "../skein.ts";
 
@@ -239,7 +238,7 @@ describe("call", () => {
 
 describe("fetch", () => {
   test("streams both ways at once, and a cancel reaches the gateway", async () => {
-    const gone = defer<void>();
+    const gone = Promise.withResolvers<void>();
     const duplex = await gateway((request, response) => {
       response.on("close", gone.resolve).flushHeaders();
       request.on("data", (chunk) => response.write(chunk));
@@ -284,7 +283,7 @@ describe("fetch", () => {
   });
 
   test("a status that no Response can have is an error that names it, and is not asked for again", async () => {
-    const gone = defer<void>();
+    const gone = Promise.withResolvers<void>();
     const odd = await gateway((_, response) => {
       response.on("close", gone.resolve).writeHead(999).write("without end");
     });

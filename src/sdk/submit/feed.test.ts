@@ -1,6 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
 import { FakeMaster } from "../../client/fake-master.fixture.ts";
-import { defer } from "../deferred.ts";
 import { connect, defineCommand, type Task } from "../index.ts";
 
 const echo: Task<unknown, unknown> = defineCommand({ name: "echo", argv: ["cat"] });
@@ -17,7 +16,7 @@ async function connected() {
 
 it("a map sends the inputs before a pending promise at once, and keeps their order", async () => {
   const { skein, lines } = await connected();
-  const slow = defer<number>();
+  const slow = Promise.withResolvers<number>();
   const mapped = skein.map(echo, [0, slow.promise, Promise.resolve(2), 3]);
   await expect.poll(lines, patient).toEqual(["0"]);
   slow.resolve(1);
@@ -26,7 +25,7 @@ it("a map sends the inputs before a pending promise at once, and keeps their ord
 
 it("a rejected promise cancels the job without waiting for its turn", async () => {
   const { master, skein, lines } = await connected();
-  const last = defer<number>();
+  const last = Promise.withResolvers<number>();
   const mapped = skein.map(echo, [Promise.resolve(0), never, last.promise]);
   await expect.poll(lines, patient).toEqual(["0"]);
   last.reject(new Error("no such file"));

@@ -33,6 +33,8 @@ const triesMax = 5;
 const graceMsDefault = 10_000;
 const versionChars = 12;
 const loadHint = "Fix the module. Its top-level code runs in every slot.";
+const strippingHint =
+  "Node only strips types, so TypeScript such as an enum or a path alias needs tsx (npm install tsx).";
 
 export class AppLoader {
   readonly #place: AppPlace;
@@ -83,7 +85,10 @@ export class AppLoader {
     }
     const order = { file: files.entry };
     const variables = envFileReader(envFiles, this.#slots.log);
-    const launch = { dir, nodeFlags: nodeFlags(this.#place, files), variables, order };
+    const tsx = files.hasTypeScript
+      ? (findTsx(files.entry) ?? findTsx(join(dir, "package.json")))
+      : undefined;
+    const launch = { dir, nodeFlags: nodeFlags(this.#place, tsx), variables, order };
     const [described, { manifestOf, checkSize }] = await Promise.all([
       describeApp(launch, this.#slots, signal),
       // A worker without an app needs no schemas.
@@ -94,7 +99,7 @@ export class AppLoader {
       const where = files.problem ?? "";
       throw appFailed(
         `${file} could not be loaded: ${described.why}\n${where}`.trimEnd(),
-        loadHint,
+        files.hasTypeScript && tsx === undefined ? `${loadHint} ${strippingHint}` : loadHint,
       );
     }
     const { app, tasks } = manifestOf(files.entry, described.exports);
@@ -141,28 +146,10 @@ function hashOf(files: OwnFiles, { app, tasks }: Omit<Manifest, "version">): str
   return createHash("sha256").update(text).digest("hex").slice(0, versionChars);
 }
 
-function nodeFlags(place: AppPlace, files: OwnFiles): string[] {
-  return [
-    // This comes first, so that the user's imports may be TypeScript too.
-    ...(files.hasTypeScript ? typeScriptFlags(place, files.entry) : []),
-    ...place.imports.map((module) => `--import=${module}`),
-  ];
-}
-
-function typeScriptFlags({ file, dir, imports }: AppPlace, entry: string): string[] {
-  const tsx = findTsx(entry) ?? findTsx(join(dir, "package.json"));
-  if (tsx !== undefined) return [`--import=${pathToFileURL(tsx).href}`];
-  // Types that are only stripped must not contain an enum or a parameter property.
-  const own = ["--experimental-transform-types", "--experimental-strip-types"].find((flag) =>
-    process.allowedNodeEnvironmentFlags.has(flag),
-  );
-  if (own !== undefined) return [own, "--disable-warning=ExperimentalWarning"];
-  // One of the imports may be another loader.
-  if (imports.length > 0 || Reflect.get(process.features, "typescript")) return [];
-  throw appFailed(
-    `${file} uses TypeScript, which Node ${process.version} cannot load natively.`,
-    "Install tsx in the project (npm install tsx), or specify the compiled module.",
-  );
+function nodeFlags({ imports }: AppPlace, tsx: string | undefined): string[] {
+  // tsx comes first, so that the user's imports may be TypeScript too.
+  const loaders = tsx === undefined ? [] : [pathToFileURL(tsx).href];
+  return [...loaders, ...imports].map((module) => `--import=${module}`);
 }
 
 function findTsx(from: string): string | undefined {

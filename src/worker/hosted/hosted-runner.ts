@@ -148,6 +148,6 @@ export class HostedRunner {
     }
     this.#transports.leadTo(undefined);
     this.#stopServing();
-    runner.stopTracking(this.#stopRefusing);
+    runner.whenSettled(this.#stopRefusing);
   }
 }

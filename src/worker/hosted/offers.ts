@@ -8,7 +8,6 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { count } from "../../protocol/text.ts";
-import { defer } from "../../sdk/deferred.ts";
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import { checkName, describeTask } from "./describe-task.ts";
 import type { Offer } from "./thread-wire.ts";
@@ -23,7 +22,7 @@ type Changes = Map<string, Change>;
 class Batch {
   changes: Changes = new Map();
   /** It resolves to the error if the leader does not accept the batch. */
-  done = defer<Error | undefined>();
+  done = Promise.withResolvers<Error | undefined>();
 
   get handlers(): [string, Change][] {
     return [...this.changes].filter(([, { kind }]) => kind === "handler");
@@ -170,7 +169,7 @@ export class Offers {
   interrupt(error: Error): void {
     for (const batch of [this.#sent ?? [], this.#unsent].flat()) {
       batch.done.resolve(error);
-      batch.done = defer();
+      batch.done = Promise.withResolvers();
     }
   }
 

@@ -1,6 +1,5 @@
 // What a user knows about the jobs without asking Skein. The handlers report here, and the oracle reads it.
 
-import { defer } from "../../../src/sdk/deferred.ts";
 
 export class Outside {
   /** The ids of the jobs that were enqueued and have not ended. */
@@ -14,7 +13,7 @@ export class Outside {
   holderAdvancedAt = 0;
   readonly withSuspendedParent = new Set<string>();
   isProviderRepaired = false;
-  readonly #repaired = defer<void>();
+  readonly #repaired = Promise.withResolvers<void>();
 
   get providerRepaired(): Promise<void> {
     return this.#repaired.promise;

@@ -143,7 +143,6 @@ export class Site {
     for (const master of this.masters) master.kill();
     closeAllServers();
     await pause(100);
-    for (const host of this.hosts) host.dispose();
   }
 }
 

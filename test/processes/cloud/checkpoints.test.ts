@@ -20,7 +20,6 @@ import { isOutgrown } from "../../../src/master/storage/checkpoints/span.ts";
 import { moveJournal } from "../../../src/master/storage/moving/move-journal.ts";
 import { attachFolder } from "../../../src/master/wiring/checkpoint-wiring.ts";
 import { applyLimits } from "../../simulator/knobs.ts";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
@@ -338,7 +337,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     const bucket = new MemoryStore();
     const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
     const old = await cluster.startAndTrim();
-    const [held, released] = [defer<string>(), defer<undefined>()];
+    const [held, released] = [Promise.withResolvers<string>(), Promise.withResolvers<undefined>()];
     onTestFinished(() => released.resolve(undefined));
     bucket.before = (verb, key) => {
       if (verb !== "put" || key.includes("markers")) return undefined;

@@ -11,7 +11,6 @@ import { clientOf, findCluster } from "../../../src/cli/connection/connection.ts
 import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
 import { newFolder } from "../../../src/master/listening.fixture.ts";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
 import { cli } from "../process-cluster.ts";
 import { descendantsOf, describeProcess, hasEnded, isAlive, tryKill, until } from "../tools.ts";
@@ -106,7 +105,7 @@ describe.skipIf(!hasPostgres())("on empty folders (needs PostgreSQL)", () => {
     const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
     await (await cluster.startAndTrim()).stop();
     const [newest] = await cluster.rows();
-    const [held, released] = [defer<undefined>(), defer<undefined>()];
+    const [held, released] = [Promise.withResolvers<undefined>(), Promise.withResolvers<undefined>()];
     bucket.before = (_, key) => {
       if (key !== newest?.archive.key) return undefined;
       held.resolve(undefined);

@@ -14,7 +14,6 @@ import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import type { ObjectStore } from "../../../src/lib/objects/object-store.ts";
 import { version } from "../../../src/lib/version.ts";
 import { startMaster, type MasterOptions } from "../../../src/master/master.ts";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { connect } from "../../../src/sdk/index.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
 import { applyLimits } from "../../simulator/knobs.ts";
@@ -99,7 +98,7 @@ async function heldAt(step: string) {
   const journal = await openJournal(postgres.journalUrl({ schema }));
   onTestFinished(async () => journal[Symbol.asyncDispose]());
   const parts = partsStore(present(databaseOf(journal), "the database"));
-  const [reached, released] = [defer<undefined>(), defer<undefined>()];
+  const [reached, released] = [Promise.withResolvers<undefined>(), Promise.withResolvers<undefined>()];
   let isArmed = false;
   const around = async (verb: string, work: () => Promise<void>) => {
     for (const when of ["before", "after"]) {

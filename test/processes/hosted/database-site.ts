@@ -8,7 +8,6 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { onTestFailed, onTestFinished } from "vitest";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { descendantsOf, endProcess, hasEnded, tryKill, until } from "../tools.ts";
 
 const cli = fileURLToPath(new URL("../../../dist/cli/main.js", import.meta.url));
@@ -52,14 +51,14 @@ export class DatabaseSite {
     onTestFinished(() => processes().forEach(tryKill));
     const notes = { steps: [] as string[], values: [] as string[], problems: [] as string[] };
     onTestFailed(() => console.error(notes));
-    const answers: ReturnType<typeof defer<unknown>>[] = [];
+    const answers: PromiseWithResolvers<unknown>[] = [];
     child.on("message", (message: FromShop) => {
       if ("kind" in message) notes[message.kind].push(message.text);
       else if (message.error) answers[message.id]?.reject(new Error(message.error));
       else answers[message.id]?.resolve(message.value);
     });
     const call = (name: string, ...args: unknown[]) => {
-      const answer = defer<unknown>();
+      const answer = Promise.withResolvers<unknown>();
       child.send({ id: answers.push(answer) - 1, name, args });
       return answer.promise;
     };

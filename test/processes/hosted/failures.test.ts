@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { cp, rm } from "node:fs/promises";
 import type { Worker } from "node:worker_threads";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { defineTask, type TaskContext } from "../../../src/worker/hosted/index.ts";
 import { openRelay, Stage, untilAborted, watched } from "./stage.ts";
 
@@ -14,7 +13,7 @@ afterAll(() => stage[Symbol.asyncDispose]());
 
 /** Its first attempt waits for its abort. */
 function hangsOnce(name: string) {
-  const aborted = defer<unknown>();
+  const aborted = Promise.withResolvers<unknown>();
   let setups = 0;
   let isFirst = true;
   const run = async (_: unknown, { signal }: TaskContext<number>) => {
@@ -32,7 +31,7 @@ const kinds = ({ problem }: ReturnType<typeof watched>["seen"]) =>
 test("close lets jobs finish, hands flows over between steps, and restarts the rest uncharged", async () => {
   const app = await stage.newApp();
   const [old, next] = [watched(app), watched(app)];
-  const gate = defer<void>();
+  const gate = Promise.withResolvers<void>();
   const steps: string[] = [];
   for (const [{ worker }, name] of [
     [old, "old"],
@@ -137,7 +136,7 @@ test("after a partition the first recorded success counts, although both workers
   relay.target = own.url;
   const app = await own.newApp();
   const [cutOff, other] = [watched({ ...app, url: relay.url }), watched(app)];
-  const gate = defer<string>();
+  const gate = Promise.withResolvers<string>();
   await cutOff.worker.handle(defineTask({ name: "race", run: () => gate.promise })).start();
   const job = other.jobs.job("race", (await other.jobs.enqueue("race")).id);
   await expect.poll(() => cutOff.seen.started).toHaveLength(1);
@@ -176,7 +175,7 @@ test("after a backup is restored, the attempts abort and a new incarnation start
 
 test("a job that ends with an unread event causes a problem, and one that has read its event does not", async () => {
   const { worker, seen } = watched(await stage.newApp());
-  const sent = defer<void>();
+  const sent = Promise.withResolvers<void>();
   const run = async (_: unknown, ctx: TaskContext) => {
     await ctx.unrecorded(() => sent.promise);
     return ctx.waitFor("paid", { timeout: "10ms" });

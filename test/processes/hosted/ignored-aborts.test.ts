@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { defineTask, type TaskContext } from "../../../src/worker/hosted/index.ts";
 import { Stage, untilAborted, watched } from "./stage.ts";
 
@@ -14,7 +13,7 @@ test("attempts that ignore their abort keep their keys, free their places, and e
   const env = { SKEIN_URL: stage.url, SKEIN_TOKEN: stage.token };
   const skein = (args: string) => run(args, { env });
   const log: string[] = [];
-  const gate = defer<void>();
+  const gate = Promise.withResolvers<void>();
   const hang = async (name: string, ctx: TaskContext) => {
     log.push(`${name} ${ctx.attempt}`);
     if (ctx.attempt === 1) await gate.promise;
@@ -77,7 +76,7 @@ test("attempts that ignore their abort keep their keys, free their places, and e
 test("an aborted attempt starts no job unless it is reacting to its signal, and does not succeed without that job", async () => {
   await using stage = await Stage.start();
   const { worker, jobs, seen } = watched(await stage.newApp());
-  const timedOut = defer<void>();
+  const timedOut = Promise.withResolvers<void>();
   const notes: unknown[] = [];
   const policy = { timeouts: { run: "100ms" }, retry: { attempts: 1 } };
   worker.handle(defineTask({ name: "note", run: (text) => void notes.push(text) }));

@@ -5,7 +5,6 @@ import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { z } from "zod";
 import { limits } from "../../../src/protocol/limits.ts";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { connect, type StoredFile } from "../../../src/sdk/index.ts";
 import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Stage, untilAborted, watched } from "./stage.ts";
@@ -115,7 +114,7 @@ describe("a hosted worker", () => {
 
   test("lends the place of a parent to its child, and runs an undo", async () => {
     const { worker, jobs, seen } = watched(await stage.newApp());
-    const undone = defer<unknown>();
+    const undone = Promise.withResolvers<unknown>();
     const child = defineTask({ name: "book", queue: "trips", run: () => "room 7" });
     const trip = defineTask({
       name: "trip",
@@ -135,7 +134,7 @@ describe("a hosted worker", () => {
 
   test("retries an undo under its own policy until the outage is over", async () => {
     const { worker, jobs } = watched(await stage.newApp());
-    const refunded = defer<number>();
+    const refunded = Promise.withResolvers<number>();
     const deposit = defineTask({
       name: "deposit",
       run: (reason: string) => Promise.reject(new Error(reason)),
@@ -153,7 +152,7 @@ describe("a hosted worker", () => {
 
   test("gets the event of a hook as its input", async () => {
     const { worker, jobs } = watched(await stage.newApp());
-    const told = defer<unknown>();
+    const told = Promise.withResolvers<unknown>();
     worker.handle(defineTask({ name: "sell", run: () => Promise.reject(new Error("sold out")) }));
     await worker.handle(defineTask({ name: "alert", run: told.resolve })).start();
     await stage.admin.setHook("alert", { on: ["job.failed"], for: ["sell"], task: "alert" });
@@ -163,7 +162,7 @@ describe("a hosted worker", () => {
 
   test("keeps to its limits as they change, and serves tenants round-robin", async () => {
     const { worker, jobs, seen } = watched(await stage.newApp());
-    const gate = defer<void>();
+    const gate = Promise.withResolvers<void>();
     worker.handle(defineTask({ name: "index", queue: "search", run: () => gate.promise }));
     await worker.setConcurrency({ queue: "search" }, 0).start();
     const tenants = ["a", "a", "a", "a", "a", "b"];
@@ -220,7 +219,7 @@ describe("a hosted worker", () => {
 
   test("lets a reader follow the log of a running job", async () => {
     const { worker, jobs } = watched(await stage.newApp());
-    const gate = defer<void>();
+    const gate = Promise.withResolvers<void>();
     const talk = defineTask({
       name: "talk",
       run: async (_: unknown, { log }) => (
@@ -363,7 +362,7 @@ describe("a refusal", () => {
       .worker.handle(noop("owned"))
       .start();
     const { worker, jobs, seen } = watched(await stage.newApp());
-    const gate = defer<string>();
+    const gate = Promise.withResolvers<string>();
     await worker.start();
     worker.handle(noop("owned"));
     await expect.poll(() => seen.problem).toHaveLength(1);

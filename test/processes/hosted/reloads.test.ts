@@ -1,7 +1,6 @@
 // Several workers in one process, as after a hot reload. test/processes/local/hot-reload.test.ts has real dev servers.
 
 import { afterAll, expect, test } from "vitest";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Stage, untilAborted, watched } from "./stage.ts";
 
@@ -13,7 +12,7 @@ const reloading = async () => ({ ...(await stage.newApp()), reloadKey: "jobs" })
 test("an edit during a step repeats nothing, and running and suspended jobs continue on the new code", async () => {
   const options = await reloading();
   const charges: string[] = [];
-  const open = defer<void>();
+  const open = Promise.withResolvers<void>();
   const load = (edit: number) =>
     watched(options).worker.handle(
       defineTask({
@@ -61,7 +60,7 @@ test("after edits in quick succession, the first producer reaches the last task,
 
 test("a replaced worker keeps its running job until a close, whose grace period then applies", async () => {
   const options = await reloading();
-  const running = defer<AbortSignal>();
+  const running = Promise.withResolvers<AbortSignal>();
   const task = defineTask({
     name: "endless",
     run(_: unknown, { signal }) {
@@ -81,7 +80,7 @@ test("a replaced worker keeps its running job until a close, whose grace period 
 
 test("the jobs that wait behind a running one, and its retry, run the new code", async () => {
   const options = await reloading();
-  const [running, open] = [defer<void>(), defer<void>()];
+  const [running, open] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const load = (edit: number) =>
     watched(options)
       .worker.setConcurrency({ task: "queued" }, 1)

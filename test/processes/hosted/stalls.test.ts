@@ -4,7 +4,6 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
 import { Activity } from "../../../src/master/workers/activity.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
-import { defer } from "../../../src/sdk/deferred.ts";
 import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Stage, watched } from "./stage.ts";
 
@@ -22,7 +21,7 @@ test("a hung queue is reported everywhere, fails no probe, and is healthy again 
   );
   await using stage = await Stage.start();
   const { worker, jobs, seen } = watched(await stage.newApp());
-  const [repaired, alerted] = [defer<void>(), defer<unknown>()];
+  const [repaired, alerted] = [Promise.withResolvers<void>(), Promise.withResolvers<unknown>()];
   worker.setConcurrency({ queue: "default" }, 1);
   worker.handle(
     defineTask({ name: "call", run: (hangs: boolean) => (hangs ? repaired.promise : undefined) }),
@@ -64,7 +63,7 @@ test("a worker reports output and a step's timeout, and neither as an advance", 
   onTestFinished(() => signsOf.mockRestore());
   await using stage = await Stage.start();
   const { worker, jobs } = watched(await stage.newApp());
-  const repaired = defer<void>();
+  const repaired = Promise.withResolvers<void>();
   worker.handle(
     defineTask({
       name: "call",

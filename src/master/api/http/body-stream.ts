@@ -1,8 +1,7 @@
 // A streamed response body that handles back-pressure and readers that disconnect.
 //
 // - `write` resolves when more may be written, so nothing piles up beyond the socket's buffer.
-// - The response is never corked, because Node 22 and 24 lose corked data on `end`. Callers join their chunks
-//   before writing them.
+// - The response is never corked. Callers join their chunks before writing them.
 
 import type { ServerResponse } from "node:http";
 

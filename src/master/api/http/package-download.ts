@@ -41,7 +41,7 @@ export class PackageDownload {
     if (!this.#packed || this.#options.clock.now() >= this.#packAgainAt)
       this.#packed = this.#pack();
     void this.#packed.then((bytes) => {
-      // The reader may have left meanwhile. Newer versions of Node then throw in `pipeline`.
+      // The reader may have left meanwhile. `pipeline` would then throw.
       if (response.destroyed) return;
       response.setHeader("cache-control", "no-store");
       if (bytes) return send(bytes, method, response);

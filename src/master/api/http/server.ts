@@ -2,7 +2,7 @@
 
 import { createServer } from "node:http";
 import type { IncomingMessage, RequestListener, Server } from "node:http";
-import { offersWebSocket, upgradingOnly } from "../../../lib/port/upgrade-offers.ts";
+import { offersWebSocket } from "../../../lib/port/upgrade-offers.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { idleMs } from "../../../protocol/headers/own-headers.ts";
@@ -22,9 +22,10 @@ const keepAliveHint = `timeout=${idleMs / 1_000 + 1}`;
 export const closeMs = 2_000;
 
 export function createHttpServer(listener: RequestListener, upgrades = offersWebSocket): Server {
-  const server = createServer(
+  const server: Server = createServer(
     {
-      ...upgradingOnly(upgrades),
+      // Node would close an upgraded connection that nobody listens for.
+      shouldUpgradeCallback: (request) => server.listenerCount("upgrade") > 0 && upgrades(request),
       maxHeaderSize: headerBytesMax,
       headersTimeout: limits.silentConnectionMs,
       requestTimeout: requestMs,

@@ -21,7 +21,7 @@ const meant: Readonly<Record<string, string>> = {
   "AEST AEDT": "Australia/Sydney",
 };
 
-/** Only newer versions of Node accept an offset such as +02:00, and the next leader may run an older one. */
+/** Node also accepts an offset such as +02:00, but that would not follow daylight saving time. */
 export function checkZoneExists(name: string): void {
   if (name === "UTC" || /^[a-z]/i.test(zoneOf(name) ?? "")) return;
   const message = `Unknown time zone ${JSON.stringify(name)}.`;

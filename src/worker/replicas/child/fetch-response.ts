@@ -90,9 +90,7 @@ function correctFields(response: Response): Response {
   });
 }
 
-const [major = 0, minor = 0] = (process.versions["undici"] ?? "").split(".").map(Number);
-const readsZstd = major > 7 || (major === 7 && minor >= 11);
-const decodedCodings = new Set(["gzip", "x-gzip", "deflate", "br", ...(readsZstd ? ["zstd"] : [])]);
+const decodedCodings = new Set(["gzip", "x-gzip", "deflate", "br", "zstd"]);
 
 /** Only a response that was fetched has a URL. */
 function isDecoded({ url, body, headers }: AnyResponse): boolean {

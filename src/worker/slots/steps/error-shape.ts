@@ -237,7 +237,5 @@ export function withOpaqueClasses<T extends Ancestry>(shape: T): T {
 }
 
 export function setStack(error: object, value: string | undefined): void {
-  // Node 20 would format the old stack before it is redefined.
-  Reflect.deleteProperty(error, "stack");
   Object.defineProperty(error, "stack", { value, writable: true, configurable: true });
 }

@@ -74,8 +74,7 @@ function createLine(sequence: Sequence): () => PlaceInOrder {
   let last: PlaceInOrder["reached"] = Promise.resolve(undefined);
   return () => {
     const reached = last;
-    let leave: PlaceInOrder["leave"] = () => {};
-    const left = new Promise<Error | undefined>((resolve) => (leave = resolve));
+    const { promise: left, resolve: leave } = Promise.withResolvers<Error | undefined>();
     last = reached.then((blocker) => blocker ?? left);
     return { reached, leave, sequence };
   };
