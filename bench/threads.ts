@@ -3,7 +3,6 @@
  * worker takes at rest and at 100 jobs per second, beside the last release. It needs a build.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Closer } from "../src/lib/closer.ts";
 import { previousRelease } from "../test/released/releases.ts";
 import { heapsOf } from "./lib/heaps.ts";
 import { installPublished } from "./lib/release.ts";
@@ -32,7 +31,7 @@ await main();
 process.exit();
 
 async function main(): Promise<void> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const release = installPublished(open, previousRelease);
   const entries = [await openEntry(open, "Skein"), await openEntry(open, "Skein", { release })];
   await sleep(2 * restMs * scale);

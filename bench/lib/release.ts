@@ -2,7 +2,6 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
-import type { Closer } from "../../src/lib/closer.ts";
 import { installRelease, releases } from "../../test/released/releases.ts";
 import type { Installed, Release } from "../../test/released/releases.ts";
 
@@ -22,7 +21,7 @@ export function findRelease(release: Release): string {
   );
 }
 
-export function installPublished(open: Closer, release: Release): Installed {
+export function installPublished(open: AsyncDisposableStack, release: Release): Installed {
   const installed = installRelease(release);
   open.defer(() => installed[Symbol.dispose]());
   execFileSync("tar", ["xf", findRelease(release), "--strip-components=1", "-C", installed.folder]);

@@ -1,6 +1,5 @@
 /** What two idle masters ask of PostgreSQL. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Closer } from "../../src/lib/closer.ts";
 import { appendRelay } from "../../test/processes/cloud/append-relay.ts";
 import { Postgres } from "../../test/tools/postgres.ts";
 import type { Row } from "../lib/rows.ts";
@@ -9,7 +8,7 @@ import { startAppWorker } from "../systems/skein.ts";
 const monthSeconds = 30 * 86_400;
 
 export async function idleLoad(quick: boolean): Promise<Row[]> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const postgres = open.use(await Postgres.start({ settings: { log_statement: "all" } }));
   const relay = await appendRelay(postgres.port);
   open.defer(() => relay[Symbol.dispose]());

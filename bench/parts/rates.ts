@@ -1,5 +1,4 @@
 /** The rates of jobs and workflows at full speed, beside the peers. */
-import { Closer } from "../../src/lib/closer.ts";
 import { stepsEach } from "../lib/application.ts";
 import type { Row } from "../lib/rows.ts";
 import { compareRates } from "../systems/compare.ts";
@@ -57,7 +56,7 @@ async function measure(
   const rows: Row[] = [];
   for (const { what, jobs, ...shape } of shapes) {
     console.error(`${what} …`);
-    await using open = new Closer();
+    await using open = new AsyncDisposableStack();
     const load = { ...shape, ...(onPostgres && { database: await startDatabase(open) }) };
     const entrants = systems.map((system) => ({ name: system, system, load }));
     const plan = { ...plans[quick ? "quick" : "full"], ...(jobs && { jobs }) };

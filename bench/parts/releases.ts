@@ -1,6 +1,5 @@
 /** Measures this version in turns with every release that can run the load: small jobs, workflows, a large job and failover. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Closer } from "../../src/lib/closer.ts";
 import { releases, type Installed, type Release } from "../../test/released/releases.ts";
 import { stepsEach } from "../lib/application.ts";
 import { hostedReleases, installPublished } from "../lib/release.ts";
@@ -44,32 +43,32 @@ export async function failoversOfReleases(quick: boolean): Promise<Row[]> {
 }
 
 async function smallJobs(plan: Plan): Promise<Row> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const samples = await compareRates(hostedEntrants(open, { work: "plain", callers: 64 }), plan);
   return { what: "64 callers, fire-and-forget", unit: "/s", samples };
 }
 
 async function workflows(plan: Plan): Promise<Row> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const load: Load = { work: "steps", callers: 1, database: await startDatabase(open) };
   const samples = await compareRates(hostedEntrants(open, load), plan);
   return { what: `${stepsEach} steps, 1 at a time, on PostgreSQL`, unit: "/s", samples };
 }
 
-function hostedEntrants(open: Closer, load: Load): Entrant[] {
+function hostedEntrants(open: AsyncDisposableStack, load: Load): Entrant[] {
   return versionsOf(open, hostedReleases).map(([name, setup]) => {
     return { name, system: "Skein", load: { ...load, ...setup } };
   });
 }
 
 /** Returns this version, and then the releases from the newest to the oldest. */
-function versionsOf(open: Closer, compared: readonly Release[]): Version[] {
+function versionsOf(open: AsyncDisposableStack, compared: readonly Release[]): Version[] {
   const versionOf = (name: Release): Version => [name, { release: installPublished(open, name) }];
   return [["Skein", {}], ...compared.toReversed().map(versionOf)];
 }
 
 async function largeJob({ fewRounds, scale }: Plan): Promise<Row> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const tasks = 200_000 * scale;
   const turns: Record<string, () => Promise<number>> = {};
   for (const [name, { release }] of versionsOf(open, releases)) {
@@ -86,7 +85,7 @@ async function failovers(
   fault: "killed" | "frozen",
   engine: "SQLite" | "PostgreSQL",
 ): Promise<Row> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const journal = engine === "PostgreSQL" && { database: await startDatabase(open) };
   const signal = fault === "killed" ? "SIGKILL" : "SIGSTOP";
   const turns: Record<string, () => Promise<number>> = {};
@@ -99,7 +98,7 @@ async function failovers(
 }
 
 /** Returns a function that signals the leader, and returns the milliseconds until a new job has its result. */
-async function startFailovers(open: Closer, signal: NodeJS.Signals, setup: Setup) {
+async function startFailovers(open: AsyncDisposableStack, signal: NodeJS.Signals, setup: Setup) {
   const { cluster, address } = await startHosted(open, setup);
   const caller = await openSkeinCaller(address, setup);
   let [sent, startedAt] = [0, performance.now()];

@@ -1,5 +1,4 @@
 /** BullMQ's side: Redis or PostgreSQL, and one worker. It keeps finished jobs, as Skein does. */
-import type { Closer } from "../../src/lib/closer.ts";
 import * as app from "../lib/application.ts";
 import { backendOf, loadBullmq, type BullmqStore } from "../peers/bullmq-api.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
@@ -8,19 +7,22 @@ import type { Caller, Servers, Setup } from "./system.ts";
 
 const queueName = "jobs";
 
-export function startBullmqOnPostgres(open: Closer, setup: Setup): Promise<Servers> {
+export function startBullmqOnPostgres(open: AsyncDisposableStack, setup: Setup): Promise<Servers> {
   const { url, pid } = databaseOf(setup);
   const store = { connectionString: url, schema: newSchema(), migrate: true, max: app.poolSize };
   return startBullmq(open, setup, store, pid);
 }
 
-export async function startBullmqOnRedis(open: Closer, setup: Setup): Promise<Servers> {
+export async function startBullmqOnRedis(
+  open: AsyncDisposableStack,
+  setup: Setup,
+): Promise<Servers> {
   const { address, pid } = await startRedis(open);
   return startBullmq(open, setup, { ...address, maxRetriesPerRequest: null }, pid);
 }
 
 async function startBullmq(
-  open: Closer,
+  open: AsyncDisposableStack,
   setup: Setup,
   connection: BullmqStore,
   storePid: number,

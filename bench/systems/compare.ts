@@ -1,5 +1,4 @@
 /** Compares the rates of systems at full speed. */
-import { Closer } from "../../src/lib/closer.ts";
 import { stepsEach, warmJobs } from "../lib/application.ts";
 import type { Row } from "../lib/rows.ts";
 import { orderOf } from "../lib/turns.ts";
@@ -35,7 +34,7 @@ export async function compareRates(
   const { rounds, seconds, roundsPerLaunch = rounds } = plan;
   const jobs = plan.jobs && Math.ceil(plan.jobs * plan.scale);
   for (let round = 0; round < rounds;) {
-    await using open = new Closer();
+    await using open = new AsyncDisposableStack();
     const sides: { side: Side; rates: number[] }[] = [];
     for (const { system, load, rates } of all) {
       const side = await Side.open(open, system, load);

@@ -2,14 +2,13 @@
  * DBOS's side. Ordinary jobs go through a queue to one worker. Flows of steps run in the caller's process without a
  * queue, which is its fastest way.
  */
-import type { Closer } from "../../src/lib/closer.ts";
 import * as app from "../lib/application.ts";
 import { launchDbos, openDbosClient, workflowName, type DbosSettings } from "../peers/dbos-api.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
 import { databaseOf, newSchema, openCounter } from "./stores.ts";
 import type { Caller, Servers, Setup } from "./system.ts";
 
-export async function startDbos(open: Closer, setup: Setup): Promise<Servers> {
+export async function startDbos(open: AsyncDisposableStack, setup: Setup): Promise<Servers> {
   const { work, concurrency = 200 } = setup;
   const database = databaseOf(setup);
   const settings: DbosSettings = { url: database.url, schema: newSchema(), queue: "jobs" };

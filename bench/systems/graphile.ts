@@ -1,12 +1,11 @@
 /** graphile-worker's side: one worker with the tuned preset. It runs only plain jobs. */
-import type { Closer } from "../../src/lib/closer.ts";
 import * as app from "../lib/application.ts";
 import { openGraphileUtils, type GraphileSettings } from "../peers/graphile-api.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
 import { databaseOf, newSchema, openCounter } from "./stores.ts";
 import type { Caller, Servers, Setup } from "./system.ts";
 
-export async function startGraphile(open: Closer, setup: Setup): Promise<Servers> {
+export async function startGraphile(open: AsyncDisposableStack, setup: Setup): Promise<Servers> {
   const database = databaseOf(setup);
   const settings: GraphileSettings = { connectionString: database.url, schema: newSchema() };
   const worker = startWorkerProgram(open, setup);

@@ -1,12 +1,11 @@
 /** pg-boss's side: one worker that fetches and completes in batches, on the shared database. */
-import type { Closer } from "../../src/lib/closer.ts";
 import * as app from "../lib/application.ts";
 import { idOf, openBoss, queue, type BossSettings } from "../peers/pg-boss-api.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
 import { databaseOf, newSchema, openCounter } from "./stores.ts";
 import type { Caller, Servers, Setup } from "./system.ts";
 
-export async function startBoss(open: Closer, setup: Setup): Promise<Servers> {
+export async function startBoss(open: AsyncDisposableStack, setup: Setup): Promise<Servers> {
   const database = databaseOf(setup);
   const settings: BossSettings = { connectionString: database.url, schema: newSchema() };
   const worker = startWorkerProgram(open, setup);

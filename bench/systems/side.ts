@@ -4,7 +4,6 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Closer } from "../../src/lib/closer.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { startProgram, type Program } from "../lib/program.ts";
 import type { Arrived } from "./arrivals.ts";
@@ -60,7 +59,7 @@ export class Side {
     this.#load = load;
   }
 
-  static async open(open: Closer, system: SystemName, load: Load): Promise<Side> {
+  static async open(open: AsyncDisposableStack, system: SystemName, load: Load): Promise<Side> {
     const servers = await starters[system](open, load);
     const programs = Array.from({ length: load.programs ?? 1 }, () =>
       open.use(startProgram<CallerProgram>(callerProgram)),

@@ -1,7 +1,6 @@
 /** Skein's side: masters and one worker, with their default settings. */
 import type { ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
-import type { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import type { ProcessClusterOptions } from "../../test/processes/process-cluster.ts";
 import { builtApp, builtProgram } from "../lib/built-app.ts";
@@ -17,7 +16,7 @@ export interface SkeinServers extends Servers<Address> {
   lastSnapshot(): number;
 }
 
-export async function startHosted(open: Closer, setup: Setup): Promise<SkeinServers> {
+export async function startHosted(open: AsyncDisposableStack, setup: Setup): Promise<SkeinServers> {
   const { work, concurrency = 200, release, env } = setup;
   const servers = await startCluster(open, setup, { workers: 0 });
   const access = { url: servers.address.url, token: await servers.cluster.appToken("bench") };
@@ -27,7 +26,10 @@ export async function startHosted(open: Closer, setup: Setup): Promise<SkeinServ
   return { ...servers, pids: () => [...servers.pids(), host.pid] };
 }
 
-export async function startAppWorker(open: Closer, setup: Setup): Promise<SkeinServers> {
+export async function startAppWorker(
+  open: AsyncDisposableStack,
+  setup: Setup,
+): Promise<SkeinServers> {
   const workerArgs = ["--app", builtApp(new URL("./app.ts", import.meta.url))];
   // With one CPU, ordinary jobs share one slot, so their concurrency equals that of a peer's worker.
   const cpus = setup.work === "ordinary" ? 1 : 2;
@@ -36,7 +38,7 @@ export async function startAppWorker(open: Closer, setup: Setup): Promise<SkeinS
 }
 
 async function startCluster(
-  open: Closer,
+  open: AsyncDisposableStack,
   { work, release, database, masters = 1, env = {} }: Setup,
   workers: ProcessClusterOptions,
 ): Promise<SkeinServers> {

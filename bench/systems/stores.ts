@@ -4,14 +4,13 @@ import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import pg from "pg";
-import type { Closer } from "../../src/lib/closer.ts";
 import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { hasEnded, until } from "../../test/processes/tools.ts";
 import { Postgres } from "../../test/tools/postgres.ts";
 import { keepChild, makeTemporaryDirectory, stopChild } from "../lib/cleanup.ts";
 import type { Database, Setup } from "./system.ts";
 
-export async function startDatabase(open: Closer): Promise<Database> {
+export async function startDatabase(open: AsyncDisposableStack): Promise<Database> {
   const settings = { fsync: "on", synchronous_commit: "on", max_connections: "300" };
   const postgres = open.use(await Postgres.start({ settings }));
   return { url: postgres.tcpUrl(), pid: postgres.pid ?? 0 };
@@ -28,7 +27,7 @@ let schemas = 0;
 export const newSchema = (): string => `jobs_${++schemas}`;
 
 /** Returns a function that counts rows. Its argument is the text after `from`. */
-export async function openCounter(open: Closer, { url }: Database) {
+export async function openCounter(open: AsyncDisposableStack, { url }: Database) {
   const client = new pg.Client({ connectionString: url });
   await client.connect();
   open.defer(() => client.end());
@@ -37,7 +36,7 @@ export async function openCounter(open: Closer, { url }: Database) {
 }
 
 /** With `tls`, it accepts only TLS, and has a self-signed `certificate` for "localhost". */
-export async function startRedis(open: Closer, { tls = false } = {}) {
+export async function startRedis(open: AsyncDisposableStack, { tls = false } = {}) {
   const folder = makeTemporaryDirectory("redis");
   const [port = 0] = await freePorts(1);
   const address = { host: "127.0.0.1", port, password: randomUUID() };

@@ -38,7 +38,11 @@ test("an older Node gets one message, before any module is loaded", () => {
   const older = `Object.defineProperty(process.versions, "node", { value: "25.9.0" });
     Object.defineProperty(process, "version", { value: "v25.9.0" });
     delete process.getBuiltinModule;`;
-  const argv = ["--import", `data:text/javascript,${encodeURIComponent(older)}`, compiled("main.js")];
+  const argv = [
+    "--import",
+    `data:text/javascript,${encodeURIComponent(older)}`,
+    compiled("main.js"),
+  ];
   expect(spawnSync(process.execPath, [...argv, "doctor"], { encoding: "utf8" })).toMatchObject({
     status: 1,
     stdout: "",

@@ -7,7 +7,7 @@
 // 5. Follow the leader, or campaign if there is none. From here on, deciding/loop/loop.ts drives the master.
 // 6. When told to stop, hand over leadership, and close everything in reverse order.
 //
-// Every resource that a step opens is registered with one `Closer`, so a failed startup leaks nothing.
+// Every resource that a step opens is registered with one `AsyncDisposableStack`, so a failed startup leaks nothing.
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -19,7 +19,6 @@ import { bytesUnpacked } from "../core/footprint.ts";
 import { checkLevelCap, levelsWith, lowestLevelCap } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
-import { Closer } from "../lib/closer.ts";
 import { isPostgresUrl, readJournalUrl } from "../lib/journal-file.ts";
 import { ownProcess } from "../lib/own-process.ts";
 import { loopbackNames, planListening, type ListenOptions } from "../lib/port/listen-options.ts";
@@ -107,7 +106,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   if (options.clusterName !== undefined && !isOnPostgres) throw nameNeedsPostgres();
   const isNew = options.newKey ?? false;
   if (isNew && options.key === undefined) await renewSecrets(options);
-  await using opening = new Closer();
+  await using opening = new AsyncDisposableStack();
   const extra = opening.use(
     new ExtraPorts(plan, options.proxyPort, options.log, options.publicUrl),
   );
@@ -173,7 +172,7 @@ export async function leadUnserved<T>(
   options: MasterOptions,
   work: (master: Master) => Promise<T>,
 ): Promise<T> {
-  await using opening = new Closer();
+  await using opening = new AsyncDisposableStack();
   const { master, dir, stopped } = await loadFolder(options, opening);
   // This election must leave the cluster's own masters the choice of a cap.
   const level = master.loop.peek((state) => Math.max(state.featureLevel, lowestLevelCap));
@@ -195,13 +194,13 @@ export async function leadUnserved<T>(
 /** A master that has loaded its state, but is not serving or campaigning yet. */
 type Loaded = Awaited<ReturnType<typeof load>>;
 
-async function load(options: MasterOptions, opening: Closer) {
+async function load(options: MasterOptions, opening: AsyncDisposableStack) {
   // This precedes the first connection, whose failure it may explain.
   const url = options.journalUrl ?? readJournalUrl(options.dataDir) ?? "";
   for (const note of libpqWarnings(url, process.env))
     options.log.warn("journal engine warning", { note });
   const beforeRenewal = async (oldPin: string) => {
-    await using looking = new Closer();
+    await using looking = new AsyncDisposableStack();
     // Load the state, because only it lists the other masters. Do so without the new token, which must not be sent to
     // a master that still has the old key.
     await checkAllStopped(await loadFolder({ ...options, token: undefined }, looking), oldPin);
@@ -210,7 +209,7 @@ async function load(options: MasterOptions, opening: Closer) {
   return loadFolder(options, opening);
 }
 
-async function loadFolder(options: MasterOptions, opening: Closer) {
+async function loadFolder(options: MasterOptions, opening: AsyncDisposableStack) {
   const dir = await openFolder(options, opening);
   // Reading the key files also repairs the certificate, which this master needs to authenticate the others.
   if (!options.newKey) readKeyFiles(options.dataDir);
@@ -251,7 +250,7 @@ async function createMaster(
   dir: DataDir,
   stores: Stores,
   halt: (why: Error) => void,
-  opening: Closer,
+  opening: AsyncDisposableStack,
 ): Promise<Master> {
   const { log } = options;
   const { journal, archive, history, payloads, snapshots, downloads } = stores;
@@ -346,7 +345,7 @@ function publish(
     hasTls,
     onDeleted,
   }: Pick<OwnFolderOptions, "onDeleted"> & { readonly url: string; readonly hasTls: boolean },
-  opening: Closer,
+  opening: AsyncDisposableStack,
 ): void {
   const { archive, snapshots, log } = master;
   const write = () => {
@@ -371,7 +370,11 @@ function publish(
  * Watches for the masters that were abandoned when the journal was moved off etcd. They may have been partitioned
  * rather than dead, and one of them may still be a leader. This master halts if it finds one serving.
  */
-function watchFormer(options: MasterOptions, { master, dir, halt }: Loaded, opening: Closer): void {
+function watchFormer(
+  options: MasterOptions,
+  { master, dir, halt }: Loaded,
+  opening: AsyncDisposableStack,
+): void {
   const former = formerMasters(dir, master);
   if (former.length === 0) return;
   const watch = new AbortController();
@@ -419,7 +422,7 @@ async function renewSecrets(options: MasterOptions): Promise<void> {
       },
     );
   }
-  await using opening = new Closer();
+  await using opening = new AsyncDisposableStack();
   await replaceSecrets(await load(options, opening));
 }
 
@@ -436,9 +439,6 @@ function hasHostedWorkers({ loop, sessions }: Master): boolean {
 }
 
 function oneReason(): { readonly reason: Promise<string>; readonly say: (reason: string) => void } {
-  let say: (reason: string) => void = () => {};
-  const reason = new Promise<string>((resolve) => {
-    say = resolve;
-  });
-  return { reason, say: (text) => say(text) };
+  const { promise, resolve } = Promise.withResolvers<string>();
+  return { reason: promise, say: resolve };
 }

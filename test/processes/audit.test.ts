@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { fakeIo } from "../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../src/cli/program.ts";
-import { Closer } from "../../src/lib/closer.ts";
 import { silentLog as log } from "../../src/lib/log.ts";
 import { hashOfSecret } from "../../src/lib/tls/certificate.ts";
 import { version } from "../../src/lib/version.ts";
@@ -22,7 +21,7 @@ interface User {
 
 const dir = mkdtempSync(join(tmpdir(), "skein-audit-"));
 const dataDir = join(dir, "data");
-const closer = new Closer();
+const closer = new AsyncDisposableStack();
 const patience = { timeout: 60_000 };
 let admin: User;
 let ana: User;

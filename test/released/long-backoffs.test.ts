@@ -3,7 +3,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { Closer } from "../../src/lib/closer.ts";
 import { startUpgradeSite } from "./upgrade-site.ts";
 
 const patient = { timeout: 60_000 };
@@ -17,7 +16,7 @@ const payments = [
 ] as const;
 const wires = { caught: "wire", retried: "wire", undone: "reversibleWire" };
 
-const open = new Closer();
+const open = new AsyncDisposableStack();
 let site: Awaited<ReturnType<typeof startUpgradeSite>>;
 
 beforeAll(async () => {

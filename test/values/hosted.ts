@@ -3,7 +3,6 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Closer } from "../../src/lib/closer.ts";
 import { silentLog } from "../../src/lib/log.ts";
 import { startMaster } from "../../src/master/master.ts";
 import { connect, type Task } from "../../src/sdk/index.ts";
@@ -17,7 +16,7 @@ export async function startHosted(
   options: Partial<HostedWorkerOptions> = {},
   places = 100,
 ) {
-  await using opening = new Closer();
+  await using opening = new AsyncDisposableStack();
   const dataDir = await mkdtemp(join(tmpdir(), "skein-values-"));
   opening.defer(() => rm(dataDir, { recursive: true, force: true, maxRetries: 3 }));
   const { url, token } = opening.use(

@@ -3,7 +3,6 @@ import { randomUUID } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { Closer } from "../../../src/lib/closer.ts";
 import { previousRelease } from "../../../test/released/releases.ts";
 import { installPublished } from "../../lib/release.ts";
 import { figure, samplesOf, type Row } from "../../lib/rows.ts";
@@ -28,7 +27,7 @@ const copyLines = () => ({
 
 export async function shortCommands(quick: boolean): Promise<Row[]> {
   const [rounds, count] = quick ? [1, 10] : [5, 1_000];
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const shell = await startShell(open);
   const last = await startShell(open, installPublished(open, previousRelease).cli);
   const measure = async <Result>(

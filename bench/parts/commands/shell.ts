@@ -4,7 +4,6 @@ import { mkdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import type { Closer } from "../../../src/lib/closer.ts";
 import { cli as ownCli, ProcessCluster } from "../../../test/processes/process-cluster.ts";
 import { envOfCommand } from "../../systems/master-env.ts";
 
@@ -16,7 +15,7 @@ export interface Shell {
   run(line: string): Promise<{ stdout: string; stderr: string; seconds: number }>;
 }
 
-export async function startShell(open: Closer, cli = ownCli): Promise<Shell> {
+export async function startShell(open: AsyncDisposableStack, cli = ownCli): Promise<Shell> {
   const options = { workers: 1, cpus: cores, machines: true, cli: () => cli, env: envOfCommand };
   const cluster = open.use(await ProcessCluster.start(options));
   const dir = join(cluster.dir, "user");

@@ -5,7 +5,6 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Closer } from "../../../src/lib/closer.ts";
 import { previousRelease } from "../../../test/released/releases.ts";
 import { warmJobs } from "../../lib/application.ts";
 import { makeTemporaryDirectory } from "../../lib/cleanup.ts";
@@ -41,7 +40,7 @@ const figures = {
 
 export async function sqliteDay(quick: boolean): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "full"];
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const release = installPublished(open, previousRelease);
   const entries = [
     await openEntry(open, "Skein"),
@@ -58,7 +57,7 @@ export async function sqliteDay(quick: boolean): Promise<Row[]> {
 /** Each system gets its own server, whose costs count as its own. */
 export async function postgresDay(quick: boolean): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "full"];
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const entries: Entry[] = [];
   for (const system of ["Skein", "BullMQ", "pg-boss", "DBOS"] as const)
     entries.push(await openEntry(open, system, { database: await startDatabase(open) }));
@@ -67,7 +66,7 @@ export async function postgresDay(quick: boolean): Promise<Row[]> {
 }
 
 export async function openEntry(
-  open: Closer,
+  open: AsyncDisposableStack,
   system: SystemName,
   more: Pick<Setup, "release" | "database"> = {},
 ): Promise<Entry> {

@@ -4,7 +4,6 @@ import { copyFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { Closer } from "../../../src/lib/closer.ts";
 import { cli, ProcessCluster } from "../../../test/processes/process-cluster.ts";
 import type { Installed } from "../../../test/released/releases.ts";
 import { keepChild, makeTemporaryDirectory, stopChild } from "../../lib/cleanup.ts";
@@ -21,14 +20,17 @@ const cores = availableParallelism();
 
 export async function mapOfFunctions(quick: boolean): Promise<Row[]> {
   const [rounds, tasks] = quick ? [1, 100] : [5, 3_000];
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const [skein, dask] = [await startSkeinMap(open), startDask(open)];
   for (const map of [skein, dask]) await map(2 * tasks);
   const samples = await inTurns(rounds, { Skein: () => skein(tasks), Dask: () => dask(tasks) });
   return [{ what: `a map of functions, ${figure(tasks)} per round`, unit: "/s", samples }];
 }
 
-export async function startSkeinMap(open: Closer, release?: Installed): Promise<Mapper> {
+export async function startSkeinMap(
+  open: AsyncDisposableStack,
+  release?: Installed,
+): Promise<Mapper> {
   const options = { workers: cores, cli: () => release?.cli ?? cli, env: envOfCommand };
   const cluster = open.use(await ProcessCluster.start(options));
   // In the release's project, the program imports the release's SDK.
@@ -41,12 +43,17 @@ export async function startSkeinMap(open: Closer, release?: Installed): Promise<
   return startMapper(open, process.execPath, args, env);
 }
 
-function startDask(open: Closer): Mapper {
+function startDask(open: AsyncDisposableStack): Mapper {
   const args = [join(here, "dask-map.py"), String(cores), makeTemporaryDirectory("dask")];
   return startMapper(open, "python3", args);
 }
 
-function startMapper(open: Closer, program: string, args: string[], more = {}): Mapper {
+function startMapper(
+  open: AsyncDisposableStack,
+  program: string,
+  args: string[],
+  more = {},
+): Mapper {
   const env = { ...process.env, ...more };
   const child = spawn(program, args, { env, stdio: ["pipe", "pipe", "inherit"] });
   keepChild(child, "SIGTERM");

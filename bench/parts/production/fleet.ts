@@ -1,7 +1,6 @@
 /** One system as it runs in production: its own database, the instances of an application, and for Skein a master. */
 import { spawn } from "node:child_process";
 import { join } from "node:path";
-import type { Closer } from "../../../src/lib/closer.ts";
 import { runnableFile } from "../../../src/lib/thread.ts";
 import { cli, until } from "../../../test/processes/process-cluster.ts";
 import { Postgres } from "../../../test/tools/postgres.ts";
@@ -41,7 +40,11 @@ export interface Fleet {
 /** A peer that polls needs this long for the jobs of the warm-up. */
 const drainMsMax = 180_000;
 
-export async function openFleet(open: Closer, size: Size, system: "Skein" | Peer): Promise<Fleet> {
+export async function openFleet(
+  open: AsyncDisposableStack,
+  size: Size,
+  system: "Skein" | Peer,
+): Promise<Fleet> {
   const store = await (system === "BullMQ on Redis" ? openRedis(open) : openPostgres(open));
   if (system !== "Skein") {
     const file = runnableFile(new URL("../../peers/instance-program.ts", import.meta.url));
@@ -52,12 +55,12 @@ export async function openFleet(open: Closer, size: Size, system: "Skein" | Peer
   return { ...(await startInstances(open, size, { store, file })), master };
 }
 
-async function openRedis(open: Closer): Promise<Store> {
+async function openRedis(open: AsyncDisposableStack): Promise<Store> {
   const { address, pid, certificate } = await startRedis(open, { tls: true });
   return { url: `rediss://:${address.password}@localhost:${address.port}?ca=${certificate}`, pid };
 }
 
-async function openPostgres(open: Closer): Promise<Store> {
+async function openPostgres(open: AsyncDisposableStack): Promise<Store> {
   const settings = { max_connections: "500" };
   const postgres = open.use(await Postgres.start({ tls: true, settings }));
   const url = postgres.tcpUrl().replace("127.0.0.1", "localhost");
@@ -69,7 +72,7 @@ async function openPostgres(open: Closer): Promise<Store> {
   };
 }
 
-async function startMaster(open: Closer, store: Store) {
+async function startMaster(open: AsyncDisposableStack, store: Store) {
   const data = join(makeTemporaryDirectory("master"), "data");
   const place = ["--listen", "127.0.0.1", "--port", "0", "--data", data];
   const args = [cli, "master", "--database", ...place, "--json", "--log-level", "warn"];
@@ -86,7 +89,7 @@ async function startMaster(open: Closer, store: Store) {
 }
 
 async function startInstances(
-  open: Closer,
+  open: AsyncDisposableStack,
   { instances: count, backlog, backlogSeconds }: Size,
   { store, file, env }: { store: Store; file: string; env?: Record<string, string> },
 ): Promise<Fleet> {

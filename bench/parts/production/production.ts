@@ -1,5 +1,4 @@
 /** A production day: twelve quiet instances of an application on TLS, beside a backlog. */
-import { Closer } from "../../../src/lib/closer.ts";
 import { samplesOf, type Row } from "../../lib/rows.ts";
 import { openFleet, type Fleet } from "./fleet.ts";
 import { runDay } from "./schedule.ts";
@@ -29,7 +28,7 @@ const figures = [
 
 export async function productionDay(quick: boolean): Promise<Row[]> {
   const { size, day } = plans[quick ? "quick" : "full"];
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const fleets: Fleet[] = [];
   for (const system of systems) fleets.push(await openFleet(open, size, system));
   const results = await runDay(fleets, day);

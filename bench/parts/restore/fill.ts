@@ -1,5 +1,4 @@
 /** Fills a database with finished jobs, and kills its master when a new one has much to replay. */
-import { Closer } from "../../../src/lib/closer.ts";
 import type { Checkpoint } from "../../../src/master/storage/checkpoints/manifest.ts";
 import { spanBytesAfter } from "../../../src/master/storage/checkpoints/span.ts";
 import { until } from "../../../test/processes/tools.ts";
@@ -14,7 +13,7 @@ const loneJobsMin = 50_000;
  * the master during its next checkpoint. Returns the number of jobs.
  */
 export async function fillUntilDue(postgres: Postgres, jobsMin: number): Promise<number> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   open.defer(async () => {
     await postgres.query("alter table if exists skein.checkpoints drop constraint if exists held");
   });
@@ -36,7 +35,7 @@ export async function fillUntilDue(postgres: Postgres, jobsMin: number): Promise
 
 /** At full speed, the journal grows by more than a span while the leader creates a checkpoint. */
 export async function fillAtFullSpeed(postgres: Postgres, jobsMin: number): Promise<number> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const service = await startService(open, postgres);
   let sent = 0;
   while (sent < jobsMin) sent = await service.send(sent);

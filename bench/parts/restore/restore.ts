@@ -1,6 +1,5 @@
 /** Measures a new `skein master --database` on an empty disk, after its predecessor was killed. */
 import { join } from "node:path";
-import { Closer } from "../../../src/lib/closer.ts";
 import { until } from "../../../test/processes/tools.ts";
 import { Postgres } from "../../../test/tools/postgres.ts";
 import { makeTemporaryDirectory } from "../../lib/cleanup.ts";
@@ -45,7 +44,7 @@ async function saveFilled(fill: (to: Postgres) => Promise<number>) {
 }
 
 async function measureStart(saved: string, jobs: number) {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const postgres = open.use(await Postgres.load(saved));
   const service = await startService(open, postgres);
   await service.send(jobs, 1);

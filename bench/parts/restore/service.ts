@@ -6,7 +6,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createWorker, defineTask } from "skein/worker";
 import { createClient } from "../../../src/client/client.ts";
-import type { Closer } from "../../../src/lib/closer.ts";
 import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
 import { cli } from "../../../test/processes/process-cluster.ts";
 import { endProcess, hasEnded, until } from "../../../test/processes/tools.ts";
@@ -20,7 +19,7 @@ const bulkJobs = 2_000;
 export type Service = Awaited<ReturnType<typeof startService>>;
 
 /** Resolves once the worker is registered. `open` ends the master with SIGKILL. */
-export async function startService(open: Closer, postgres: Postgres) {
+export async function startService(open: AsyncDisposableStack, postgres: Postgres) {
   const dir = await mkdtemp(join(tmpdir(), "skein-restore-"));
   open.defer(() => rm(dir, { recursive: true, force: true }));
   const [port] = await freePorts(1);
@@ -45,7 +44,7 @@ export async function startService(open: Closer, postgres: Postgres) {
   return { readySeconds, seconds, peakMib, ...(await startApplication(open, url, token)) };
 }
 
-async function startApplication(open: Closer, url: string, token: string) {
+async function startApplication(open: AsyncDisposableStack, url: string, token: string) {
   const client = createClient({ masters: [url], token });
   const count = async (filter: string) => (await client.jobs({ filter, limit: 1 })).total ?? 0;
   let unfinished = 0;

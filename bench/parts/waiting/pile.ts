@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Skein } from "skein";
 import { createProducer } from "skein/producer";
-import type { Closer } from "../../../src/lib/closer.ts";
 import { until } from "../../../test/processes/tools.ts";
 import * as app from "../../lib/application.ts";
 import { parked } from "../../systems/app.ts";
@@ -41,7 +40,7 @@ export class Pile {
     this.#env = of.env;
   }
 
-  static async fill(open: Closer, contents: Contents): Promise<Pile> {
+  static async fill(open: AsyncDisposableStack, contents: Contents): Promise<Pile> {
     const env = probeEnv();
     const servers = await startAppWorker(open, { work: "steps", env });
     const { client } = open.use(await servers.cluster.connect());

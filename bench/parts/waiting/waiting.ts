@@ -1,5 +1,4 @@
 /** What very many waiting jobs cost a master. They are real jobs, so filling a cluster takes most of the time. */
-import { Closer } from "../../../src/lib/closer.ts";
 import { figure, type Row } from "../../lib/rows.ts";
 import { Pile, type Contents } from "./pile.ts";
 
@@ -9,7 +8,7 @@ const plans = { full: { rounds: 3, scale: 1 }, quick: { rounds: 1, scale: 0.002 
 export async function waitingJobs(quick: boolean): Promise<Row[]> {
   const { rounds, scale } = plans[quick ? "quick" : "full"];
   const measure = async (kind: Contents["kind"], jobs: number) => {
-    await using open = new Closer();
+    await using open = new AsyncDisposableStack();
     const pile = await Pile.fill(open, { kind, jobs });
     const memory = await pile.memory();
     const snapshots = await pile.snapshots(rounds);

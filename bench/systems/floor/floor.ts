@@ -9,7 +9,6 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { WebSocket } from "ws";
-import type { Closer } from "../../../src/lib/closer.ts";
 import { runnableFile } from "../../../src/lib/thread.ts";
 import * as app from "../../lib/application.ts";
 import { makeTemporaryDirectory } from "../../lib/cleanup.ts";
@@ -20,7 +19,7 @@ import type { FloorHost } from "./host-program.ts";
 import type { FloorMaster } from "./master-program.ts";
 import { parseFrame, type Job } from "./wire.ts";
 
-export async function startFloor(open: Closer, { env }: Setup): Promise<Servers> {
+export async function startFloor(open: AsyncDisposableStack, { env }: Setup): Promise<Servers> {
   // Bundled programs need no thread for tsx, which would count toward their memory.
   const fileOf = (path: string) => runnableFile(new URL(path, import.meta.url));
   const database = join(makeTemporaryDirectory("floor"), "journal.db");

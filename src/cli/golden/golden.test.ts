@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { Closer } from "../../lib/closer.ts";
 import { silentLog } from "../../lib/log.ts";
 import { startMaster } from "../../master/master.ts";
 import { Cli } from "../invocation/cli.ts";
@@ -46,7 +45,7 @@ function commandsIn(parent: Command, path: string): [string, Command][] {
   });
 }
 
-const closer = new Closer();
+const closer = new AsyncDisposableStack();
 afterAll(() => closer[Symbol.asyncDispose]());
 
 /** The fake cluster of world.fixture.ts, and an idle real one for commands that need more than the API. */

@@ -10,7 +10,7 @@ test("of several errors at an end the first is told, with its exit code", () => 
     syscall: "write",
     path: "/data/journal.db",
   });
-  const closing = new AggregateError([full, new Error("later")], "failed to close some resources");
+  const closing = new AggregateError([full, new Error("later")]);
   const thrown = Object.assign(new Error("while closing"), {
     error: new Error(),
     suppressed: closing,

@@ -2,7 +2,6 @@
 
 import type { Server } from "node:http";
 import { systemClock } from "../../lib/clock.ts";
-import type { Closer } from "../../lib/closer.ts";
 import { sessionPath } from "../../protocol/messages.ts";
 import { peerPath } from "../../protocol/routes.ts";
 import { linkPath } from "../../protocol/routes/link.ts";
@@ -26,7 +25,7 @@ export async function serve(
   master: Master,
   plan: ListenPlan,
   extra: ExtraPorts,
-  opening: Closer,
+  opening: AsyncDisposableStack,
 ): Promise<Listeners & { readonly unusedMs: () => number }> {
   const api = createApi(master, { hasOwnCertificate: plan.certificate !== undefined });
   let closePort = async () => {};

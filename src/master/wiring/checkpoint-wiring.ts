@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { olderCheckpoint } from "../../journal/postgres/checkpoints.ts";
 import { databaseOf, type Database } from "../../journal/postgres/database.ts";
 import { readMemos, writeMemo } from "../../journal/postgres/memos.ts";
-import type { Closer } from "../../lib/closer.ts";
 import { writeWhole } from "../../lib/files/whole-file.ts";
 import type { Log } from "../../lib/log.ts";
 import { onceEngineAnswers, type EngineWait } from "../deciding/recovery/engine-wait.ts";
@@ -91,7 +90,7 @@ export async function openKeepers(
     readonly isCache?: boolean | undefined;
     readonly snapshotEvery?: { bytes?: number; batches?: number } | undefined;
   },
-  opening: Closer,
+  opening: AsyncDisposableStack,
 ): Promise<Pick<Stores, "snapshots" | "checkpoints" | "downloads">> {
   const { snapshotEvery, signal, isCache = false } = options;
   const database = databaseOf(folder.journal);

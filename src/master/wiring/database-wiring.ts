@@ -8,7 +8,6 @@ import { logTable } from "../../journal/postgres/logs.ts";
 import { writeAddresses } from "../../journal/postgres/memos.ts";
 import { measureTables } from "../../journal/postgres/usage.ts";
 import { systemClock as clock } from "../../lib/clock.ts";
-import type { Closer } from "../../lib/closer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { AddressPublisher } from "../masters/address-publisher.ts";
 import { freshLeader } from "../masters/leading/known-leader.ts";
@@ -62,7 +61,7 @@ export function wireDatabase(wiring: Wiring): Master["database"] {
   return { room, logs };
 }
 
-export function publishAddresses(master: Master, closer: Closer): void {
+export function publishAddresses(master: Master, closer: AsyncDisposableStack): void {
   const { journal, loop, identity, settings, log } = master;
   const database = databaseOf(journal);
   if (!database) return;

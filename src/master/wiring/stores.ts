@@ -6,7 +6,6 @@ import { openJournal } from "../../journal/engines.ts";
 import { selectDatabaseId } from "../../journal/postgres/database-id.ts";
 import { databaseOf } from "../../journal/postgres/database.ts";
 import { partsStore } from "../../journal/postgres/parts.ts";
-import type { Closer } from "../../lib/closer.ts";
 import { openConservativeClock } from "../../lib/conservative-clock.ts";
 import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
 import type { Log } from "../../lib/log.ts";
@@ -64,7 +63,10 @@ export interface StoreOptions {
 export const defaultId = "m1";
 
 /** Locks this master's folder in the data directory, and finds the cluster's token. */
-export async function openFolder(options: StoreOptions, opening: Closer): Promise<DataDir> {
+export async function openFolder(
+  options: StoreOptions,
+  opening: AsyncDisposableStack,
+): Promise<DataDir> {
   const { dataDir, id = defaultId, token } = options;
   const onWait = (by: string) =>
     options.log.warn("waiting for the previous master in this directory to exit", { by });
@@ -91,7 +93,7 @@ export async function openFolder(options: StoreOptions, opening: Closer): Promis
 export async function openStores(
   options: StoreOptions,
   dir: DataDir,
-  opening: Closer,
+  opening: AsyncDisposableStack,
 ): Promise<Stores> {
   const { log } = options;
   const journalUrl = journalUrlOf(dir, options.journalUrl);

@@ -6,7 +6,6 @@
 // Many parts depend on each other, so no construction order could pass every dependency to a constructor. Instead,
 // dependencies are bound late: a port calls `parts()` to look up the other part each time it is invoked.
 
-import type { Closer } from "../../lib/closer.ts";
 import { AppPayloads } from "../access/app-payloads.ts";
 import { RefusalLog } from "../access/refusal-log.ts";
 import { Loop } from "../deciding/loop/loop.ts";
@@ -114,7 +113,7 @@ async function loadChecked(options: WiringOptions): ReturnType<WiringOptions["lo
 }
 
 /** Starts retention, and registers the parts with `closer`, which stops them in reverse order. */
-export function superviseParts(master: Master, closer: Closer): void {
+export function superviseParts(master: Master, closer: AsyncDisposableStack): void {
   closer.defer(() => master.repairFiles.idle());
   closer.defer(() => master.loop.stop());
   closer.defer(() => master.repair.stop());

@@ -1,6 +1,5 @@
 // What a user knows about the jobs without asking Skein. The handlers report here, and the oracle reads it.
 
-
 export class Outside {
   /** The ids of the jobs that were enqueued and have not ended. */
   readonly unfinished = new Set<string>();

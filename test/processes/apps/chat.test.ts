@@ -34,10 +34,11 @@ test("the chat compiles, and works through a retry, a failure, a reload, a stop 
     .toMatchObject({ code: 0, stdout: "" });
 
   // Under a test runner, the master would exit with the first server.
-  const { code, stdout, stderr } = await terminal.type(
-    "node --test-force-exit scenarios.js",
-    { VITEST: "", NODE_ENV: "development", npm_lifecycle_event: "" },
-  );
+  const { code, stdout, stderr } = await terminal.type("node --test-force-exit scenarios.js", {
+    VITEST: "",
+    NODE_ENV: "development",
+    npm_lifecycle_event: "",
+  });
   await terminal.type("skein master stop");
   expect(code, stdout + stderr).toBe(0);
   expect(stdout).toContain("pass 17");

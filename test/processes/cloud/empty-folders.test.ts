@@ -105,7 +105,10 @@ describe.skipIf(!hasPostgres())("on empty folders (needs PostgreSQL)", () => {
     const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
     await (await cluster.startAndTrim()).stop();
     const [newest] = await cluster.rows();
-    const [held, released] = [Promise.withResolvers<undefined>(), Promise.withResolvers<undefined>()];
+    const [held, released] = [
+      Promise.withResolvers<undefined>(),
+      Promise.withResolvers<undefined>(),
+    ];
     bucket.before = (_, key) => {
       if (key !== newest?.archive.key) return undefined;
       held.resolve(undefined);

@@ -9,14 +9,13 @@ import pg from "pg";
 import type { Skein } from "skein";
 import { createProducer, type SqlStatement } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { Closer } from "../../../src/lib/closer.ts";
 import { stepKey } from "../../../src/lib/step-key.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 import { writeOutboxApp } from "./outbox-app.ts";
 
-const open = new Closer();
+const open = new AsyncDisposableStack();
 // The schema's name is a keyword of SQL.
 const jobs = createProducer({ schema: "user" });
 let postgres: Postgres;

@@ -5,14 +5,13 @@ import pg from "pg";
 import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProducer } from "skein/producer";
-import { Closer } from "../../../src/lib/closer.ts";
 import { installRelease, previousRelease, storedFile } from "../../released/releases.ts";
 import { expectShopToContinue, startShopWorker } from "../../released/shop.ts";
 import { dumpEnv, expectDumpToContinue } from "../../released/stored-dumps.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 
-const open = new Closer();
+const open = new AsyncDisposableStack();
 let postgres: Postgres;
 let db: pg.Client;
 let oldProducer: typeof import("skein/producer");

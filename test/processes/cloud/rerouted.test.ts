@@ -3,7 +3,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Closer } from "../../../src/lib/closer.ts";
 import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
 import { hasPgBouncer, startPgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
@@ -13,7 +12,7 @@ import { Terminal } from "../../tools/terminal.ts";
 import { until } from "../tools.ts";
 
 async function openPlatform() {
-  const closer = new Closer();
+  const closer = new AsyncDisposableStack();
   onTestFinished(() => closer[Symbol.asyncDispose]());
   let routed: readonly { readonly port: number }[] = [];
   let turn = 0;

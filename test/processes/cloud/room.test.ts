@@ -7,7 +7,6 @@ import { connect } from "skein";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { examineBucket, examineDatabase } from "../../../src/cli/doctor/store-checks.ts";
 import { run } from "../../../src/cli/fakes.fixture.ts";
-import { Closer } from "../../../src/lib/closer.ts";
 import { silentLog as log } from "../../../src/lib/log.ts";
 import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import { freePorts } from "../../../src/lib/port/free-ports.fixture.ts";
@@ -25,7 +24,7 @@ let postgres: Postgres;
 
 /** A master and a worker on an empty disk, which is deleted when they stop. */
 async function machine(options: Partial<MasterOptions>) {
-  await using opening = new Closer();
+  await using opening = new AsyncDisposableStack();
   const dir = mkdtempSync(join(tmpdir(), "skein-room-"));
   opening.defer(() => rmSync(dir, { recursive: true, force: true }));
   const { url, token } = opening.use(await startMaster({ dataDir: dir, port: 0, log, ...options }));

@@ -98,7 +98,10 @@ async function heldAt(step: string) {
   const journal = await openJournal(postgres.journalUrl({ schema }));
   onTestFinished(async () => journal[Symbol.asyncDispose]());
   const parts = partsStore(present(databaseOf(journal), "the database"));
-  const [reached, released] = [Promise.withResolvers<undefined>(), Promise.withResolvers<undefined>()];
+  const [reached, released] = [
+    Promise.withResolvers<undefined>(),
+    Promise.withResolvers<undefined>(),
+  ];
   let isArmed = false;
   const around = async (verb: string, work: () => Promise<void>) => {
     for (const when of ["before", "after"]) {

@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createProducer } from "skein/producer";
 import { expect, test } from "vitest";
-import { Closer } from "../../../src/lib/closer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
 import { copyBuild } from "./copy-build.ts";
@@ -36,7 +35,7 @@ test.skipIf(!hasPostgres())("the same holds on PostgreSQL (needs PostgreSQL)", a
 });
 
 async function runWithoutCode(journal?: string): Promise<void> {
-  await using open = new Closer();
+  await using open = new AsyncDisposableStack();
   const project = mkdtempSync(join(tmpdir(), "skein-deleted-"));
   open.defer(() => rmSync(project, { recursive: true, force: true }));
   const cli = join(copyBuild(project), "dist/cli/main.js");

@@ -19,7 +19,6 @@ import { endEtcdJournal, endOfEtcdJournal, movedToSqlite } from "../../../journa
 import type { EtcdEnd } from "../../../journal/etcd/end.ts";
 import { beginSqliteJournal } from "../../../journal/sqlite/begin.ts";
 import { endOfSqliteJournal } from "../../../journal/sqlite/end.ts";
-import { Closer } from "../../../lib/closer.ts";
 import { renameDurably, syncFileSync, syncFolderSync } from "../../../lib/files/whole-file.ts";
 import { isPostgresUrl, journalFile, readJournalUrl, shownUrl } from "../../../lib/journal-file.ts";
 import type { Log } from "../../../lib/log.ts";
@@ -56,7 +55,7 @@ export interface MovedBack {
 export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
   const { dataDir, onStep } = options;
   const [path, draft] = [join(dataDir, "journal.db"), join(dataDir, "journal.next.db")];
-  await using locks = new Closer();
+  await using locks = new AsyncDisposableStack();
   const ids = existsSync(journalFile(dataDir)) ? await lockMasters(dataDir, locks) : [];
   const url = readJournalUrl(dataDir);
   if (url === undefined) return inSqliteAlready(dataDir, path);

@@ -12,7 +12,6 @@ import { decodeBatch } from "../../../journal/batch.ts";
 import { openJournal } from "../../../journal/engines.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { endOfSqliteJournal, endSqliteJournal } from "../../../journal/sqlite/end.ts";
-import { Closer } from "../../../lib/closer.ts";
 import { waitForFileLock } from "../../../lib/files/file-lock.ts";
 import { makePrivateDir } from "../../../lib/files/private-files.ts";
 import { engineName, journalFile, readJournalUrl, shownUrl } from "../../../lib/journal-file.ts";
@@ -45,7 +44,7 @@ export interface MovedJournal {
 export async function moveJournal(options: MoveOptions): Promise<MovedJournal> {
   const { dataDir, url, onStep } = options;
   checkNotLeft(dataDir);
-  await using locks = new Closer();
+  await using locks = new AsyncDisposableStack();
   const path = join(dataDir, "journal.db");
   const ids = readJournalUrl(dataDir) === undefined ? await lockMasters(dataDir, locks) : [];
   const ended = endOfSqliteJournal(path);
@@ -66,7 +65,10 @@ export async function moveJournal(options: MoveOptions): Promise<MovedJournal> {
 }
 
 /** Returns the ids of the directory's masters. A new directory gets the first master's folder. */
-export async function lockMasters(dataDir: string, locks: Closer): Promise<readonly string[]> {
+export async function lockMasters(
+  dataDir: string,
+  locks: AsyncDisposableStack,
+): Promise<readonly string[]> {
   const dir = mastersDir(dataDir);
   makePrivateDir(dir);
   const folders = readdirSync(dir, { withFileTypes: true }).filter((entry) => !entry.isFile());
