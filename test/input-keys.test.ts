@@ -109,6 +109,13 @@ describe("a named task", () => {
     ]);
   });
 
+  test("an override without a key keeps the key from the input", async () => {
+    const concurrency = { rate: "1/1s" };
+    expect(await enqueued(input, { concurrency })).toMatchObject(derived);
+    expect(jobs()[0]?.spec.concurrency).toMatchObject({ hold: true, rate: { count: 1 } });
+    expect((await submit([input], { concurrency: { hold: false } })).json).toMatchObject(derived);
+  });
+
   test("an explicit key wins and keeps the hold, and the other key is still derived", async () => {
     const concurrency = { key: "own", limit: 1 };
     expect(await enqueued({ team: "acme" }, { concurrency })).toMatchObject({

@@ -69,7 +69,10 @@ function actionOf(
 ): Action | undefined {
   if (request.kind === "setQueue") {
     const { name: on, paused } = request;
-    const toggles = paused !== null && paused !== (state.queues.get(on)?.paused ?? false);
+    const queue = state.queues.get(on);
+    const toggles = paused
+      ? !queue?.paused
+      : paused === false && (queue?.paused || queue?.retryPause);
     return { what: toggles ? (paused ? "pauseQueue" : "resumeQueue") : "setQueue", on };
   }
   if ("worker" in request) {
@@ -98,7 +101,7 @@ function actionOf(
 function settingsOf(state: State, request: Audited): string | null {
   if (request.kind === "setQueue") {
     const queue = state.queues.get(request.name);
-    return JSON.stringify([queue?.settings, queue?.paused, queue?.pausedReason]);
+    return JSON.stringify([queue?.settings, queue?.paused, queue?.pausedReason, queue?.retryPause]);
   }
   const worker = request.kind === "drain" ? state.workers.get(request.worker) : undefined;
   if (!worker) return null;

@@ -38,7 +38,7 @@ export interface Growth {
 // Measured on Node 20, which footprint.test.ts repeats.
 const bytesPerQueue = 1_500;
 const bytesPerClass = 1_000;
-const bytesPerConcurrencyKey = 500;
+const bytesPerConcurrencyKey = 700;
 const bytesPerMapEntry = 300;
 const bytesPerUserKey = 250;
 const bytesPerClient = 400;

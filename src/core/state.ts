@@ -17,7 +17,7 @@ import type { Schedule } from "./schedules/schedule.ts";
 import type { Family, JobFlow, Loan } from "./flows/flow.ts";
 import { createGangs, type Gang, type Gangs } from "./gangs/gang.ts";
 import type { JobSaves } from "./saves/entry.ts";
-import type { KeyPace, Pace } from "./rates/pace-state.ts";
+import type { KeyClaim, KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
@@ -159,7 +159,7 @@ export interface State {
   readonly predecessors: Map<string, Set<Job>>;
   /** Derived: the line of each ordered key, and by a holder's number that of its descendants (see settling/ordered-keys.ts). */
   readonly orderedKeys: Map<string | number, OrderedKey>;
-  /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
+  /** Derived: the unfinished jobs of each unique name, in all scopes (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */
   readonly definitions: Map<string, Definition>;
@@ -577,6 +577,8 @@ export interface Queue {
   tickets: Map<number, Tickets> | null;
   paused: boolean;
   pausedReason: string;
+  /** Derived: the pause that a job without a key has asked for (see rates/key-pauses.ts). */
+  retryPause: KeyPause | null;
   /** Amounts assigned now, in thousandths. An attempt in a shared slot counts with its part. */
   readonly used: Map<string, number>;
   assigned: number;
@@ -624,6 +626,8 @@ export interface KeyUse {
   jobs: number;
   /** The key's holder has started, so all active attempts run in its turn (F14). */
   isExclusive?: true;
+  /** From feature level 12 on. They determine `limit` (see rates/key-limits.ts). */
+  claims?: KeyClaim[];
 }
 
 export interface Worker {

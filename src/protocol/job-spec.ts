@@ -141,6 +141,13 @@ function withBackoffMax<Given extends z.output<z.ZodObject<typeof retryShape>>>(
   return { attempts, ...backoff, ...rest };
 }
 
+export const concurrencySchema = z.strictObject({
+  key: concurrencyKey,
+  limit: z.int().min(1).max(1_000_000),
+  rate: rateSchema.optional(),
+  hold: z.boolean().optional(),
+});
+
 const keySourceSchema = z.strictObject({
   from: z.string().min(1).max(100),
   prefix: z.string().min(1).max(100).optional(),
@@ -184,13 +191,7 @@ export const jobSpecSchema = z.strictObject({
   /** What happens when a task fails permanently. "ask" holds it for a manual retry. */
   onFailure: z.enum(failureModes).default("continue"),
   /** Limits the attempts of all jobs that use the same key. */
-  concurrency: z
-    .strictObject({
-      key: concurrencyKey,
-      limit: z.int().min(1).max(1_000_000),
-      rate: rateSchema.optional(),
-      hold: z.boolean().optional(),
-    })
+  concurrency: concurrencySchema
     .refine(({ hold, limit }) => !hold || limit === 1, "an ordered key must have a limit of 1")
     .nullable()
     .default(null),
@@ -218,9 +219,9 @@ export const jobSpecSchema = z.strictObject({
   group: removedField,
   /** Stores one copy of large results instead of two. */
   scratch: z.boolean().optional(),
-  /** A submitter's jobs with this name run one at a time. */
+  /** The jobs of one task with this name run one at a time. */
   unique: z.string().min(1).max(255).optional(),
-  /** With "task", the `unique` name of a named job belongs to its task instead of its submitter. */
+  /** Which jobs share the `unique` name. The default is "task". */
   uniqueScope: z.enum(uniqueScopes).optional(),
   /** What happens while an earlier job with the same `unique` name has not ended. */
   overlap: z.enum(overlaps).optional(),

@@ -4,7 +4,7 @@ import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.
 import { timingFields, type ScheduleTiming } from "../client/named/schedules.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
+import type { GivenSpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
@@ -18,7 +18,7 @@ export type ScheduleOptions = Omit<SubmitOptions, "key" | "after" | "overlap"> &
 
 interface Submit {
   /** A task by name has no code, and only the options that were given. */
-  readonly spec: JobSpecInput | (PolicySpec & { readonly task: string });
+  readonly spec: JobSpecInput | (GivenSpec & { readonly task: string });
   readonly options: SubmitOptions;
   readonly bundle: Payloads;
   readonly part: InputPart;

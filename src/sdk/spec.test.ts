@@ -124,13 +124,16 @@ describe("an option of the wrong shape, from a program without types,", () => {
   });
 });
 
-it("an override keeps `hold` and the rate of a definition with an ordered key, unless it has hold: false", () => {
-  const concurrency = { key: "a", hold: true, rate: "1/1s" };
+it("an override keeps the other fields of its definition, and cannot lift its limit or rate", () => {
+  const concurrency = { key: "a", hold: true, rate: "5/1s" };
   const task = defineTask({ name: "deposit", concurrency, run() {} });
   const withOwn = (own: SubmitOptions["concurrency"]) =>
     toSpec(task, { kind: "function", bundle: "b" }, { concurrency: own }).concurrency;
-  expect(withOwn({ key: "a", rate: "9/1s" })).toMatchObject({ hold: true, rate: { count: 9 } });
-  expect(withOwn({ key: "b", limit: 1 })).toMatchObject({ hold: true, rate: { count: 1 } });
-  expect(withOwn({ key: "a", limit: 5, hold: false })).toEqual({ key: "a", limit: 5 });
-  expect(() => withOwn({ key: "a", limit: 5 })).toThrow("defined with an ordered key");
+  const defined = { key: "a", limit: 1, rate: { count: 5, perMs: 1_000 }, hold: true };
+  expect(withOwn({ rate: "2/1s" })).toEqual({ ...defined, rate: { count: 2, perMs: 1_000 } });
+  expect(withOwn({ key: "b" })).toEqual({ ...defined, key: "b" });
+  expect(withOwn({ hold: false })).toEqual({ ...defined, hold: undefined });
+  expect(() => withOwn({ key: "a", rate: "9/1s" })).toThrow("higher rate");
+  for (const hold of [undefined, false])
+    expect(() => withOwn({ key: "a", limit: 5, hold })).toThrow("defined with an ordered key");
 });

@@ -21,7 +21,7 @@ import {
 } from "../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
-import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
+import type { GivenSpec } from "../protocol/policy/policy-spec.ts";
 import { checkFitsNamed } from "../protocol/policy/fits-named.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
 import { checkList } from "../protocol/data/plain-json.ts";
@@ -78,7 +78,7 @@ export function toSpec(
 export function toNamedSpec(
   task: string,
   submitted: SubmitOptions,
-): PolicySpec & { readonly task: string } {
+): GivenSpec & { readonly task: string } {
   refuseRemovedOptions(submitted);
   const options = withOlderNames(submitted);
   checkFitsNamed(options);

@@ -18,7 +18,7 @@ export function withCheckedKeys(task: AnyTask, invocation: Invocation): Invocati
   const { policy } = task;
   // `policySpec` checks the options, and `invokedTask` has checked the list.
   const options = (invocation.options ?? {}) as SubmitOptions;
-  if (!keysFromOf(policy) && orderedKeyFor(policy, options, null) === undefined) return invocation;
+  if (!keysFromOf(policy) && !policy.concurrency && !options.concurrency) return invocation;
   const { gang } = policySpec(policy, withOlderNames(options));
   const { isMany, input } = invocation;
   const inputs = isMany ? [...(input as Iterable<unknown>)] : [input];

@@ -62,5 +62,5 @@ test("as in a cluster, invokeAll gives a job with an ordered key only one input"
   await expect(run([1, 2])).rejects.toThrow("only one input");
   await expect(run([1], { concurrency: wide })).rejects.toThrow("defined with an ordered key");
   expect((await run([1])).result).toEqual([1]);
-  expect((await run([1, 2], { concurrency: { ...wide, hold: false } })).result).toEqual([1, 1]);
+  expect((await run([1, 2], { concurrency: { hold: false } })).result).toEqual([1, 1]);
 });

@@ -3,6 +3,7 @@
 
 import { afterAll, expect, test } from "vitest";
 import { z } from "zod";
+import { limits } from "../../src/protocol/limits.ts";
 import { Random } from "../simulator/random.ts";
 import { currentBuild, releasedBuild, type Build } from "./job-options/builds.ts";
 import { commandOf, routes, shownOptions } from "./job-options/routes.ts";
@@ -17,6 +18,27 @@ const released = await releasedBuild(installed.folder);
 const addedNames = Object.keys(currentBuild.enqueuedJobSchema.shape).filter(
   (name) => !(name in released.enqueuedJobSchema.shape),
 );
+
+/** The refusals that have changed since the release, as replacements in its outcomes. */
+const changedRefusals: readonly (readonly [string | RegExp, string])[] = [
+  [String.raw`\"submitter\" or \"task\"`, String.raw`\"submitter\" or \"task\" or \"app\"`],
+  ["one of submitter, task.", "one of submitter, task, app."],
+  [
+    /The concurrency key undefined has neither .*? in order\./,
+    String.raw`concurrency must be an object.","code":"invalid","hint":"For example: { key: \"api\", limit: 5 }.`,
+  ],
+  // The entries are decided at the release's feature level, and without masters to name.
+  [
+    /uniqueScope \\"task\\" is only for .*? instead\./,
+    String.raw`Master  runs , which cannot read uniqueScope \"task\".","code":"not_yet","hint":"Upgrade it. The leader stops waiting for a stopped master within ${limits.masterForgottenMs / 60_000} minutes.`,
+  ],
+];
+
+const updated = (outcome: string) =>
+  changedRefusals.reduce((text, [before, now]) => text.replace(before, now), outcome);
+
+/** The help of these flags describes defaults that have changed since the release. */
+const changedHelp = /^--unique(-scope)? /;
 
 function outcomeOf(run: () => unknown): string {
   try {
@@ -41,7 +63,7 @@ test.for(Object.entries(routes))(`${previousRelease} agrees on %s`, ([name, rout
   for (let seed = 0; seed < seeds; seed++) {
     const outcome = (build: Build) =>
       outcomeOf(() => route(build, new Random(`${name}/${seed}`), released));
-    const [expected, actual] = [outcome(released), outcome(currentBuild)];
+    const [expected, actual] = [updated(outcome(released)), outcome(currentBuild)];
     expect(actual, `seed ${seed}`).toBe(expected);
     if (!expected.includes('{"error":')) accepted++;
   }
@@ -57,15 +79,20 @@ test.for([false, true])(
       shownOptions(commandOf(build, manyTasks)).map((one) =>
         [one.flags, one.description, one.helpGroupHeading].join(" | "),
       );
-    expect(helpOf(currentBuild)).toEqual(expect.arrayContaining(helpOf(released)));
+    const kept = helpOf(released).filter((help) => !changedHelp.test(help));
+    expect(helpOf(currentBuild)).toEqual(expect.arrayContaining(kept));
   },
 );
 
 test(`the API describes each option of a schedule as ${previousRelease} did`, () => {
   const described = (build: Build) => z.toJSONSchema(build.scheduleSettingsSchema, { io: "input" });
   // breaks.ts lists the options that the release has deprecated.
-  const current = (_: string, value?: { deprecated?: true }) =>
-    value?.deprecated ? undefined : value;
+  // `uniqueScope` has gained a value, and the fields of `concurrency` have become optional.
+  const current = (name: string, value?: { deprecated?: true }) => {
+    const list = Array.isArray(value) && `${name}: ${value.join()}`;
+    if (list === "enum: submitter,task") return ["submitter", "task", "app"];
+    return value?.deprecated || list === "required: key,limit" ? undefined : value;
+  };
   const expected = JSON.parse(JSON.stringify(described(released), current));
   expect(described(currentBuild)).toMatchObject(expected);
 });

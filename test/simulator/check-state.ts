@@ -312,6 +312,8 @@ function checkKeys(state: State, counted: Counted): void {
     const own = counted.keys.get(key) ?? { active: 0, jobs: 0 };
     same(use.active, own.active, `key ${key} active`);
     same(use.jobs, own.jobs, `key ${key} jobs`);
+    const claimed = use.claims?.reduce((sum, { jobs }) => sum + jobs, 0) ?? own.jobs;
+    same(claimed, own.jobs, `key ${key} claims`);
     holds(use.active > 0 || use.jobs > 0, `key ${key} is kept for nothing`);
   }
   for (const [key, lines] of state.keyLines) {

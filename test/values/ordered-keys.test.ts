@@ -54,7 +54,7 @@ test("overrides, large inputs and children keep the order, and a cancelled holde
   await expect.poll(() => release, { timeout: 120_000 }).toBeDefined();
   await jobs.job("deaf", "deaf").cancel();
   // This job reaches the worker after the cancellation.
-  await run("put", "d", { concurrency: { ...wide, hold: false } });
+  await run("put", "d", { concurrency: { key: "other", hold: false } });
   release?.();
   await expect.poll(() => events, { timeout: 120_000 }).toEqual(["cancelled"]);
 });

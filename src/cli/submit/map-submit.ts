@@ -94,7 +94,7 @@ export function labelOf(
   return digest([process.cwd(), task.command.argv[0]]);
 }
 
-/** -j is a concurrency key that no other job has. A job has only one key, so with --rate it shares that one. */
+/** -j is a concurrency key that no other job has. A job has only one key, so it shares that of --rate or of its task. */
 function limitOf({ skein, task }: MapWork, { concurrency }: SubmitSettings, flags: SubmitFlags) {
   const { jobs: limit, key } = flags;
   const { SKEIN_JOB, SKEIN_TASK } = process.env;
@@ -102,7 +102,8 @@ function limitOf({ skein, task }: MapWork, { concurrency }: SubmitSettings, flag
   // A submit that is repeated, with --key or by a task's next attempt, must be the same again.
   const submit = key ?? (skein.client.hasPass ? `${SKEIN_JOB}/${SKEIN_TASK}` : randomUUID());
   const own = digest([submit, task.name, task.command?.argv]);
-  return { concurrency: { key: mapKey(own), ...concurrency, limit } };
+  const ofMap = task.policy.concurrency ? {} : { key: mapKey(own) };
+  return { concurrency: { ...ofMap, ...concurrency, limit } };
 }
 
 function digest(parts: readonly unknown[]): string {

@@ -1,6 +1,6 @@
 // What the state knows about apps: their versions, and the definition that each task's name stands for (U1).
 
-import type { AppCode, Timeouts } from "../../protocol/model.ts";
+import type { AppCode, Concurrency, Timeouts } from "../../protocol/model.ts";
 import { declaredVersion, type ManifestTask } from "../../protocol/model/apps.ts";
 
 export interface App {
@@ -50,9 +50,19 @@ export interface Definition {
   oldestLiveRank: number;
   /** Only a leader fills it in: ordered key → the earlier jobs that would have had it, oldest first (F17). */
   unkeyed?: Map<string, number[]>;
+  /** Only a leader fills it in (see former-keys.ts). */
+  formerPrefixes?: readonly FormerPrefix[];
+  /** By fixed concurrency key: what the deployed tasks of its app declare for it. */
+  readonly fixedKeys: ReadonlyMap<string, readonly Concurrency[]>;
   /** The same objects for all jobs without options, so that their kind is found at once. */
   readonly code: AppCode;
   readonly timeouts: Timeouts;
+}
+
+/** The prefix that a task's key from the input had in another version. */
+export interface FormerPrefix {
+  readonly task: string;
+  readonly prefix: string;
 }
 
 /** Says which versions of an app are kept, live and current. An app without versions is removed. */

@@ -8,8 +8,11 @@ export function lacksKey(spec: JobSettings, task: ManifestTask | undefined, app:
   const { keysFrom, concurrency } = spec;
   const [wanted, used] = [task?.keysFrom?.key, keysFrom?.key];
   if (!wanted) return false;
-  const lacksHold = task?.concurrency?.hold === true && !concurrency?.hold;
-  if (used) return lacksHold || used.from !== wanted.from || used.prefix !== wanted.prefix;
+  const isOrdered = task?.concurrency?.hold === true;
+  const lacksHold = isOrdered && !concurrency?.hold;
+  // Unless the key is ordered, later jobs keep to the former prefix (S18).
+  if (used)
+    return lacksHold || used.from !== wanted.from || (isOrdered && used.prefix !== wanted.prefix);
   // An explicit key wins, but only one that was given under a declaration can have turned off `hold` on purpose.
   return concurrency === null || (lacksHold && !keysFrom) || hasFixedKey(spec, app);
 }

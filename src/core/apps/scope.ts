@@ -6,6 +6,7 @@ import type { Manifest } from "../../protocol/model/apps.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { mayHaveValue } from "../packing/scanned.ts";
+import type { KeyClaim } from "../rates/pace-state.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 
@@ -86,7 +87,7 @@ function appsWithToken({ tokens }: State): Set<string> {
   return new Set([...tokens.values()].flatMap(({ scope }) => scope?.app ?? []));
 }
 
-/** The newest job with a concurrency key sets its limit and rate. An app must not change them for the jobs of others. */
+/** A job can change the limit and rate of its concurrency key. An app must not do that to the jobs of others. */
 export function checkKeyChange(state: State, { by, concurrency }: JobSpec): Refusal | undefined {
   const app = appOfOwner(by);
   const use = concurrency && state.concurrency.get(concurrency.key);
@@ -95,6 +96,8 @@ export function checkKeyChange(state: State, { by, concurrency }: JobSpec): Refu
   const before = state.keyPaces.get(key)?.rate;
   const keepsRate = !rate || (rate.count === before?.count && rate.perMs === before.perMs);
   if ((limit === use.limit && keepsRate) || !appsWithToken(state).has(app)) return undefined;
+  const isOwn = ({ task }: KeyClaim) => state.definitions.get(task)?.app.name === app;
+  if (use.claims?.every(isOwn)) return undefined;
   const mayHaveKey = mayHaveValue(key);
   for (const job of state.jobs.scan()) {
     if (job.ended !== "" || appOfJob(job.kind.spec) === app) continue;

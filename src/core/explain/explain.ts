@@ -339,7 +339,7 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
   if (queue.paused) {
     const why = queue.pausedReason === "" ? "" : `: ${queue.pausedReason}`;
     reasons.push(reason("queue", `Queue "${queue.name}" is paused${why}.`));
-  } else if (queueLimitRoom(queue) === 0) {
+  } else if (!queue.retryPause && queueLimitRoom(queue) === 0) {
     const { runningMax } = queue.settings;
     const stopping =
       queue.terminating > 0 ? ` (${queue.terminating} of them still being stopped)` : "";
@@ -350,7 +350,7 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
   const paused = keyPauseText(state, job, time, said.wall);
   if (paused !== undefined) reasons.push(reason("pause", paused));
   else if (concurrency !== null && keyLimitRoom(state, job) === 0) {
-    // The newest job of a key sets its limit.
+    // Another job may have set the limit.
     const { limit } = state.concurrency.get(concurrency.key) ?? concurrency;
     const text = `Key ${JSON.stringify(concurrency.key)} has reached its concurrency limit of ${plural(limit, "task")}.`;
     reasons.push(reason("concurrency", sharedKeyText(state, job) ?? text));

@@ -13,7 +13,7 @@ export function readyLimitOf(state: State, job: Job): ReadyLimit | undefined {
   const { concurrency } = job.spec;
   const queue = state.queues.get(job.spec.queue);
   if (!queue) return undefined;
-  if (queue.paused) return "queuePause";
+  if (queue.paused || queue.retryPause) return "queuePause";
   if (queueLimitRoom(queue) === 0) return "queueLimit";
   if (concurrency && state.keyPauses.has(concurrency.key)) return "keyPause";
   if (holderAheadOf(state, job)) return "heldKey";

@@ -1,9 +1,9 @@
-// Says that a task, or its concurrency key, waits because a service has asked for that.
+// Says that a task, its concurrency key or its queue waits because a service has asked for that.
 
 import { lasting, shortId } from "../../protocol/text.ts";
 import { attemptOf } from "../columns.ts";
 import { pauseOf } from "../rates/key-pauses.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, KeyPause, State } from "../state.ts";
 import type { Forecast } from "./forecast.ts";
 import { timeOfDay } from "./silence.ts";
 
@@ -24,7 +24,19 @@ export function keyPauseText(
   // A pause lasts about a day at most, so it needs no date.
   const untilWall = wall + Math.max(0, pause.until - time);
   const until = timeOfDay(Math.ceil(untilWall / 1_000) * 1_000);
-  return `Key ${JSON.stringify(job.spec.concurrency?.key)} is paused until ${until}, because job ${shortId(pause.by)} asked to be retried later.`;
+  const [what, name] = pausedFor(state, job);
+  return `${what === "key" ? "Key" : "Queue"} ${JSON.stringify(name)} is paused until ${until}, because ${pauseReason(pause)}.`;
+}
+
+export function pauseReason({ by }: KeyPause): string {
+  return `job ${shortId(by)} asked to be retried later`;
+}
+
+/** Names what `pauseOf` has found. */
+export function pausedFor(state: State, job: Job): readonly [what: "key" | "queue", name: string] {
+  const { concurrency, queue } = job.spec;
+  const isOfKey = concurrency && pauseOf(state, job) !== state.queues.get(queue)?.retryPause;
+  return isOfKey ? ["key", concurrency.key] : ["queue", queue];
 }
 
 /** The forecast by the end of the key's pause, unless the other one is later. */
@@ -33,6 +45,6 @@ export function pauseForecast(state: State, job: Job, time: number, other: Forec
   if (ms <= (other.ms ?? 0)) return other;
   return {
     ms,
-    text: `It will start in ${lasting(ms)} at the earliest, when its key's pause ends.`,
+    text: `It will start in ${lasting(ms)} at the earliest, when its ${pausedFor(state, job)[0]}'s pause ends.`,
   };
 }

@@ -1,16 +1,60 @@
-// Indexes the unfinished jobs that have a unique name (F10). A name belongs to a submitter or to a task.
+// Says which jobs share a unique name, and indexes the unfinished ones (F10).
 
+import type { JobSpec } from "../../protocol/model.ts";
 import { outboxName } from "../../protocol/model/cluster.ts";
-import type { Job, JobSettings, State } from "../state.ts";
+import { appOfJob } from "../apps/scope.ts";
 import { setMember } from "../lean.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { Job, JobSettings, State } from "../state.ts";
 
-/** Namesakes have the same key, but only `areNamesakes` decides. The replay of released journals depends on the key. */
-export function uniqueKeyOf({ by, task, unique, uniqueScope }: JobSettings): string {
-  return JSON.stringify([uniqueScope === "task" ? { task } : by, unique]);
+/** 0.11.0 knows only the scope "submitter", and "task" for named jobs. */
+const allScopesLevel = 12;
+
+/**
+ * Gives a new job's name to its task, unless it has a scope. That is recorded, because a stored job without a scope
+ * shares its name. The name of a schedule covers all of its runs, even if its task changes.
+ */
+export function withUniqueScope(state: State, spec: JobSpec): JobSpec {
+  const { unique, uniqueScope, scheduled } = spec;
+  if (unique === undefined || uniqueScope !== undefined || unique === scheduled?.name) return spec;
+  const scoped = Object.assign({}, spec, { uniqueScope: "task" } as const);
+  return checkUniqueScope(state, scoped) ? spec : scoped;
 }
 
+export function checkUniqueScope(
+  state: State,
+  { uniqueScope, code }: JobSettings,
+): Refusal | undefined {
+  if (uniqueScope === "app" && code.kind !== "app") {
+    return refuse("invalid", 'uniqueScope "app" is only for jobs that are enqueued by name.', {
+      hint: 'Use uniqueScope "submitter" to share the name with your other jobs.',
+    });
+  }
+  const isNew = uniqueScope === "app" || (uniqueScope === "task" && code.kind !== "app");
+  return isNew ? checkLevel(state, allScopesLevel, `uniqueScope "${uniqueScope}"`) : undefined;
+}
+
+/**
+ * Jobs of different tasks share a name only if neither keeps it to its task. Within one named task, any scope but that of
+ * the submitter covers all jobs, so a deploy that changes the scope respects the earlier ones.
+ */
 export function areNamesakes(a: JobSettings, b: JobSettings): boolean {
-  return uniqueKeyOf(a) === uniqueKeyOf(b) && !areOfSeparateApps(a, b);
+  if (a.unique === undefined || a.unique !== b.unique) return false;
+  const [app, otherApp] = [appOfJob(a), appOfJob(b)];
+  const areNamed = app !== undefined && otherApp !== undefined;
+  if (a.uniqueScope === "task" || b.uniqueScope === "task")
+    return a.task === b.task && (areNamed || (app === otherApp && a.by === b.by));
+  if (a.uniqueScope === "app" || b.uniqueScope === "app")
+    return areNamed && (app === otherApp || a.task === b.task);
+  return a.by === b.by && !areOfSeparateApps(a, b);
+}
+
+/** Equal for the jobs that have the same name in the same scope. The replay of released journals depends on it. */
+export function uniqueKeyOf(spec: JobSettings): string {
+  const { by, task, unique, uniqueScope } = spec;
+  if (uniqueScope === "app") return JSON.stringify([{ app: appOfJob(spec) }, unique]);
+  return JSON.stringify([uniqueScope === "task" ? { task } : by, unique]);
 }
 
 /**
@@ -31,15 +75,15 @@ export function stoppingNamesakesOf(state: State, spec: JobSettings): Job[] {
   return unfinishedNamesakesOf(state, spec).filter(({ stopping }) => stopping);
 }
 
-function unfinishedNamesakesOf(state: State, spec: JobSettings): Job[] {
-  const withKey = [...(state.unique.get(uniqueKeyOf(spec)) ?? [])];
-  return withKey.filter((job) => !areOfSeparateApps(spec, job.spec));
+export function unfinishedNamesakesOf(state: State, spec: JobSettings): Job[] {
+  const withName = [...(state.unique.get(spec.unique ?? "") ?? [])];
+  return withName.filter((job) => areNamesakes(spec, job.spec));
 }
 
 export function addUnique(state: State, job: Job): void {
-  setMember(state.unique, uniqueKeyOf(job.spec), job, true);
+  setMember(state.unique, job.spec.unique ?? "", job, true);
 }
 
 export function dropUnique(state: State, job: Job): void {
-  setMember(state.unique, uniqueKeyOf(job.spec), job, false);
+  setMember(state.unique, job.spec.unique ?? "", job, false);
 }

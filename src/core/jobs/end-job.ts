@@ -20,7 +20,7 @@ import { familyAbove } from "../flows/families.ts";
 import { childEnded } from "../flows/sleep.ts";
 import { dropUnique } from "../flows/unique.ts";
 import { removeJobFrom, withJob } from "../lean.ts";
-import { releaseKeyRate } from "../rates/rates.ts";
+import { dropKeyUse } from "../rates/key-limits.ts";
 import { gangEnded } from "../gangs/life.ts";
 import { noteRunEnded } from "../schedules/runs.ts";
 import type { Job, State } from "../state.ts";
@@ -76,7 +76,10 @@ export function endJobIfDone(
   if (job.spec.undoOf) undoEnded(state, job, job.spec.undoOf.task);
   if (job.gang) gangEnded(state, job, effects);
   noteSettling(state, job);
-  if (job.spec.concurrency) dropKey(state, job, job.spec.concurrency);
+  if (job.spec.concurrency) {
+    dropKeyUse(state, job.spec, job.spec.concurrency);
+    dropKeyIfUnused(state, job);
+  }
   if (job.spec.scheduled) noteRunEnded(state, job, effects, lastOutcomes);
   if (firesHooks && state.hooks.size > 0) noteJobForHooks(state, job, job.ended);
   if (job.spec.childOf) childEnded(state, job, effects);
@@ -107,15 +110,6 @@ function undoEnded(state: State, undo: Job, task: number): void {
   if (!original) return;
   if (undo.ended === "succeeded") forgetUndo(state, original, task);
   else setUndo(state, original, task, { kind: "failed", job: undo.number });
-}
-
-function dropKey(state: State, job: Job, { key, rate }: NonNullable<Job["spec"]["concurrency"]>) {
-  const use = present(state.concurrency.get(key), "concurrency key");
-  sumKey(state, key, use, -1);
-  use.jobs--;
-  sumKey(state, key, use, 1);
-  if (rate) releaseKeyRate(state, key);
-  dropKeyIfUnused(state, job);
 }
 
 /** Called when an attempt that outlived its task is over: the job and its key may now be removable. */

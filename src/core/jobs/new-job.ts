@@ -9,10 +9,8 @@ import { addUnique } from "../flows/unique.ts";
 import { createGang } from "../gangs/gang.ts";
 import { broken, jobNumbered, present } from "../invariants.ts";
 import { noDeaths, noJobs, noNumbers, setOf, withJob } from "../lean.ts";
-import { keyChanged } from "../open-jobs.ts";
-import { holdKeyRate } from "../rates/rates.ts";
+import { addKeyUse } from "../rates/key-limits.ts";
 import type { Job, JobSettings, State } from "../state.ts";
-import { sumKey } from "../sums.ts";
 import { beginDelay } from "../wall-waits.ts";
 import { addDependent, noteRetirable, noteSettling } from "./end-job.ts";
 import { rememberKey } from "./keys.ts";
@@ -80,7 +78,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: SplitSpec, ef
   if (spec.parentRank !== undefined) pin(state, job, spec.parentRank);
   if (spec.undoOf) takeOverUndo(state, job, spec.undoOf);
   if (spec.unique !== undefined) addUnique(state, job);
-  if (spec.concurrency !== null) addKeyUse(state, spec.concurrency);
+  if (spec.concurrency !== null) addKeyUse(state, spec, spec.concurrency);
   useBundle(state, job);
   if (entry.key !== null) rememberKey(state, entry.key, job.number);
   if (job.wakeTime > state.time) beginDelay(state, job);
@@ -175,17 +173,4 @@ export function pairUp(state: State, job: Job): void {
     const other = state.jobs.get(upstream);
     if (other) other.paired = withJob(other.paired, job.number);
   }
-}
-
-function addKeyUse(state: State, concurrency: NonNullable<JobSettings["concurrency"]>) {
-  const { key, limit, rate } = concurrency;
-  const known = state.concurrency.get(key);
-  const use = known ?? { limit, active: 0, jobs: 0 };
-  if (known) sumKey(state, key, use, -1);
-  else state.concurrency.set(key, use);
-  use.jobs++;
-  use.limit = limit;
-  sumKey(state, key, use, 1);
-  if (known) keyChanged(state, key);
-  if (rate) holdKeyRate(state, key, rate);
 }

@@ -11,7 +11,8 @@ import { stopJob } from "./stop.ts";
 import { checkJob, createJob, type EarlierRuns, type SubmitRequest } from "./create.ts";
 import { present } from "../invariants.ts";
 import { checkDelayMax, debounced, isOverdue } from "../flows/debounce.ts";
-import { namesakesOf } from "../flows/unique.ts";
+import { checkUniqueScope, namesakesOf, withUniqueScope } from "../flows/unique.ts";
+import { withFormerKey } from "../apps/former-keys.ts";
 import type { Actor } from "../audit.ts";
 import { isOfApp } from "../flows/families.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
@@ -181,7 +182,7 @@ function createChild(turn: Turn, request: SubmitRequest, job: Job, birth: Birth)
   const { task, attempt, body } = parent;
   const keyed = withInputKeys(request.spec, request.parts, request.open);
   if (!keyed.ok) return keyed;
-  const spec = childSpec(state, keyed.spec, job, parent);
+  const spec = childSpec(state, withFormerKey(state, keyed.spec), job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent, spec);
   if (spec.concurrency?.hold) unfollowForChild(turn, spec);
@@ -194,7 +195,7 @@ function createChild(turn: Turn, request: SubmitRequest, job: Job, birth: Birth)
   }
   const refusal = unfit ?? checkJob(turn, asChild);
   if (refusal) return refusal;
-  const child = createJob(turn, asChild, follows);
+  const child = createJob(turn, asChild, follows && [follows]);
   emit(turn, { kind: "childAdded", v: 1, job: job.number, task, attempt, child, body, inParts });
   return { ok: true, job: child, isNew: true };
 }
@@ -219,10 +220,11 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent, { firstRun }:
 function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   const keyed = withInputKeys(given.spec, given.parts, given.open);
   if (!keyed.ok) return keyed;
-  const spec = keyed.spec.childOf ? withoutParent(keyed.spec) : keyed.spec;
+  const { state } = turn;
+  const alone = keyed.spec.childOf ? withoutParent(keyed.spec) : keyed.spec;
+  const spec = withUniqueScope(state, withFormerKey(state, alone));
   const request = spec === given.spec ? given : { ...given, spec };
-  const misused =
-    checkDelayMax(spec) ?? (spec.uniqueScope === "task" && checkTaskScope(turn.state, request));
+  const misused = checkDelayMax(spec) ?? (spec.uniqueScope && checkUniqueScope(state, spec));
   if (misused) return misused;
   if (spec.unique !== undefined) return submitUnique(turn, request);
   return checkJob(turn, request) ?? { ok: true, job: createJob(turn, request), isNew: true };
@@ -239,39 +241,42 @@ function submitUnique(turn: Turn, request: SubmitRequest): Submitted {
   }
   const refusal = checkJob(turn, request);
   if (refusal) return refusal;
-  const follows = spec.overlap === "replace" ? undefined : toFollow(turn, earlier);
-  for (const other of earlier) {
-    if (other === follows || !needsSuccessOf(spec, other)) continue;
+  const follows = spec.overlap === "replace" ? [] : toFollow(turn, earlier);
+  const replaced = earlier.filter((other) => !follows.includes(other));
+  for (const other of replaced) {
+    const forbidden = checkMayReplace(turn.state, request, other);
+    if (forbidden) return forbidden;
+    if (!needsSuccessOf(spec, other)) continue;
     const message = `This job would replace job ${other.id}, which it depends on, so neither would run.`;
     return refuse("conflict", message, { hint: "Give the two jobs different unique names." });
   }
-  for (const other of earlier) if (other !== follows) stopJob(turn, other.number, "replaced", id);
-  const bounded = debounced(turn, spec, newest === follows ? undefined : newest);
+  for (const other of replaced) stopJob(turn, other.number, "replaced", id);
+  const bounded = debounced(turn, spec, newest === replaced.at(-1) ? newest : undefined);
   const created = bounded === spec ? request : { ...request, spec: bounded };
   return { ok: true, job: createJob(turn, created, follows), isNew: true };
 }
 
-/** An overdue job behind a running one can still be replaced, because its replacement starts just as soon. */
-function toFollow(turn: Turn, earlier: readonly Job[]): Job | undefined {
+/**
+ * Several jobs may have begun, if their scopes differ. An overdue job behind a running one can still be replaced, because
+ * its replacement starts just as soon.
+ */
+function toFollow(turn: Turn, earlier: readonly Job[]): Job[] {
   const [oldest] = earlier;
-  return oldest && (earlier.find(hasBegun) ?? (isOverdue(turn, oldest) ? oldest : undefined));
+  const begun = earlier.filter(hasBegun);
+  return oldest && begun.length === 0 && isOverdue(turn, oldest) ? [oldest] : begun;
 }
 
-/** Such a job can replace those of other submitters, so its sender must be allowed to cancel them (U6). */
-function checkTaskScope(
+/** The pass of a job outside any app may not cancel the jobs of other submitters, nor by replacing them (U6). */
+function checkMayReplace(
   state: State,
   { spec, parent, actor }: SubmitRequest & { readonly actor?: Actor | undefined },
+  other: Job,
 ): Refusal | undefined {
-  if (spec.code.kind !== "app") {
-    return refuse("invalid", 'uniqueScope "task" is only for jobs that are enqueued by name.', {
-      hint: "Include the task's name in the unique name instead.",
-    });
-  }
   const sender = state.jobs.get((parent ?? actor?.pass)?.job ?? 0);
-  if (!sender || isOfApp(state, sender)) return undefined;
-  const message = `Only the pass of an app's task can use uniqueScope "task", because it affects the jobs of other submitters.`;
+  if (other.spec.by === spec.by || !sender || isOfApp(state, sender)) return undefined;
+  const message = `This job would replace job ${other.id} of another submitter, which only the pass of an app's task may do.`;
   return refuse("forbidden", message, {
-    hint: "Use a token from `skein token create NAME --role producer`.",
+    hint: 'Use a token from `skein token create NAME --role producer`, or uniqueScope "submitter".',
   });
 }
 

@@ -21,7 +21,8 @@ import { emit, type Turn } from "../turn.ts";
 import { levelRaise } from "./feature-level.ts";
 import { carryHoldersOver } from "../data/holders.ts";
 import { slotsMaxOf } from "../workers/register.ts";
-import { forgetsOnceTasks } from "./old-rules.ts";
+import { claimStoredKeys } from "../rates/key-limits.ts";
+import { forgetsOnceTasks, keepsStrictestLimit } from "./old-rules.ts";
 
 type LeadingEntry =
   | Elected
@@ -44,6 +45,8 @@ export function applyLeading(state: State, entry: LeadingEntry, effects: Effect[
       return applyResigned(state, entry, effects);
     case "featureLevel":
       carryHoldersOver(state, entry.level);
+      if (!keepsStrictestLimit(state) && keepsStrictestLimit({ featureLevel: entry.level }))
+        claimStoredKeys(state);
       state.featureLevel = entry.level;
       if (forgetsOnceTasks(state)) state.oldOnceTasks.clear();
       for (const worker of state.workers.values()) worker.slotsMax = slotsMaxOf(state, worker.info);

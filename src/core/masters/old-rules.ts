@@ -118,3 +118,9 @@ export const holdsBackAfterLoss = from(11);
 
 /** The state no longer lists the tasks that use `once`. */
 export const forgetsOnceTasks = from(12);
+
+/** A job can be the predecessor of one whose unique name has another scope. */
+export const joinsUniqueScopes = from(12);
+
+/** The strictest limit and rate among the tasks of a concurrency key hold. Before, its newest job set them. */
+export const keepsStrictestLimit = from(12);

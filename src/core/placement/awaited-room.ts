@@ -46,7 +46,8 @@ function isKeyAwaited(state: State, job: Job): boolean {
 
 function isLimitAwaited(state: State, job: Job): boolean {
   const queue = state.queues.get(job.spec.queue);
-  if (!queue || queue.settings.runningMax === 0 || queue.paused || queue.pace?.waits) return false;
+  if (!queue || queue.settings.runningMax === 0) return false;
+  if (queue.paused || queue.retryPause || queue.pace?.waits) return false;
   for (const { open } of state.classesOf.get(queue) ?? []) if (open.size > 0) return true;
   return false;
 }

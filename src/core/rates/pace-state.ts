@@ -1,4 +1,4 @@
-// What the state remembers of a rate: the moment from which the next start is free.
+// What the state remembers of a rate, which is the moment from which the next start is free, and of a key's limits.
 
 import type { Rate } from "../../protocol/model.ts";
 
@@ -14,6 +14,19 @@ export interface Pace {
 export interface KeyPace extends Pace {
   /** The unfinished jobs that name a rate for the key. */
   jobs: number;
+}
+
+/** What one task asks of a concurrency key. */
+export interface KeyClaim {
+  readonly task: string;
+  /** Its unfinished jobs with the key. */
+  jobs: number;
+  readonly limit: number;
+  rate?: Rate;
+  /** The key or template of the definition that declares this key. The claim follows it for as long as that stays. */
+  declaredKey?: string;
+  /** The newest job has asked for less than that definition allowed. */
+  isLowered?: true;
 }
 
 /** A pace in a snapshot or a digest. A queue has no `jobs`. */

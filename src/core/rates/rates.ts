@@ -1,7 +1,7 @@
 // Keeps the rates of queues and concurrency keys (S7). Only starts move a rate's moment, so every master has it.
 //
 // - While `waits` is set, placement treats the queue or key as full, and a timer is due at the next start.
-// - The newest job that names a rate for a key sets it. It holds for all jobs of the key, until those that name
+// - key-limits.ts chooses the rate of a key. It holds for all jobs of the key, until those that name
 //   one have ended. The moment stays until it has lapsed, or one short job after the other would evade the rate.
 
 import { limits } from "../../protocol/limits.ts";
@@ -70,6 +70,14 @@ export function holdKeyRate(state: State, key: string, rate: Rate): void {
   state.keyPaces.set(key, pace);
   changeRate(pace, state.time, rate);
   pace.jobs++;
+  watchKey(state, key, state.time);
+}
+
+/** Does nothing unless an unfinished job names a rate for the key. */
+export function changeKeyRate(state: State, key: string, rate: Rate): void {
+  const pace = state.keyPaces.get(key);
+  if (!pace?.jobs || (rate.count === pace.rate.count && rate.perMs === pace.rate.perMs)) return;
+  changeRate(pace, state.time, rate);
   watchKey(state, key, state.time);
 }
 

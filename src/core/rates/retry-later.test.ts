@@ -140,9 +140,38 @@ describe("a paused key", () => {
     expect(cluster.recalls).toEqual([{ worker, job: ahead.number, count: 1 }]);
   });
 
-  test("needs a key, and the task's current attempt", () => {
-    const { cluster, told } = start(2_000);
+  test("is the job's queue if it has no key", () => {
+    const { cluster, told, letters, reload } = start(4_000);
+    const first = cluster.submit();
+    told(first, pause(60_000));
+    reload();
+    const [plain, keyed] = [cluster.submit(), cluster.submit({ spec: stripe })];
+    const jobs = [first, plain, keyed, cluster.submit({ spec: { queue: "other" } })];
+    expect(cluster.why(keyed)).toBe(
+      'Queue "q" is paused until 22:14:21 UTC, because job 00000000 asked to be retried later.',
+    );
+    cluster.wait(59_999);
+    expect(letters(...jobs)).toBe("brra");
+    cluster.wait(1);
+    expect(letters(...jobs)).toBe("aaaa");
+  });
+
+  test("that is a queue ends when an operator resumes it, but does not end an operator's pause", () => {
+    const { cluster, told, letters } = start(2_000);
     told(cluster.submit(), pause(60_000));
+    const next = cluster.submit();
+    cluster.setQueue({ weight: 2_000 });
+    expect(letters(next)).toBe("r");
+    cluster.setQueue({}, false);
+    expect(letters(next)).toBe("a");
+    told(next, pause(1_000));
+    cluster.setQueue({}, true);
+    cluster.wait(1_000);
+    expect(letters(next)).toBe("r");
+  });
+
+  test("needs the task's current attempt", () => {
+    const { cluster, told } = start(2_000);
     const job = cluster.submit({ spec: stripe });
     told(job, { afterMs: 0 });
     told(job, pause(60_000), 1);

@@ -20,7 +20,7 @@ import type { Schedule, ScheduleFired, Skip } from "./schedule.ts";
 import { endWallOf, hasEnded, plannedAfter } from "./bounds.ts";
 import { latestTime, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
-import { namedSpec } from "../apps/named-spec.ts";
+import { namedSpec, withinLimits } from "../apps/named-spec.ts";
 import { checkOwnTask } from "../apps/scope.ts";
 import { lossAfter } from "../losses/exposure.ts";
 import type { Loss } from "../losses/loss.ts";
@@ -150,7 +150,8 @@ interface TimedRun extends NewRun {
 function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Submitted {
   const { id, wall, key } = run;
   const { overlap, input, given } = settings;
-  const named = given && namedSpec(turn.state, settings.spec.task, given, settings.spec.by);
+  const { task, by } = settings.spec;
+  const named = given && namedSpec(turn.state, task, withinLimits(turn.state, task, given), by);
   if (named?.ok === false) return named;
   const source = (named ?? settings).spec;
   const own = inheritedBy("scheduled", source);

@@ -6,7 +6,7 @@
 
 import { pastLimits } from "../../protocol/limits/past.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
-import { namesakesOf } from "../flows/unique.ts";
+import { namesakesOf, withUniqueScope } from "../flows/unique.ts";
 import { howEnded } from "../jobs/own-ends.ts";
 import { countsDueTimes, countsRunTimeouts, notesRunEnds } from "../masters/old-rules.ts";
 import type { Job, ScannedJob, State } from "../state.ts";
@@ -40,8 +40,9 @@ export function runAllowanceMs({ longestRun }: Schedule): number {
 export function oldestUnfinishedRun(state: State, schedule: Schedule): ScannedJob | undefined {
   const { name, settings, outstanding, last } = schedule;
   const { spec, overlap } = settings;
-  const unique = spec.unique ?? name;
-  const namesakes = overlap === "allow" ? [] : namesakesOf(state, { ...spec, unique });
+  const named =
+    spec.unique === undefined ? { ...spec, unique: name } : withUniqueScope(state, spec);
+  const namesakes = overlap === "allow" ? [] : namesakesOf(state, named);
   const runs = [outstanding?.job, last?.job].map((id) =>
     state.jobs.peek(state.jobNumbers.get(id ?? "") ?? 0),
   );

@@ -195,7 +195,7 @@ describe("refusals", () => {
   test("an undo whose child would wait behind the successor is told which job needs the key", () => {
     const original = cluster.submit({ spec: { ...undoable, unique: "u" } });
     cluster.fail(original);
-    submit({ unique: "u" });
+    submit({ task: "trip", unique: "u" });
     const refusal = cluster.tryChild(cluster.undoOf(original), { spec: ordered() });
     expect(JSON.stringify(refusal)).toMatch(/cannot_wait.*the job that it reverses/);
   });

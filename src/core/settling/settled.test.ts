@@ -294,7 +294,7 @@ describe("the replacement of a failed child", () => {
   });
 });
 
-describe("a unique name of the outbox", () => {
+describe("a unique name that the rows of the outbox share", () => {
   beforeEach(() => {
     appWorker(cluster, "w1", manifestOf([{ name: "order", undo: true }, "mail"]));
     appWorker(cluster, "w2", manifestOf(["post"], "v1", "blog"));
@@ -303,7 +303,7 @@ describe("a unique name of the outbox", () => {
   function row(task: string, more: Partial<JobSpec> = {}) {
     const named = namedSpec(cluster.state, task, {}, outboxName);
     if (!named.ok) throw new Error(named.message);
-    return submit({ ...named.spec, unique: "u", ...more });
+    return submit({ ...named.spec, unique: "u", uniqueScope: "submitter", ...more });
   }
 
   test.for(["follow", "replace", "skip"] as const)("is per app with %s", (overlap) => {

@@ -4,15 +4,26 @@
 // Predecessors are found by name, and not through the job that the new one replaces. That job may have been cancelled
 // or deleted while it was itself waiting for an earlier undo.
 
-import { areOfSeparateApps, stoppingNamesakesOf, uniqueKeyOf } from "../flows/unique.ts";
+import {
+  areNamesakes,
+  areOfSeparateApps,
+  stoppingNamesakesOf,
+  uniqueKeyOf,
+} from "../flows/unique.ts";
 import { setMember } from "../lean.ts";
-import { overtakesPredecessors, separatesPredecessorsByApp } from "../masters/old-rules.ts";
-import type { Job, State } from "../state.ts";
+import {
+  joinsUniqueScopes,
+  overtakesPredecessors,
+  separatesPredecessorsByApp,
+} from "../masters/old-rules.ts";
+import type { Job, JobSettings, State } from "../state.ts";
 import { nothing } from "../steps/steps.ts";
 import { lineNameOf } from "./ordered-keys.ts";
 import { idAbove, isOutstanding, isSettled, undoingIn } from "./settled.ts";
 
 type Named = Pick<Job, "id" | "spec" | "callerId">;
+
+type Relation = (a: JobSettings, b: JobSettings) => boolean;
 
 const uniquePrefix = "unique ";
 
@@ -21,7 +32,7 @@ export function undoingPredecessorsOf(state: State, job: Named): readonly Job[] 
   const isUnique = job.spec.unique !== undefined;
   if (state.predecessors.size === 0 && !isUnique) return nothing;
   const stopping = isUnique ? stoppingNamesakesOf(state, job.spec) : nothing;
-  return [...stopping, ...predecessorsNamed(state, job, namesOf(job))]
+  return [...stopping, ...predecessorsNamed(state, job, namesOf(job), areNamesakes)]
     .filter((one) => undoingIn(state, one))
     .sort((a, b) => a.number - b.number);
 }
@@ -43,9 +54,18 @@ export function followsAsUnkeyed(job: Job, earlier: Job): boolean {
   return spec.task === earlier.spec.task && !spec.after.some((one) => one.job === earlier.id);
 }
 
-export function sharesName(job: Job, other: Job): boolean {
+export function sharesName(job: Job, other: Job, sharesUnique: Relation = areNamesakes): boolean {
   const names = namesOf(job);
-  return namesOf(other).some((name) => names.includes(name));
+  return namesOf(other).some(
+    (name) =>
+      names.includes(name) &&
+      (!name.startsWith(uniquePrefix) || sharesUnique(job.spec, other.spec)),
+  );
+}
+
+/** Use this in place of `areNamesakes` wherever an entry is applied. */
+export function namesakesInFold(state: State): Relation {
+  return joinsUniqueScopes(state) ? areNamesakes : (a, b) => uniqueKeyOf(a) === uniqueKeyOf(b);
 }
 
 /**
@@ -66,7 +86,9 @@ export function replaces({ spec }: Job, upstream: Job): boolean {
  */
 export function overtakePredecessors(state: State, job: Job): void {
   if (state.predecessors.size === 0 || !overtakesPredecessors(state)) return;
-  for (const earlier of predecessorsNamed(state, job, namesAndKeyOf(state, job))) {
+  const sharesUnique: Relation = (a, b) =>
+    namesakesInFold(state)(a, b) && !(separatesPredecessorsByApp(state) && areOfSeparateApps(a, b));
+  for (const earlier of predecessorsNamed(state, job, namesAndKeyOf(state, job), sharesUnique)) {
     if (earlier.number >= job.number || earlier.overtakenBy !== undefined) continue;
     earlier.overtakenBy = job.id;
     state.touched.jobs.add(earlier.number);
@@ -92,12 +114,17 @@ export function isPredecessor({ predecessors }: State, job: Job): boolean {
   return predecessors.get(job.id)?.has(job) === true;
 }
 
-function predecessorsNamed(state: State, { spec }: Named, names: readonly string[]): Set<Job> {
+function predecessorsNamed(
+  state: State,
+  { spec }: Named,
+  names: readonly string[],
+  sharesUnique: Relation,
+): Set<Job> {
   const found = new Set<Job>();
   for (const name of names) {
-    const isPerApp = separatesPredecessorsByApp(state) && name.startsWith(uniquePrefix);
+    const isUnique = name.startsWith(uniquePrefix);
     for (const job of state.predecessors.get(name) ?? nothing) {
-      if (!isPerApp || !areOfSeparateApps(spec, job.spec)) found.add(job);
+      if (!isUnique || sharesUnique(spec, job.spec)) found.add(job);
     }
   }
   return found;
@@ -108,7 +135,7 @@ function namesOf({ id, spec, callerId }: Named): string[] {
   const names = [id];
   if (spec.retryOf !== null) names.push(spec.retryOf);
   if (callerId !== "") names.push(`id ${spec.task} ${callerId}`);
-  if (spec.unique !== undefined) names.push(uniquePrefix + uniqueKeyOf(spec));
+  if (spec.unique !== undefined) names.push(uniquePrefix + spec.unique);
   return names;
 }
 

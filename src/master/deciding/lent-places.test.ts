@@ -211,7 +211,7 @@ describe("on a worker with amounts", () => {
     const failed = submit({ ...undoable, unique: "u" });
     const waiter = submit({ priority: 1 });
     cluster.end(failed, endReasons.error.code);
-    const awaited = submit({ unique: "u" });
+    const awaited = submit({ task: "trip", unique: "u" });
     const undo = cluster.undoOf(failed);
     expect(cluster.all(waiter, undo, awaited)).toBe("arw");
     cluster.awaits(waiter, awaited);

@@ -55,7 +55,7 @@ const cycles: Record<string, (holder: Job) => Wait[]> = {
     const failed = submit({ ...undoable, unique: "u" });
     cluster.fail(failed);
     return [
-      [holder, submit({ unique: "u" })],
+      [holder, submit({ task: "trip", unique: "u" })],
       [cluster.undoOf(failed), keyed("a")],
     ];
   },

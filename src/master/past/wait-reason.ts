@@ -4,6 +4,7 @@
 import { isPausedFor } from "../../core/environments/failed-builds.ts";
 import { explain, type Reason } from "../../core/explain/explain.ts";
 import { inLine } from "../../core/explain/in-line.ts";
+import { pausedFor } from "../../core/explain/retry-later.ts";
 import { nextStartAt } from "../../core/rates/pace.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import {
@@ -32,6 +33,7 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
   }
   const rule = reasons[0]?.rule ?? "";
   const key = `key ${JSON.stringify(concurrency?.key)}`;
+  const [paused, pausedName] = pausedFor(state, job);
   const isQueuesRate = found?.pace && nextStartAt(found.pace) > time;
   const text = {
     dependency: `for ${upstreamOf(job)} to finish`,
@@ -54,7 +56,7 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
     queue: `on the concurrency limit of queue "${queue}"`,
     concurrency: `on the concurrency limit of ${key}`,
     later: "because it asked to be retried later",
-    pause: `for the pause on ${key} to end`,
+    pause: `for the pause on ${paused} ${JSON.stringify(pausedName)} to end`,
     rate: `on the rate limit of ${isQueuesRate ? `queue "${queue}"` : key}`,
   }[rule];
   return text === undefined ? ofWorkers(state, job, task, reasons) : { rule, text };

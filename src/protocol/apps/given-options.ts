@@ -4,6 +4,7 @@ import { z } from "zod";
 import { labels, milliseconds, name } from "../fields.ts";
 import {
   amountsSchema,
+  concurrencySchema,
   jobSpecSchema,
   optionalShape,
   plainShape,
@@ -32,7 +33,7 @@ export const givenSchema = z
       .partial(),
     retry: z.strictObject(retryFields).partial(),
     onFailure: shape.onFailure.unwrap(),
-    concurrency: shape.concurrency.unwrap(),
+    concurrency: concurrencySchema.partial().nullable(),
     fenced: z.boolean(),
     ...optionalShape(durationOptions.map(({ field }) => field)),
     labels,

@@ -9,7 +9,7 @@ import { exactTime } from "./time.ts";
 export type RetryTime = Duration | Date | null | undefined;
 
 export interface RetryAfterOptions {
-  /** Pauses all jobs with this job's concurrency key until then. Without a key, only this task waits. */
+  /** Pauses all jobs with this job's concurrency key until then. Without a key, it pauses the job's queue. */
   readonly pauseKey?: boolean | undefined;
 }
 

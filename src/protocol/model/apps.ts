@@ -1,6 +1,6 @@
 // The manifests of apps, and the options that a caller sets for a named job.
 
-import type { JobSpec, Needs, Retry, Some, Timeouts } from "../model.ts";
+import type { GivenConcurrency, JobSpec, Needs, Retry, Some, Timeouts } from "../model.ts";
 
 /** One version of an app, as a worker has loaded it. */
 export interface Manifest {
@@ -19,7 +19,11 @@ export interface ManifestTask extends Pick<JobSpec, PolicyField> {
 
 /** What a caller has set for a named job. The rest comes from the task's definition, field by field. */
 export type GivenOptions = Some<
-  Omit<JobSpec, "task" | "code" | "by" | "serves" | "needs" | "timeouts" | "retry"> & {
+  Omit<
+    JobSpec,
+    "task" | "code" | "by" | "serves" | "needs" | "timeouts" | "retry" | "concurrency"
+  > & {
+    concurrency: GivenConcurrency | null;
     needs: Some<Needs>;
     timeouts: Some<Timeouts>;
     retry: Some<Retry>;

@@ -21,13 +21,13 @@ export interface PerJobOptions {
   readonly after?:
     | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
     | undefined;
-  /** Your jobs with this name run one at a time. */
+  /** The jobs of this task with this name run one at a time. */
   readonly unique?: string | undefined;
   /**
-   * Which jobs share the `unique` name. With "submitter" (the default), all jobs that your token's name submits,
-   * of any task. With "task", the named jobs of this task that also set it, whoever enqueues them.
+   * Which jobs share the `unique` name. With "task" (the default), those of this task. With "app", the named jobs of
+   * all tasks of its app that also set it. With "submitter", your jobs that also set it.
    */
-  readonly uniqueScope?: "submitter" | "task" | undefined;
+  readonly uniqueScope?: "submitter" | "task" | "app" | undefined;
   /**
    * What happens while an earlier job with the same `unique` name is unfinished. With "follow" (the default), the
    * new job waits, and replaces one that has not started. "replace" cancels the earlier job. "skip" creates

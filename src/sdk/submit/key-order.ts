@@ -13,12 +13,12 @@ export function orderedKeyFor(
   options: Keyed,
   input: unknown,
 ): string | undefined {
-  const concurrency = options.concurrency ?? definition.concurrency;
-  if (!(concurrency?.hold ?? definition.concurrency?.hold)) return undefined;
-  const source = options.concurrency ? undefined : keysFromOf(definition)?.key;
+  if (!(options.concurrency?.hold ?? definition.concurrency?.hold)) return undefined;
+  if (options.concurrency?.key !== undefined) return options.concurrency.key;
+  const source = keysFromOf(definition)?.key;
   const value: unknown = source && Reflect.get(Object(input), source.from);
   const isKey = typeof value === "string" || typeof value === "number" || typeof value === "bigint";
-  return isKey ? `${source?.prefix ?? ""}${value}` : concurrency?.key;
+  return isKey ? `${source?.prefix ?? ""}${value}` : definition.concurrency?.key;
 }
 
 export class KeyOrder {

@@ -23,6 +23,20 @@ test("a manifest has each task's policy with its defaults, sorted by name, and a
   expect(manifestSchema.parse(manifest)).toEqual(manifest);
 });
 
+test("several tasks with keys from the input must each have a prefix, which may be empty", () => {
+  const keyed = (prefix: string | undefined, i: number) =>
+    task(`t${i}`, {
+      concurrency: { key: "{id}", limit: 1 },
+      keysFrom: { key: { from: "id", prefix } },
+    });
+  const sources = (...prefixes: (string | undefined)[]) =>
+    read({ tasks: prefixes.map(keyed) }).tasks.map(({ keysFrom }) => keysFrom?.key);
+  for (const other of [undefined, ""])
+    expect(() => sources(undefined, other)).toThrow("The tasks t0, t1 take their concurrency keys");
+  expect(sources(undefined, "a:")).toEqual([{ from: "id" }, { from: "id", prefix: "a:" }]);
+  expect(sources("", "")).toEqual([{ from: "id" }, { from: "id" }]);
+});
+
 test("the app's perSlot is the default only of the tasks that can share and do not choose", () => {
   const { tasks } = read({
     apps: [{ name: "shop", perSlot: 50, wrap: functionText }],

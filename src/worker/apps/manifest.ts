@@ -20,6 +20,7 @@ import { type AppExports, type ExportedTask, functionText } from "../slots/commo
 import { appFailed } from "./app-options.ts";
 import { nearestFiles } from "./own-files.ts";
 import { namedPolicy, statedDefaultsOf } from "./task-policy.ts";
+import { unprefixedKeysFault } from "./unprefixed-keys.ts";
 
 /** @throws SkeinError `app_failed` */
 export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
@@ -31,6 +32,8 @@ export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "v
   const tasks = exports.tasks
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
     .map((task) => inPlace(`The task ${task.name} in ${file}`, () => taskOf(task, app, perSlot)));
+  const fault = unprefixedKeysFault(exports.tasks);
+  if (fault) throw appFailed(fault.message, fault.hint);
   return { app, tasks };
 }
 

@@ -59,3 +59,14 @@ test("when the only task is dropped, nobody keeps waiting for a later change", a
   offers.undo(refusal);
   expect(await pending).toBe(refusal);
 });
+
+test("a second task with keys from the input is refused, unless both say that they share them", () => {
+  const handleTwo = (prefix?: string) => () => {
+    const offers = offering([]);
+    const concurrency = { key: { from: "customer", prefix }, limit: 1 };
+    for (const name of ["bill", "hook"])
+      offers.handle(defineTask({ name, concurrency, run() {} }) as unknown as TaskDefinition);
+  };
+  expect(handleTwo()).toThrow("without a prefix");
+  expect(handleTwo("")).not.toThrow();
+});

@@ -8,6 +8,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { count } from "../../protocol/text.ts";
+import { unprefixedKeysFault } from "../apps/unprefixed-keys.ts";
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import { checkName, describeTask } from "./describe-task.ts";
 import type { Offer } from "./thread-wire.ts";
@@ -53,6 +54,8 @@ export class Offers {
         hint: "Give each task a unique name, and call handle once for each.",
       });
     }
+    const fault = described.keysFrom?.key && unprefixedKeysFault([...this.#tasks, task]);
+    if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
     this.#unsent.changes.set(handlerKey(task.name), { kind: "handler", task, described });
     return described;
   }
@@ -93,9 +96,13 @@ export class Offers {
   }
 
   get hasTasks(): boolean {
-    return [this.#accepted, this.#sent?.changes, this.#unsent.changes].some((changes) =>
-      [...(changes?.values() ?? [])].some(({ kind }) => kind === "handler"),
-    );
+    return this.#tasks.length > 0;
+  }
+
+  get #tasks(): TaskDefinition[] {
+    return [this.#accepted, this.#sent?.changes, this.#unsent.changes]
+      .flatMap((changes) => [...(changes?.values() ?? [])])
+      .flatMap((change) => (change.kind === "handler" ? change.task : []));
   }
 
   // ── registrations ──────────────────────────────────────────────────────────────────────

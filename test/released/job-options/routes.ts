@@ -110,7 +110,10 @@ export const shownOptions = ({ options }: Command) => options.filter(({ hidden }
 
 function sentSpec(build: Build, random: Random, isNamed = false) {
   const options = drawOptions(random);
-  const spec = build.toSpec(drawDefinition(random) as never, isNamed ? undefined : code, options);
+  const definition = drawDefinition(random);
+  // The release replaced a definition's concurrency with the job's, which now overrides it field by field.
+  if (options["concurrency"]) Reflect.deleteProperty(Object(definition["policy"]), "concurrency");
+  const spec = build.toSpec(definition as never, isNamed ? undefined : code, options);
   const after = build.allDependencies(options, []);
   return after.length > 0 ? { ...spec, after } : spec;
 }

@@ -25,6 +25,10 @@ interface RetryAfterJson {
 
 const snapshotEvery = 16;
 
+function isResumed(entry: Entry, batch: readonly Entry[]): boolean {
+  return batch[batch.indexOf(entry) + 1]?.kind === "keyResumed";
+}
+
 export class AppChecker {
   readonly ids: IdChecker;
   readonly steps: StepChecker;
@@ -36,7 +40,7 @@ export class AppChecker {
   readonly #ofHooks = new Set<number>();
   /** By worker, the version that it registered with. */
   readonly #versions = new Map<number, Manifest | undefined>();
-  /** By concurrency key, the cluster time at which its pause ends. */
+  /** By "key NAME" or "queue NAME", the cluster time at which its pause ends. */
   readonly #pauses = new Map<string, number>();
 
   constructor(apps: SimApps) {
@@ -55,6 +59,8 @@ export class AppChecker {
     else if (entry.kind === "trialSet") this.#apps.counts.trials += entry.woken.length;
     else if (entry.kind === "tasksUnparked") this.#apps.counts.releases++;
     else if (entry.kind === "partAdded") this.#input(entry);
+    else if (entry.kind === "queueSet" && isResumed(entry, batch))
+      this.#pauses.delete(`queue ${entry.name}`);
     else if (entry.kind === "hookChanged") this.#hookChanged(entry);
     else if (entry.kind === "workerRegistered") {
       const own = this.#apps.versions.find(({ version }) => version === entry.info.app?.version);
@@ -65,7 +71,9 @@ export class AppChecker {
   #assigned(entry: Assigned): void {
     const { world, counts } = this.#apps;
     const { shadow } = world.checker;
-    const { code, task, concurrency, tenant } = this.#job(entry.job).spec;
+    const { code, task, concurrency, tenant, queue } = this.#job(entry.job).spec;
+    const isOpen = shadow.time >= (this.#pauses.get(`queue ${queue}`) ?? 0);
+    world.check(isOpen, `S11: job ${entry.job} is assigned while its queue is paused`);
     if (code.kind !== "app") return;
     const own = this.#versions.get(entry.worker);
     const has = own !== undefined && hasTask(own, task);
@@ -73,7 +81,7 @@ export class AppChecker {
     const refusers = this.#job(entry.job).parking?.byTask.get(entry.first)?.by ?? [];
     const isNew = !refusers.includes(codeIdOf(present(shadow.workers.get(entry.worker), "worker")));
     world.check(isNew, `Q32: job ${entry.job} is assigned to a worker that has refused it`);
-    const isFree = shadow.time >= (this.#pauses.get(concurrency?.key ?? "") ?? 0);
+    const isFree = shadow.time >= (this.#pauses.get(`key ${concurrency?.key}`) ?? 0);
     world.check(isFree, `S11: job ${entry.job} is assigned while its key is paused`);
     if (tenant !== undefined) counts.tenantStarts++;
   }
@@ -93,8 +101,9 @@ export class AppChecker {
     while (taken.includes(end)) end++;
     world.check(until === end, `S11: job ${job} is retried at ${until}, and not at ${end}`);
     counts.retriesLater++;
-    const key = this.#job(job).spec.concurrency?.key;
-    if (key === undefined || !fields.pauseKey) return;
+    if (!fields.pauseKey) return;
+    const { concurrency, queue } = this.#job(job).spec;
+    const key = concurrency ? `key ${concurrency.key}` : `queue ${queue}`;
     this.#pauses.set(key, Math.max(due, this.#pauses.get(key) ?? 0));
     counts.pausedKeys++;
   }

@@ -10,6 +10,13 @@ import type { SimWork } from "../world.ts";
 import { FlowChecker } from "./flow-checker.ts";
 import { RateChecker } from "./rate-checker.ts";
 
+type Named = Pick<Job["spec"], "unique" | "uniqueScope" | "task">;
+
+/** No client gives a scope, so only the jobs that the leader has left without one share a name across tasks. */
+function shareName(a: Named, b: Named): boolean {
+  return a.unique === b.unique && (a.task === b.task || (!a.uniqueScope && !b.uniqueScope));
+}
+
 export class WorkChecker {
   readonly flows: FlowChecker;
   readonly #rates: RateChecker;
@@ -144,10 +151,10 @@ export class WorkChecker {
   }
 
   /** The jobs with this one's unique name that go on. */
-  #namesakesOf({ spec: { unique } }: Job): Job[] {
-    if (unique === undefined) return [];
+  #namesakesOf({ spec: own }: Job): Job[] {
+    if (own.unique === undefined) return [];
     return [...this.#shadow.jobs.values()].filter(
-      ({ spec, ended, stopping }) => spec.unique === unique && ended === "" && stopping === null,
+      ({ spec, ended, stopping }) => shareName(spec, own) && ended === "" && stopping === null,
     );
   }
 

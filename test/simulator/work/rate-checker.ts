@@ -1,7 +1,7 @@
 // Checks the bound of rates (S7) by counting the starts in every span of the journal's time.
 
 import type { Assigned, Entry } from "../../../src/core/entry.ts";
-import type { Rate } from "../../../src/protocol/model.ts";
+import type { JobSpec, Rate } from "../../../src/protocol/model.ts";
 import type { SimWork } from "../world.ts";
 
 /** The times of the starts since a rate was set or changed. */
@@ -13,6 +13,8 @@ interface Starts {
 export class RateChecker {
   readonly #work: SimWork;
   readonly #starts = new Map<string, Starts>();
+  /** By task and key, the rate of the newest job that has one. */
+  readonly #ofTasks = new Map<string, Rate>();
 
   constructor(work: SimWork) {
     this.#work = work;
@@ -20,10 +22,35 @@ export class RateChecker {
 
   before(entry: Entry): void {
     if (entry.kind === "queueSet") this.#set(`queue ${entry.name}`, entry.settings.rate);
-    else if (entry.kind === "jobCreated" && entry.spec.concurrency?.rate) {
-      this.#set(`key ${entry.spec.concurrency.key}`, entry.spec.concurrency.rate);
-    } else if (entry.kind === "assigned")
+    else if (entry.kind === "jobCreated") this.#created(entry.spec);
+    else if (entry.kind === "assigned") {
+      const key = this.#work.world.checker.shadow.jobs.get(entry.job)?.spec.concurrency?.key;
+      if (key !== undefined) this.#setSlowest(key);
       for (const name of this.ratesOf(entry.job)) this.#count(name, entry);
+    }
+  }
+
+  #created({ task, concurrency }: JobSpec): void {
+    if (!concurrency) return;
+    const { key, rate } = concurrency;
+    const name = `${task} ${key}`;
+    if (rate) this.#ofTasks.set(name, rate);
+    else if (!this.#tasksWith(key).includes(task)) this.#ofTasks.delete(name);
+    if (rate && this.#work.world.checker.shadow.featureLevel < 12) this.#set(`key ${key}`, rate);
+  }
+
+  /** From feature level 12 on, a key has the lowest rate among its tasks (S17). */
+  #setSlowest(key: string): void {
+    if (this.#work.world.checker.shadow.featureLevel < 12) return;
+    const rates = this.#tasksWith(key).flatMap((task) => this.#ofTasks.get(`${task} ${key}`) ?? []);
+    const [slowest] = rates.toSorted((a, b) => a.count / a.perMs - b.count / b.perMs);
+    if (slowest) this.#set(`key ${key}`, slowest);
+  }
+
+  #tasksWith(key: string): string[] {
+    return [...this.#work.world.checker.shadow.jobs.values()]
+      .filter(({ ended, spec }) => ended === "" && spec.concurrency?.key === key)
+      .map(({ spec }) => spec.task);
   }
 
   /** The queue and the key of a job, if they have a rate now. */

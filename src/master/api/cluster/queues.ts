@@ -1,5 +1,6 @@
 // The routes under /v1/queues: list queues, show one, and change its settings.
 
+import { pauseReason } from "../../../core/explain/retry-later.ts";
 import type { QueueChange } from "../../../core/jobs/queue.ts";
 import type { Queue, State } from "../../../core/state.ts";
 import { parseRate } from "../../../protocol/data/rate.ts";
@@ -100,10 +101,11 @@ function given(settings: {
 }
 
 function queueView(state: State, queue: Queue): QueueView {
+  const { paused, retryPause } = queue;
   return {
     name: queue.name,
-    paused: queue.paused,
-    pausedReason: queue.paused && queue.pausedReason !== "" ? queue.pausedReason : null,
+    paused: paused || retryPause !== null,
+    pausedReason: paused ? queue.pausedReason || null : retryPause && pauseReason(retryPause),
     ...queue.settings,
     waiting: queue.waiting,
     assigned: queue.assigned,

@@ -152,7 +152,7 @@ function addTasks({ registry, queues }: Metrics, see: ReadState, time: () => num
   registry.gauge(
     {
       name: "skein_keys_paused",
-      help: `Concurrency keys that are paused, because a task asked to be retried later. ${sameOnAll}`,
+      help: `Concurrency keys and queues that are paused, because a task asked to be retried later. ${sameOnAll}`,
     },
     () => see((state) => [[state.keyPauses.size]]),
   );

@@ -68,11 +68,11 @@ async function enqueued(who: Holder, job: object) {
   return (json["items"] as object[])[0];
 }
 
-test("a unique name belongs to the submitter, or on request to the task", async () => {
+test("a unique name belongs to the task, or on request to the submitter", async () => {
   await world.register("w1", { cpu: 8_000 }, manifestOf(["order", "mail"], "v2"));
   const bob = await holder(world, "producer", "bob");
-  const own = { unique: "cart", overlap: "skip" };
-  const ofTask = { ...own, uniqueScope: "task" };
+  const ofTask = { unique: "cart", overlap: "skip" };
+  const own = { unique: "list", overlap: "skip", uniqueScope: "submitter" };
   expect([
     await enqueued(ana, { task: "order", id: "a", ...own }),
     await enqueued(ana, { task: "mail", id: "b", ...own }),
@@ -94,7 +94,9 @@ test("a unique name belongs to the submitter, or on request to the task", async 
 
 test("a pass that may not cancel the jobs of others cannot replace them by a unique name either", async () => {
   const pass = await running(world, await submitAs(world, ana));
-  const job = { task: "order", unique: "cart", uniqueScope: "task" };
+  const job = { task: "order", unique: "cart" };
+  for (const who of [pass, pass, await holder(world, "producer", "bob")])
+    expect(await enqueued(who, job)).toMatchObject({ created: true });
   expect(await enqueued(pass, job)).toMatchObject({ problem: { code: "forbidden" } });
 });
 

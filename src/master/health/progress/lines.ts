@@ -6,13 +6,13 @@
 
 import { keyOfClass } from "../../../core/classes.ts";
 import { attemptOf } from "../../../core/columns.ts";
-import { uniqueKeyOf } from "../../../core/flows/unique.ts";
+import { namesakesOf, unfinishedNamesakesOf, uniqueKeyOf } from "../../../core/flows/unique.ts";
 import { frontOf, jobsIn } from "../../../core/job-line.ts";
 import { keyLimitRoom } from "../../../core/placement/filters.ts";
 import { oldestUnfinishedRun } from "../../../core/schedules/progress.ts";
 import { lineNameOf, turnOf } from "../../../core/settling/ordered-keys.ts";
 import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
-import type { Job, ScannedJob, State } from "../../../core/state.ts";
+import type { Job, JobSettings, ScannedJob, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import { placesKey, uniqueGroup, type Advanced } from "./advances.ts";
@@ -42,19 +42,21 @@ export class LineFinder {
   readonly #paused = new Scan<string>();
   readonly #read = new Scan<string>();
   /** The unique names whose jobs were replaced after one had started, and have not advanced since. */
-  readonly #replaced = new Set<string>();
+  readonly #replaced = new Map<string, JobSettings>();
 
   /** A replacement takes the clocks of its job with it, so the name needs its own. */
   noteReplaced(state: State, job: Job): void {
     if (job.spec.unique === undefined || this.#replaced.size >= replacedMax) return;
-    const key = uniqueKeyOf(job.spec);
-    const namesakes = [job, ...(state.unique.get(key) ?? [])];
-    if (namesakes.some(({ startedWall }) => startedWall)) this.#replaced.add(key);
+    const namesakes = [job, ...unfinishedNamesakesOf(state, job.spec)];
+    if (namesakes.some(({ startedWall }) => startedWall))
+      this.#replaced.set(uniqueKeyOf(job.spec), job.spec);
   }
 
   forgetAdvanced(state: State, { groups }: Advanced): void {
-    for (const key of this.#replaced)
-      if (groups.has(uniqueGroup(key)) || !state.unique.has(key)) this.#replaced.delete(key);
+    for (const [key, spec] of this.#replaced) {
+      if (groups.has(uniqueGroup(key)) || unfinishedNamesakesOf(state, spec).length === 0)
+        this.#replaced.delete(key);
+    }
   }
 
   /** May return a line more than once. `suspects` have lost an attempt, or have ended without an advance. */
@@ -75,7 +77,7 @@ export class LineFinder {
       const holder = state.orderedKeys.get(name)?.holder;
       if (holder?.startedWall) yield* linesBehind(state, holder);
     }
-    for (const key of this.#replaced) yield uniqueLine(key);
+    for (const spec of this.#replaced.values()) yield uniqueLine(spec);
     for (const key of this.#paused.next(state.keyPauses)) yield* keyLines(state, key);
     for (const [name, { outstanding, paused }] of state.schedules)
       if (paused === null && outstanding && outstanding.times > 1) yield scheduleLine(name);
@@ -86,7 +88,7 @@ export class LineFinder {
 export function linesOf(state: State, node: WorkNode): Line[] {
   const { spec } = node.job;
   const lines = ownLinesOf(state, node);
-  return spec.unique === undefined ? lines : [uniqueLine(uniqueKeyOf(spec)), ...lines];
+  return spec.unique === undefined ? lines : [uniqueLine(spec), ...lines];
 }
 
 function ownLinesOf(state: State, node: WorkNode): Line[] {
@@ -169,12 +171,12 @@ function orderedKeyLine(name: string | number): Line {
   return { kind: "key", name: `held ${JSON.stringify(name)}`, front };
 }
 
-function uniqueLine(key: string): Line {
+function uniqueLine(spec: JobSettings): Line {
   const front: Line["front"] = (graph) => {
-    const oldest = [...(graph.state.unique.get(key) ?? [])].find(({ stopping }) => !stopping);
+    const [oldest] = namesakesOf(graph.state, spec);
     return oldest && { node: graph.job(oldest), size: 1 };
   };
-  return { kind: "unique", name: uniqueGroup(key), front };
+  return { kind: "unique", name: uniqueGroup(uniqueKeyOf(spec)), front };
 }
 
 function parentLine(number: number, child: number): Line {

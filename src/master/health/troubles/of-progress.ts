@@ -100,7 +100,8 @@ export function silenceText(stall: WorkStall): string {
   const name = `${what} ${blamedName(stall)} (${job.spec.task})`;
   if (cause === "overtaken") return `work of a higher priority, such as ${name}, takes every place`;
   if (cause === "backoff") return `${name} is in the way, and is waiting to be retried`;
-  if (cause === "pause") return `the key of ${name} is paused by ctx.retryAfter`;
+  if (cause === "pause")
+    return `the ${job.spec.concurrency ? "key or queue" : "queue"} of ${name} is paused by ctx.retryAfter`;
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
   const silentMs = attempt ? silentMsOf(attempt.silence) : stall.stalledMs;
   const silent = `${name} has made no progress for ${duration(silentMs)}${where}`;

@@ -33,12 +33,11 @@ export async function startedSuccessorOf(
 type JobTest = (later: JobJson) => boolean;
 
 async function laterNamesake(master: Master, job: JobJson, fits: JobTest) {
-  const { unique, uniqueScope, task, by } = job.spec;
+  const { unique, uniqueScope, task, by, code } = job.spec;
   if (unique === undefined) return undefined;
-  const terms = [
-    fieldIs("unique", unique),
-    uniqueScope === "task" ? fieldIs("task", task) : fieldIs("by", by),
-  ];
+  const terms = [fieldIs("unique", unique)];
+  if (uniqueScope === "task") terms.push(fieldIs("task", task));
+  if (code.kind !== "app") terms.push(fieldIs("by", by));
   return firstLater(
     master,
     job,
