@@ -151,7 +151,11 @@ describe("a start loads little:", () => {
     // A flag before the command makes the CLI load the modules, which are also what a bundle runs.
     const loaded = await loadedBy(["--ascii", ...line.split(" ")]);
     expect(loaded.filter((name) => slow.test(name))).toEqual([]);
-    const files = loaded.filter((name) => name.startsWith("file:"));
+    // A package counts once, because the hook sees its inner files only if they are ES modules.
+    const names = loaded.map((name) =>
+      name.replace(/(.*\/node_modules\/(@[^/]+\/)?[^/]+).*/, "$1"),
+    );
+    const files = [...new Set(names.filter((name) => name.startsWith("file:")))];
     expect(files.length, files.join("\n")).toBeLessThanOrEqual(filesMax);
   });
 
