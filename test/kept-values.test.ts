@@ -73,7 +73,7 @@ test.each([
   ["a%0Ab", "1", "control characters"],
   ["x?for=soon", "1", "not a valid duration"],
   ["x?for=0", "1", "greater than zero"],
-  ["x?until=1d", "1", "unknown field: until"],
+  ["x?until=1d", "1", 'does not take the query parameter "until"'],
   ["x", "{", "not valid JSON"],
   ["x", "", "not valid JSON"],
   ["x", " ".repeat(5 * 2 ** 20), "is limited to 4 MiB"],

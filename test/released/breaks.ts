@@ -63,6 +63,7 @@ export const breaks: readonly Break[] = [
   { name: "overtakenUndos" },
   { name: "ancestors", offers: /^POST \/v1\/jobs:\w+ .*\.(overtaken|ancestors)\b/ },
 
+  { name: "warning", offers: /^POST \/v1\/enqueue 200 \S+ \.warning is / },
   { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
   { name: "BufferJson", types: ["read BufferJson"] },

@@ -40,6 +40,9 @@ const updated = (outcome: string) =>
 /** The help of these flags describes defaults that have changed since the release. */
 const changedHelp = /^--unique(-scope)? /;
 
+/** The master reads these fields of an enqueue only to compare it with an existing job, and never stores them. */
+const onlyCompared = ["keepsFirst", "isDelay", "calledWall"];
+
 function outcomeOf(run: () => unknown): string {
   try {
     return JSON.stringify(run(), withAllDetails);
@@ -50,9 +53,11 @@ function outcomeOf(run: () => unknown): string {
 
 function withAllDetails(this: Record<string, unknown>, key: string, json: unknown): unknown {
   const value = this[key];
+  if (onlyCompared.includes(key)) return undefined;
   if (!(value instanceof Error)) return json === undefined ? "(undefined)" : json;
   const [code, hint, fields] = ["code", "hint", "fields"].map((name) => Reflect.get(value, name));
   const parts = String(hint)
+    .replace(/^The (options are|only option is) /, "Use one of ")
     .split(", ")
     .filter((part) => !addedNames.includes(part));
   return { error: value.message, code, hint: parts.join(", "), fields };
