@@ -7,6 +7,8 @@ import {
   Link,
   retainSearchParams,
 } from "@tanstack/react-router";
+import { parseSearch, stringifySearch } from "./api/address.ts";
+import { typedFilter } from "./api/filter.ts";
 import { useIsPast, whenIn } from "./api/moment.ts";
 import { isMounted, mountedAddresses } from "./api/mount.ts";
 import { Apps } from "./screens/apps/apps.tsx";
@@ -78,7 +80,10 @@ const noPast = {
 const jobs = createRoute({
   getParentRoute: () => root,
   path: "/jobs",
-  validateSearch: filterOf,
+  validateSearch: (search: Record<string, unknown>): { filter?: string } => {
+    const { filter } = filterOf(search);
+    return filter === undefined ? {} : { filter: typedFilter(filter) };
+  },
   component: Jobs,
 });
 const job = createRoute({
@@ -130,6 +135,10 @@ export const router = createRouter({
     report,
     screen("/incidents/$incident", IncidentReport, noPast.incidents),
   ]),
+  parseSearch,
+  stringifySearch,
+  // Nothing that a screen has kept for one job or worker, such as an error or a selection, carries over to the next.
+  defaultRemountDeps: ({ params }) => params,
   scrollRestoration: false,
   ...(isMounted && { rewrite: mountedAddresses }),
 });

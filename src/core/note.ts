@@ -17,6 +17,13 @@ export type Note =
       readonly about: "worker.joined" | "worker.back" | "worker.suspect";
       readonly worker: string;
     }
+  | { readonly about: "worker.uncordoned"; readonly worker: string }
+  | {
+      readonly about: "worker.cordoned";
+      readonly worker: string;
+      /** Empty if no reason was given. */
+      readonly reason: string;
+    }
   | {
       readonly about: "worker.draining";
       readonly worker: string;

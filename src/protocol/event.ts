@@ -16,6 +16,8 @@ const clusterEventKinds = [
   "worker.joined",
   "worker.suspect",
   "worker.back",
+  "worker.cordoned",
+  "worker.uncordoned",
   "worker.draining",
   "worker.lost",
   "worker.gone",

@@ -64,6 +64,7 @@ export const overviewSchema = z.object({
       /** As in a job. */
       asks: z.object({ tasks: z.int() }).optional(),
       asleep: z.int().optional(),
+      ahead: z.int().optional(),
       suspended: z.object({ tasks: z.int() }).optional(),
       parked: z.object({ tasks: z.int() }).optional(),
       started: z.string().nullable(),

@@ -52,6 +52,8 @@ export const jobErrorsSchema = lazyObject(() => ({
   /** The number of failed jobs that match, and of those that were examined. */
   total: z.int(),
   looked: z.int(),
+  /** The failed jobs that are left out, because they were then cancelled. Absent if none was found. */
+  cancelled: z.int().optional(),
   /** The reason that the result is incomplete, or null. */
   partial: z.string().nullable(),
 }));

@@ -123,6 +123,8 @@ export const jobSchema = z.object({
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
   /** The tasks that wait for children or for the store. `counts` includes them under `assigned`. Absent if there are none. */
   asleep: z.int().optional(),
+  /** The tasks that wait on a worker for a free slot. `counts` includes them under `assigned`. Absent if there are none. */
+  ahead: z.int().optional(),
   /** The hosted workers on which an attempt of this ended job has not stopped yet. Absent if there are none. */
   stillRunningOn: z.array(z.string()).optional(),
   /** The suspended tasks, and up to 10 waits of one of them. `counts` includes them under `backoff`. */
@@ -349,7 +351,11 @@ export const workerSchema = lazyObject(() => ({
   measured: measuredSchema.optional(),
   assigned: z.int(),
   ahead: z.int(),
+  /** The attempts that have started, including `replicas` and `asleep`. */
   running: z.int(),
+  /** Each is absent if there are none. */
+  replicas: z.int().optional(),
+  asleep: z.int().optional(),
   connected: z.boolean(),
   /** The attempts that the responding master saw end on this worker, and how many failed on their own. */
   lastHour: z.object({ ended: z.int(), failed: z.int() }),
@@ -374,6 +380,15 @@ export const workerDetailSchema = lazyObject(() => ({
   exits: z.boolean(),
   /** The assigned tasks, by job. */
   jobs: z.array(z.object({ job: z.string(), tasks: z.int() })),
+  /**
+   * The services with replicas on it, each with its ready replicas on other workers, and whether one of those workers has
+   * room for another. Absent if there are none.
+   */
+  services: z
+    .array(
+      z.object({ name: z.string(), replicas: z.int(), elsewhere: z.int(), canMove: z.boolean() }),
+    )
+    .optional(),
 }));
 export type WorkerDetailView = z.infer<typeof workerDetailSchema>;
 
@@ -395,6 +410,9 @@ export const queueSchema = lazyObject(() => ({
   /** Tasks that are not assigned: ready, in back-off, or waiting for something. */
   waiting: z.int(),
   assigned: z.int(),
+  /** The assigned tasks that wait for a free slot, and those that sleep. Each is absent if there are none. */
+  ahead: z.int().optional(),
+  asleep: z.int().optional(),
   jobs: z.int(),
   phases: workSchema,
   /** Only in the response to a pause: nobody uses the queue, so its name may be misspelled. */
@@ -453,13 +471,23 @@ export const statusSchema = z.object({
   levelHold: z
     .object({ level: z.int(), release: z.string(), masters: z.array(z.string()) })
     .optional(),
-  workers: z.object({ active: z.int(), suspect: z.int(), draining: z.int(), lost: z.int() }),
+  workers: z.object({
+    active: z.int(),
+    suspect: z.int(),
+    draining: z.int(),
+    /** `draining` includes these. Absent if there are none. */
+    cordoned: z.int().optional(),
+    lost: z.int(),
+  }),
   slots: z.object({ cpu: z.number(), used: z.number() }),
   /** The places of all hosted workers that are neither lost nor gone. Absent if there is no such worker. */
   places: placeCountsSchema.optional(),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   tasks: counts,
   phases: workSchema,
+  /** The assigned tasks that wait for a free slot, and those that sleep. Each is absent if there are none. */
+  ahead: z.int().optional(),
+  asleep: z.int().optional(),
   /** The number of services in each state. Absent if there are none. `jobs` and `tasks` exclude services. */
   services: z.partialRecord(z.enum(serviceStates), z.int()).optional(),
   /** The held tasks, with the ids of at most 5 of their jobs. `tasks` includes them under `backoff`. */

@@ -377,6 +377,7 @@ function callsIn(path: string): readonly string[] {
     .map((file) => readFileSync(join(folder, file), "utf8"));
   const calls = texts.flatMap((text) => [
     ...text.matchAll(/\b(?:client\s*\.|pathOf\(")(\w+)[("]/g),
+    ...text.matchAll(/\bsend(?:Once|WithKey)\([^,]+,\s*"(\w+)"/g),
   ]);
   return [...new Set(calls.map(([, name = ""]) => name))];
 }

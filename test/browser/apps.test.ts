@@ -232,7 +232,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await page.getByLabel("Input (JSON)").fill("-5");
     await inDialog(page, " -- ship -5");
     await submit(page).dblclick();
-    await inDialog(page, "The job was enqueued.");
+    await inDialog(page, "The task has refused the input.");
     expect(await jobsOf("task:ship")).toHaveLength(2);
   });
 

@@ -246,13 +246,13 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   test("says what is wrong with a filter in the master's words, and takes it away again", async () => {
     const page = await dashboard.page();
     await page.goto(at("/jobs"));
-    await page.getByRole("textbox", { name: "Add to the filter" }).fill("stat:failed");
+    await page.getByRole("textbox", { name: "Add to the filter" }).fill("state:faild");
     await page.keyboard.press("Enter");
     const words = page.locator("main [role=alert]");
-    await words.filter({ hasText: 'unknown field "stat"' }).waitFor();
-    await words.filter({ hasText: "Did you mean state?" }).waitFor();
+    await words.filter({ hasText: 'unknown state "faild"' }).waitFor();
+    await words.filter({ hasText: "Did you mean failed?" }).waitFor();
     expect(await violations(page)).toEqual([]);
-    await page.getByRole("button", { name: "Remove stat:failed" }).click();
+    await page.getByRole("button", { name: "Remove state:faild" }).click();
     await page.getByRole("table", { name: "Jobs" }).waitFor();
     expect(await words.count()).toBe(0);
     // The rejected request was not retried in a loop.

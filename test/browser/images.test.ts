@@ -89,7 +89,7 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
 
   test("a file is downloaded whole, and a download that fails says why", async () => {
     await open(`${job}/2`);
-    expect(await download("sub/a.png")).toEqual(["a.png", frame.toString("base64")]);
+    expect(await download("sub/a.png")).toEqual(["sub_a.png", frame.toString("base64")]);
     const json = {
       type: "urn:skein:error",
       status: 404,

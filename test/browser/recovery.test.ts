@@ -68,13 +68,14 @@ test.skipIf(chromiumFound === undefined)(
     const page = await dashboard.page({ width: 390 });
     await page.goto(`${cluster.url}/jobs?filter=queue:page`);
     await page.getByRole("button", { name: /^Retry the jobs with/ }).click();
-    await page.getByText("Would retry 2 undos, resume 1 job, skip 2 jobs.").waitFor();
+    await page.getByText("Would retry 2 undos, resume 1 job, skip 1 job.").waitFor();
     await page.getByLabel("Start the undone jobs over").check();
     await page.getByText("start 1 undone job over").waitFor();
     expect([await violations(page), await scrollsSideways(page)]).toEqual([[], false]);
     await page.getByRole("button", { name: "Retry 2 undos and 2 jobs" }).click();
     await page.getByText("2 undos succeeded, 1 undone job started over, 1 job resumed").waitFor();
-    await page.getByRole("dialog").getByText("was cancelled after it had failed").waitFor();
+    // The cancelled job has left the group, but its undo has not.
+    expect(await page.getByRole("dialog").getByText("skipped").count()).toBe(0);
 
     const command = ["job", "recover", "--filter", "queue:shell", "--restart-undone"];
     expect((await skein(cluster, ...command)).stderr).toContain("1 undone job started over");
@@ -94,7 +95,9 @@ test.skipIf(chromiumFound === undefined)(
       expect(effectsOf(`${id}-mail`)).toEqual(["draft", "send"]);
     }
     expect(effectsOf("gone")).toEqual(["charge", "refund"]);
-    expect((await skein(cluster, "job", "errors")).stderr).toContain("1 job failed.");
+    expect((await skein(cluster, "job", "errors")).stderr).toBe(
+      "No job needs a retry.\nLeft out 1 failed job that was then cancelled.\n",
+    );
     await expect.poll(async () => (await client.appActivity({})).total.failing).toBe(0);
     await page.goto(`${cluster.url}/jobs`);
     await page.getByRole("button", { name: "failed 1", exact: true }).waitFor();

@@ -10,6 +10,7 @@ import {
   stateTerm,
   unreplaced,
 } from "../../../src/protocol/filter-fields.ts";
+import { nearest } from "../../../src/protocol/text.ts";
 
 export interface Term {
   readonly text: string;
@@ -29,18 +30,44 @@ export function termsOf(filter: string): Term[] {
 }
 
 /**
- * Spells out what was typed into the box of the jobs' filter. A bare word is an id, a tenant or the value of a label, and
- * `order=7` is a label as the rows show it. The result is shown as chips, so nothing is guessed in silence.
+ * Spells out what was typed into the box of the jobs' filter, or into the address. Whatever does not begin with a field
+ * is an id, a tenant or the value of a label, and `order=7` is a label as the rows show it. The result is shown as
+ * chips, so nothing is guessed in silence. A valid filter stays as it is.
  */
 export function typedFilter(typed: string): string {
-  if (!/[:=<>"!]/.test(typed)) return isTerm("search", typed.trim());
-  const spelled = termsOf(typed).map(({ text, name, not }) => {
-    const [sign, term] = not ? ["!", text.slice(1)] : ["", text];
-    if (term.startsWith('"') || name === term) return `${sign}search:${term}`;
-    const isField = Object.hasOwn(filterFields.jobs, name) || name.startsWith(labelPrefix);
-    return !isField && term.startsWith(`${name}=`) ? sign + labelPrefix + term : text;
-  });
-  return spelled.join(" ");
+  const terms = termsOf(typed);
+  if (terms.length === 0) return "";
+  if (terms.every(isPlainWord)) return isTerm("search", typed.trim());
+  return terms.map(spelledOut).join(" ");
+}
+
+function spelledOut(term: Term): string {
+  const { text, name, not } = term;
+  if (isPlainWord(term)) return isTerm("search", text);
+  const [sign, rest] = not ? ["!", text.slice(1)] : ["", text];
+  if (rest.startsWith('"') || name === rest) return `${sign}search:${rest}`;
+  // The master refuses `!stat:failed`. As a search, it would select all jobs.
+  return isLabel(term) ? sign + labelPrefix + rest : text;
+}
+
+function isPlainWord(term: Term): boolean {
+  return !term.not && !term.text.includes('"') && !isField(term) && !isLabel(term);
+}
+
+function isField({ name, text }: Term): boolean {
+  const isKnown = Object.hasOwn(filterFields.jobs, name) || name.startsWith(labelPrefix);
+  return isKnown && text !== name;
+}
+
+/** An id in base64 ends in equals signs. */
+function isLabel(term: Term): boolean {
+  return !isField(term) && /^!?[\w.-]+=[^=]/.test(term.text);
+}
+
+/** The field that a search which finds nothing may have meant, as `stat:failed` does. */
+export function meantField(filter: string): string | undefined {
+  const [, word] = /^"?(\w+)[:<>]/.exec(valuesOf(filter, "search")[0] ?? "") ?? [];
+  return word && nearest(word, Object.keys(filterFields.jobs));
 }
 
 /** Formats the filter as a CLI option, or as "" if it is empty. */

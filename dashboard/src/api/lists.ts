@@ -52,3 +52,8 @@ const rushMs = 10_000;
 export function isRefused(error: unknown): error is SkeinError {
   return error instanceof SkeinError && error.code === "bad_request";
 }
+
+/** Whether something that the page has shown no longer exists. A query keeps its data after an error. */
+export function isGone({ data, error }: { readonly data: unknown; readonly error: unknown }) {
+  return data !== undefined && error instanceof SkeinError && error.code === "not_found";
+}

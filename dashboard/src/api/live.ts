@@ -127,6 +127,8 @@ class Live {
 
   #take(message: ClusterEvent): void {
     if (message.event === "tick") return freshness.ticked(message.data);
+    // A deleted job has no event of its own.
+    if (message.event === "jobs" && message.data.all && this.#job) this.#markStale(["job", "task"]);
     this.#markStale(message.event === "reset" ? undefined : (invalidatedBy[message.event] ?? []));
   }
 

@@ -26,8 +26,8 @@ export function useShownTime(): number {
 }
 
 /**
- * A moment in an address. The router reads a batch as a number. A value that names no moment is kept, so that
- * the page reports it and does not show the present in its place.
+ * A moment in an address, or in a link, which may give a batch as a number. A value that names no moment is kept,
+ * so that the page reports it and does not show the present in its place.
  */
 export function whenIn(value: unknown): string | number | undefined {
   if (value === undefined || value === "") return undefined;

@@ -26,6 +26,8 @@ export const useJobErrors = (filter: string, failed: number) =>
     queryFn: ({ signal }) => client.jobErrors({ filter }, { signal }),
     placeholderData: keepPreviousData,
     gcTime: 0,
+    // The cancel of a failed job changes its group, but not the number of failed jobs.
+    refetchInterval: fallbackMs,
   });
 
 /** The newest job that matches, with its error. */

@@ -1,6 +1,6 @@
 // The Overview's list of problems. Each has its fix, and the error behind it if there is one.
 
-import { useQuery, useQueryClient } from "@tanstack/react-query";
+import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import type { OverviewView } from "../../../src/client/index.ts";
@@ -14,6 +14,8 @@ import type { LossView } from "../../../src/protocol/past/incident-routes.ts";
 import { endedJobsNote, heldBackText, partOfText } from "../../../src/protocol/past/loss-words.ts";
 import { plural, shortId } from "../../../src/protocol/text.ts";
 import { Prose } from "../ui/prose.tsx";
+import { failureOf } from "./actions/change-buttons.tsx";
+import { useSending } from "./actions/sending.ts";
 
 const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
 const levelWords = { ok: "fine", warn: "warning", bad: "trouble" } as const;
@@ -66,25 +68,23 @@ function NewestError({ filter }: { readonly filter: string }) {
 
 function Acknowledge({ batch }: { readonly batch: number }) {
   const [asks, setAsks] = useState(false);
-  const [trouble, setTrouble] = useState<string>();
-  const queries = useQueryClient();
+  const sending = useSending();
   const loss = useQuery({
     queryKey: ["loss", batch],
     queryFn: ({ signal }) => client.loss(batch, {}, { signal }),
     enabled: asks,
     staleTime: 0,
   });
-  const send = () =>
-    client.acknowledgeLoss(batch).then(
-      () => queries.invalidateQueries({ queryKey: ["overview"] }),
-      (error: unknown) => setTrouble(messageOf(error)),
-    );
   return (
     <span className="actions">
       <button type="button" onClick={() => setAsks(true)}>
         Acknowledge
       </button>
-      <Dialog title="Acknowledge the loss" open={asks} onClose={() => setAsks(false)}>
+      <Dialog
+        title={`Acknowledge the loss at batch ${batch}`}
+        open={asks}
+        onClose={() => setAsks(false)}
+      >
         <p>
           This recovers nothing, and the loss is not reported again. Reconcile its time span first.
         </p>
@@ -93,14 +93,14 @@ function Acknowledge({ batch }: { readonly batch: number }) {
           <Prose text={endedJobsNote} />
         </p>
         <DialogFooter
-          trouble={trouble ?? (loss.error ? messageOf(loss.error) : undefined)}
+          trouble={failureOf(sending) ?? (loss.error ? messageOf(loss.error) : undefined)}
           onClose={() => setAsks(false)}
         >
           <button
             type="button"
             className="primary"
-            disabled={loss.isPending}
-            onClick={() => void send()}
+            disabled={loss.isPending || sending.isBusy}
+            onClick={() => sending.send(() => client.acknowledgeLoss(batch))}
           >
             It is reconciled
           </button>

@@ -11,9 +11,10 @@ import { usePages } from "../api/pages.ts";
 import { useEvents } from "../api/queries.ts";
 import { useCli } from "../ui/cli.tsx";
 import { clockTime, exactTime } from "../ui/format.ts";
-import { Ago, Empty, Loaded, Loading, Name, Refused, Trouble } from "../ui/parts.tsx";
+import { Ago, Empty, Loaded, Loading, Name, Owner, Refused, Trouble } from "../ui/parts.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { ServiceLink } from "../ui/service-link.tsx";
+import { Prose } from "../ui/prose.tsx";
 
 const kindsOf = (...prefixes: string[]) =>
   eventKinds.filter((kind) => prefixes.some((prefix) => kind.startsWith(prefix)));
@@ -172,7 +173,7 @@ const columns: readonly Column<EventView>[] = [
     width: "minmax(160px, 1fr)",
     cell: ({ text }) => (
       <span className="prose" title={text}>
-        {text.replaceAll(longId, shortId)}
+        <Prose text={text.replaceAll(longId, shortId)} />
       </span>
     ),
   },
@@ -209,7 +210,7 @@ const teamColumns: typeof columns = [
     cell: ({ by }) =>
       by === undefined ? null : (
         <Link to="/events" search={{ filter: `by:${by}` }}>
-          <Name text={by} />
+          <Owner by={by} />
         </Link>
       ),
   },

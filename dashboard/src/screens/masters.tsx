@@ -1,16 +1,15 @@
 // The Masters screen: roles, lag, which failures the cluster survives, and step-down.
 
-import { useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
 import type { MasterView, StatusView } from "../../../src/client/index.ts";
 import { count, duration, plural, sizeText } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { useMasters, useStatus } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
-import { Dialog, DialogFooter } from "../ui/dialog.tsx";
-import { Ago, Card, Fact, For, Loading, messageOf, Name, Trouble } from "../ui/parts.tsx";
+import { DialogFooter } from "../ui/dialog.tsx";
+import { Ago, Card, Fact, For, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { State } from "../ui/states.tsx";
+import { ChangeButton, ConfirmButton } from "./actions/change-buttons.tsx";
 
 export function Masters() {
   const masters = useMasters();
@@ -144,39 +143,27 @@ function StepDown(props: {
   readonly others: readonly MasterView[];
 }) {
   const { term, leader, others } = props;
-  const [asks, setAsks] = useState(false);
-  const [trouble, setTrouble] = useState<string>();
-  const queries = useQueryClient();
   const ready = others.filter(({ state }) => state === "standing by");
-  const send = async (to: string) => {
-    try {
-      await client.stepDown({ to, term });
-      setAsks(false);
-      await queries.invalidateQueries({ queryKey: ["masters"] });
-    } catch (error) {
-      setTrouble(messageOf(error));
-    }
-  };
   if (ready.length === 0) return null;
+  // With `term`, the master refuses a repeated request, which would make the new leader step down too.
   return (
-    <>
-      <button type="button" onClick={() => setAsks(true)}>
-        Step down
-      </button>
-      <Dialog
-        title={`Choose a leader to replace ${leader}`}
-        open={asks}
-        onClose={() => setAsks(false)}
-      >
-        <p>Submissions pause briefly; running tasks are not affected.</p>
-        <DialogFooter trouble={trouble} onClose={() => setAsks(false)}>
-          {ready.map(({ id }) => (
-            <button key={id} type="button" className="primary" onClick={() => void send(id)}>
-              To {id}
-            </button>
-          ))}
-        </DialogFooter>
-      </Dialog>
-    </>
+    <ConfirmButton key={term} title={`Choose a leader to replace ${leader}`} text="Step down">
+      {(close) => (
+        <>
+          <p>Submissions pause briefly; running tasks are not affected.</p>
+          <DialogFooter onClose={close}>
+            {ready.map(({ id }) => (
+              <ChangeButton
+                key={id}
+                look="primary"
+                send={() => client.stepDown({ to: id, term }).then(close)}
+              >
+                To {id}
+              </ChangeButton>
+            ))}
+          </DialogFooter>
+        </>
+      )}
+    </ConfirmButton>
   );
 }

@@ -158,7 +158,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
         <Spark
           {...common}
           title="Running"
-          value={count(view.tasks.assigned)}
+          value={count(view.workers.items.reduce((sum, { running }) => sum + running, 0))}
           note={`${count(view.places.used)} of ${count(view.places.total)} places`}
           points={series.assigned}
           tone="run"

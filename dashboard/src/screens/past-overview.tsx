@@ -11,6 +11,7 @@ import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap, tilesOf } from "./workers/heat-map.tsx";
 import { stateTerm } from "../../../src/protocol/filter-fields.ts";
 import { JobsByState } from "./jobs/jobs-by-state.tsx";
+import { Prose } from "../ui/prose.tsx";
 
 export function PastOverview() {
   const status = useStatus().data;
@@ -23,7 +24,9 @@ export function PastOverview() {
   const { verdict, leader, workers, slots, jobs } = status;
   return (
     <div className="page">
-      <h1 className="sentence">{verdict}</h1>
+      <h1 className="sentence">
+        <Prose text={verdict} />
+      </h1>
       <Card title="At that time" note="rates and charts have no history" wide>
         <dl className="facts big">
           <Fact name="Leader">{leader ? <Name text={leader.id} /> : "none"}</Fact>

@@ -1,7 +1,6 @@
-// The search dialog. An id jumps to its job or task, and a word finds screens, services, jobs, workers and queues.
+// The search dialog. An id jumps to its job or task, and a word finds screens, jobs and everything with a name.
 // A caller's id, a tenant or the value of a label finds its jobs, however old they are.
 
-import { useQuery } from "@tanstack/react-query";
 import { useRouter } from "@tanstack/react-router";
 import { useEffect, useState } from "react";
 import type { JobView } from "../../../src/client/index.ts";
@@ -11,19 +10,12 @@ import { limits } from "../../../src/protocol/limits.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { labelText, plural, shortId } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
-import { useIsPast, useMoment } from "../api/moment.ts";
-import { useQueues, useWorkers } from "../api/queries.ts";
+import { useMoment } from "../api/moment.ts";
 import { useRead } from "../api/reads.ts";
-import { useServices } from "../api/services.ts";
 import { Dialog } from "../ui/dialog.tsx";
 import { shownState } from "../ui/states.tsx";
 import { callerFilters, givenId } from "./caller-search.ts";
-
-interface Hit {
-  readonly to: string;
-  readonly kind: string;
-  readonly text: string;
-}
+import { useNamedHits, type Hit } from "./named-hits.ts";
 
 const hitsMax = 12;
 const noHits =
@@ -109,7 +101,7 @@ function Search({ onClose }: { readonly onClose: () => void }) {
       <ul id="hits" role="listbox" aria-label="Found">
         {hits.map((hit, index) => (
           <li
-            key={`${hit.kind} ${hit.to}`}
+            key={`${hit.kind} ${hit.to} ${hit.text}`}
             id={`hit-${index}`}
             role="option"
             aria-selected={index === at}
@@ -125,16 +117,14 @@ function Search({ onClose }: { readonly onClose: () => void }) {
 }
 
 function useHits(text: string): { readonly all: Hit[]; readonly isSearching: boolean } {
-  const workers = useWorkers().data?.items ?? [];
-  const queues = useQueues().data?.items.filter(({ name }) => name !== servicesQueue) ?? [];
-  const services = useServices().data?.items ?? [];
   const jobs = useRead({
     key: ["jobs to search"],
     ask: (options) => client.jobs({ limit: 200 }, options),
   });
   const isSettled = useSettled(text);
   const labelled = useLabelled(text, isSettled);
-  const called = useCalled(text, isSettled);
+  const things = useNamedHits(text, isSettled);
+  const called = useCalled(text, things.tasks, isSettled && things.knowsTasks);
   const tenant = useTenant(text, isSettled);
   const id = idPattern.exec(text);
   const task = id?.[2];
@@ -147,32 +137,23 @@ function useHits(text: string): { readonly all: Hit[]; readonly isSearching: boo
     : [];
   const all: Hit[] = [
     ...screens,
-    ...services.map(({ name, state, routes, functions }) => ({
-      to: `/services/${name}`,
-      kind: `service, ${state}`,
-      text: [name, ...routes, ...functions.filter((one) => one !== name)].join(" "),
-    })),
+    ...things.hits,
     ...(jobs.data?.items ?? []).map((job) => ({
       to: `/jobs/${job.id}`,
       kind: job.queue === servicesQueue ? "service version" : `job, ${shownState(job)}`,
       text: jobText(job),
     })),
-    ...workers.map((one) => ({
-      to: `/workers/${one.id}`,
-      kind: `worker, ${one.state}`,
-      text: one.id,
-    })),
-    ...queues.map((one) => ({
-      to: `/jobs?filter=${encodeURIComponent(isTerm("queue", one.name))}`,
-      kind: "queue",
-      text: one.name,
-    })),
   ];
   const wanted = text.toLowerCase();
-  const named = all.filter((hit) => hit.text.toLowerCase().includes(wanted));
+  const isExact = (hit: Hit) => Number(hit.text.toLowerCase() === wanted);
+  // A short name, such as an incident's number, is part of many others.
+  const named = all
+    .filter((hit) => hit.text.toLowerCase().includes(wanted))
+    .toSorted((a, b) => isExact(b) - isExact(a));
   const tagged = [...(tenant ?? []), ...(labelled ?? [])];
   const found = { jump, named, labelled: tagged, called: called ?? [] };
-  return { all: ranked(text, found), isSearching: !labelled || !called || !tenant };
+  const isSearching = !labelled || !called || !tenant || things.isLoading;
+  return { all: ranked(text, found), isSearching };
 }
 
 interface Found {
@@ -186,7 +167,10 @@ function ranked(text: string, { jump, named, labelled, called }: Found): Hit[] {
   const others = named.filter((hit) => !called.some(({ to }) => to === hit.to));
   // A short number, such as that of an order, only looks like an id.
   const first = text.length < 8 ? [...labelled, ...jump] : [...jump, ...labelled];
-  if (jump.length > 0) return [...called, ...first, ...others];
+  if (jump.length > 0) {
+    const exact = others.filter((hit) => hit.text === text);
+    return [...called, ...exact, ...first, ...others.filter((hit) => !exact.includes(hit))];
+  }
   // A screen, worker or queue keeps its place when the labels come.
   return [...[...called, ...others].slice(0, hitsMax - labelled.length), ...labelled];
 }
@@ -209,17 +193,11 @@ function useSettled(text: string): boolean {
 }
 
 /** The jobs that have this caller's id, whatever their task. It is undefined until the master has responded. */
-function useCalled(text: string, isSettled: boolean): Hit[] | undefined {
-  const apps = useQuery({
-    queryKey: ["apps to search"],
-    queryFn: ({ signal }) => client.apps({ signal }),
-    enabled: !useIsPast(),
-  });
-  const tasks = apps.data?.items.flatMap((app) => app.tasks.map(({ name }) => name)) ?? [];
+function useCalled(text: string, tasks: readonly string[], isSettled: boolean): Hit[] | undefined {
   const filters = callerFilters(text, tasks);
   const { data, error } = useRead({
     key: ["jobs by caller", filters],
-    enabled: text !== "" && isSettled && !apps.isLoading,
+    enabled: text !== "" && isSettled,
     ask: (options) =>
       Promise.all(filters.map((filter) => client.jobs({ filter, limit: labelledMax }, options))),
   });

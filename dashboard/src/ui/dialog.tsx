@@ -1,7 +1,9 @@
 // Wraps the native modal dialog, which traps the focus, closes on Escape, and restores the focus.
 
+import { useRouterState } from "@tanstack/react-router";
 import { useEffect, useRef, type ReactNode } from "react";
 import { Icon } from "./icons.tsx";
+import { Prose } from "./prose.tsx";
 
 export function Dialog(props: {
   readonly title: string;
@@ -11,6 +13,9 @@ export function Dialog(props: {
 }) {
   const { title, open, onClose, children } = props;
   const ref = useRef<HTMLDialogElement>(null);
+  const address = useRouterState({ select: ({ location }) => location.href });
+  // A dialog is about what the page showed when it was opened, and the browser's back button works behind it.
+  useEffect(() => () => ref.current?.close(), [address]);
   useEffect(() => {
     const dialog = ref.current;
     if (open && !dialog?.open) {
@@ -61,7 +66,7 @@ export function DialogFooter(props: {
     <>
       {trouble === undefined ? null : (
         <p className="trouble" role="alert">
-          {trouble}
+          <Prose text={trouble} />
         </p>
       )}
       <footer>

@@ -59,3 +59,12 @@ export const localTimes = (text: string): string => withLocalTimes(text, Date.no
 
 export const exactTime = (iso: string | number): string =>
   new Date(iso).toISOString().replace("T", " ").replace("Z", " UTC");
+
+/** The two ends of a span, or its one moment if they would read the same. */
+export function spanText(since: string, until: string): string {
+  const end = dayAndTime(until, { zone: true });
+  return dayAndTime(since) === dayAndTime(until) ? end : `${dayAndTime(since)} to ${end}`;
+}
+
+/** A browser saves no folders, so they become part of the name. Files of different folders may have the same one. */
+export const downloadName = (path: string): string => path.split("/").filter(Boolean).join("_");

@@ -15,6 +15,7 @@ import { isPaused } from "../api/pause.ts";
 import { runsOf } from "./ansi.ts";
 import { fieldsOf } from "./log-fields.ts";
 import { messageOf } from "./parts.tsx";
+import { useJob } from "../api/queries.ts";
 
 export interface Line {
   readonly stream: "stdout" | "stderr";
@@ -80,6 +81,10 @@ export function LogView(props: {
     find === ""
       ? plural(log.lines.length, "line")
       : `${count(shown.length)} of ${plural(log.lines.length, "line")}`;
+  const isNamed = useJob(job).data?.app !== undefined;
+  const empty =
+    (log.done ? "No output to show." : "No output yet.") +
+    (isNamed ? " A hosted worker records ctx.log, but not console.log." : "");
   const source = step === undefined ? `task ${task}` : `step ${step}`;
   return (
     <section className="log" aria-label={`Output of ${source}, attempt ${attempt}`}>
@@ -117,7 +122,7 @@ export function LogView(props: {
           {messageOf(log.trouble)}
         </p>
       )}
-      <Lines lines={shown} empty={log.done ? "No output to show." : "No output yet."} />
+      <Lines lines={shown} empty={empty} />
     </section>
   );
 }

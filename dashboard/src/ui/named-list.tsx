@@ -1,7 +1,9 @@
 // A paged list of things with names. It is searched by the beginning of a name, and a row opens a dialog.
 
 import type { InfiniteData, UseInfiniteQueryResult } from "@tanstack/react-query";
-import { useState, type ReactNode } from "react";
+import { useRouterState } from "@tanstack/react-router";
+import { useEffect, useState, type ReactNode } from "react";
+import { parseSearch } from "../api/address.ts";
 import { usePages } from "../api/pages.ts";
 import type { Page } from "../api/reads.ts";
 import { Dialog } from "./dialog.tsx";
@@ -26,6 +28,11 @@ export function NamedList<Row extends Named>(props: {
   const { label, empty, useList } = props;
   const [prefix, setPrefix] = useState("");
   const [open, setOpen] = useState<string>();
+  // The search leads here with a name.
+  const wanted = useRouterState({
+    select: ({ location }) => parseSearch(location.searchStr)["name"],
+  });
+  useEffect(() => setPrefix(wanted ?? ""), [wanted]);
   const list = useList(prefix);
   const { rows, total, more } = usePages<Row>(list, keyOf);
   const what = label.toLowerCase();

@@ -4,6 +4,7 @@ import { useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useEffect, useState, type ReactNode } from "react";
 import { SkeinError } from "../../../src/client/index.ts";
+import { ownerText } from "../../../src/protocol/access/whom.ts";
 import { errorKinds } from "../../../src/protocol/errors.ts";
 import { age, count, shortId } from "../../../src/protocol/text.ts";
 import { visibleText } from "../../../src/protocol/visible-text.ts";
@@ -12,6 +13,7 @@ import { pastKey } from "../api/reads.ts";
 import { adviceOn } from "./advice.ts";
 import { exactTime, localTimes } from "./format.ts";
 import { Icon } from "./icons.tsx";
+import { Prose } from "./prose.tsx";
 
 /** Returns the current time, and re-renders every second. */
 export function useNow(): number {
@@ -56,6 +58,11 @@ export function Name({ text }: { readonly text: string }) {
       {text}
     </bdi>
   );
+}
+
+/** The owner of something, in a column. */
+export function Owner({ by }: { readonly by: string }) {
+  return <Name text={ownerText(by)} />;
 }
 
 export function Copy({ text, label }: { readonly text: string; readonly label: string }) {
@@ -172,8 +179,9 @@ export function Empty({ why, children }: { readonly why: string; readonly childr
 
 /** The text of any error of the page. It includes the advice, which often is the only part that says what to do. */
 export function messageOf(error: unknown): string {
-  if (error instanceof SkeinError) return `${error.message} ${adviceOn(error)}`.trim();
-  return error instanceof Error ? error.message : String(error);
+  if (!(error instanceof SkeinError)) return error instanceof Error ? error.message : String(error);
+  const advice = adviceOn(error);
+  return advice ? `${error.message.replace(/(?<![.?!:])$/, ".")} ${advice}` : error.message;
 }
 
 /** Shows the error of a failed query. */
@@ -182,7 +190,10 @@ export function Trouble({ error, what }: { readonly error: unknown; readonly wha
   const isPast = useIsPast();
   return (
     <div className="trouble" role="alert">
-      <b>{what} cannot be shown.</b> <span>{text}</span>
+      <b>{what} cannot be shown.</b>{" "}
+      <span>
+        <Prose text={text} />
+      </span>
       {isPast ? <WaysOn error={error} /> : null}
     </div>
   );
@@ -229,7 +240,7 @@ export function OnlyNow({ what }: { readonly what: string }) {
 export function Refused({ error }: { readonly error: SkeinError }) {
   return (
     <p className="trouble" role="alert">
-      {messageOf(error)}
+      <Prose text={messageOf(error)} />
     </p>
   );
 }

@@ -96,7 +96,16 @@ export function State(props: { readonly state: string; readonly look?: StateStyl
 }
 
 /** The order of a progress bar's segments, from done to pending. The other states follow. */
-const barOrder = [...endStates, "held", "parked", "sleeping", "running", "retrying", "ready"];
+const barOrder = [
+  ...endStates,
+  "held",
+  "parked",
+  "sleeping",
+  "running",
+  "assigned",
+  "retrying",
+  "ready",
+];
 
 function segmentsOf(counts: ShownCounts): ShownCounts {
   const placeOf = (state: string) =>

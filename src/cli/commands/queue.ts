@@ -27,7 +27,7 @@ import { parseDuration } from "../../protocol/data/duration.ts";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
 import { stallAfterText } from "../../protocol/apps/stall-after-text.ts";
-import { countsText, notReadyPhases, countsIn } from "../../protocol/states/shown-states.ts";
+import { countsText, notReadyPhases, shownTasks } from "../../protocol/states/shown-states.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Inspect and manage queues.", [
@@ -93,8 +93,9 @@ function queueTable(queues: readonly QueueView[], cli: Cli): string {
 
 /** The ready and the running tasks, and a column for each other state that any queue has. */
 function taskColumns(queues: readonly QueueView[]): Column<QueueView>[] {
-  const tasksOf = (queue: QueueView) => new Map(countsIn(queue.phases.tasks));
-  const used = notReadyPhases.filter((phase) => queues.some((queue) => tasksOf(queue).has(phase)));
+  const tasksOf = (queue: QueueView) => new Map(shownTasks(queue));
+  const others = ["assigned", "sleeping", ...notReadyPhases];
+  const used = others.filter((word) => queues.some((queue) => tasksOf(queue).has(word)));
   return ["ready", "running", ...used].map((word) => ({
     title: word.toUpperCase(),
     cell: (queue) => count(tasksOf(queue).get(word) ?? 0),
@@ -281,9 +282,7 @@ async function change(
     const { items } = await take(Infinity, (part) => client.queues(part, { signal }));
     const queue = items.find((one) => one.name === name);
     if (options.json) return cli.json({ dryRun: true, change: body, queue: queue ?? null });
-    const known = queue
-      ? `tasks: ${countsText(countsIn(queue.phases.tasks)) || "none"}`
-      : "no such queue yet";
+    const known = queue ? `tasks: ${countsText(shownTasks(queue)) || "none"}` : "no such queue yet";
     return cli.say(`Would change queue ${name}: ${what} (${known}).`);
   }
   const queue = await client.setQueue(name, body, { signal });

@@ -18,7 +18,7 @@ import { fieldList } from "../text/render.ts";
 import { paintedCounts, unfinishedText } from "../text/job-text.ts";
 import { wrapped, type Suggestion } from "../text/wrap.ts";
 import type { WaitOptions } from "../watch/until-whole.ts";
-import { countsIn } from "../../protocol/states/shown-states.ts";
+import { shownTasks } from "../../protocol/states/shown-states.ts";
 import { endStates } from "../../protocol/model.ts";
 
 type Status = AnyView<"status">;
@@ -69,9 +69,11 @@ async function taskErrors(view: Status, ask: Ask, cli: Cli): Promise<string[]> {
 function statusPage(view: Status, errors: readonly string[], cli: Cli): string {
   const style = cli.out;
   const { journal, master, workers, slots, places, jobs } = view;
+  const { cordoned = 0 } = workers;
   const ill = Object.entries({
     suspect: workers.suspect,
-    draining: workers.draining,
+    draining: workers.draining - cordoned,
+    cordoned,
     lost: workers.lost,
   }).flatMap(([word, n]) => (n > 0 ? [style.yellow(`${n} ${word}`)] : []));
   const snapshot =
@@ -128,9 +130,10 @@ function levelCapText({ levelHold }: Status): string | undefined {
   return `held at ${level} by ${listed(masters)}, for a rollback to ${release}. ${raiseLevelAdvice}`;
 }
 
-function tasksText({ tasks, phases }: Status, { out }: Cli): string {
+function tasksText(view: Status, { out }: Cli): string {
+  const { tasks } = view;
   const ended = endStates.map((word) => [word, tasks[word]] as const).filter(([, n]) => n > 0);
-  return paintedCounts([...countsIn(phases.tasks), ...ended], out);
+  return paintedCounts([...shownTasks(view), ...ended], out);
 }
 
 function storeFields({ database, store }: Status, cli: Cli) {

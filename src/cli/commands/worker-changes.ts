@@ -7,6 +7,7 @@ import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { plural } from "../../protocol/text.ts";
 import { clusterOptions, described, dryRunOption, jsonOption } from "../invocation/options.ts";
+import { loadText } from "../../protocol/states/worker-words.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly dryRun?: boolean;
@@ -67,7 +68,7 @@ function define(command: Command, cli: Cli, { would, done, change }: Change): vo
       const items = await forEach(ids, cli, async (id) => {
         if (options.dryRun) {
           const worker = await client.worker(id, { signal });
-          const has = `worker ${id} is ${worker.state}, ${plural(worker.running, "task")} running`;
+          const has = `worker ${id} is ${worker.state}, ${loadText(worker)}`;
           const data = worker.lastCopies
             ? ` It may have the last copy of ${plural(worker.lastCopies, "blob")}.`
             : "";

@@ -11,6 +11,8 @@ import { ago, amount, count, duration, labelText, plural, shortId } from "../../
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
+import { startCommand } from "../../protocol/model/workers.ts";
+import { tasksRunning } from "../../protocol/states/worker-words.ts";
 
 interface GetOptions extends ReadOptions {
   readonly limit: number;
@@ -63,6 +65,7 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
   const places = worker.places?.map((one) => `${one.of} ${one.name} ${one.used}/${one.limit}`);
   const failed = lastHour && `${count(lastHour.failed)} of ${plural(lastHour.ended, "attempt")}`;
   const ahead = places && worker.ahead === 0 ? "" : `, ${count(worker.ahead)} sent ahead`;
+  const asleep = worker.asleep ? `, ${count(worker.asleep)} sleeping` : "";
   const address = worker.address === undefined ? "" : `, at ${worker.address}`;
   return fieldList(
     [
@@ -71,7 +74,8 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
       ["in use", (places ?? offers).join(", ")],
       ["measured", worker.measured && measuredText(worker.measured, used)],
       ["devices", devicesText(worker.devices)],
-      ["running", `${count(worker.running)}${ahead}`],
+      ["running", `${count(tasksRunning(worker))}${asleep}${ahead}`],
+      ["replicas", worker.services?.map((one) => `${one.replicas} of ${one.name}`).join(", ")],
       ["tasks", tasks],
       ["failed", lastHour?.ended ? `${failed} in the last hour` : undefined],
       ["fault", fault ? style.red(`it ${fault}`) : undefined],
@@ -120,9 +124,13 @@ function attemptTable(attempts: readonly ListedAttemptView[], cli: Cli): string 
 }
 
 /** Suggests the commands that apply to the worker's state. */
-function stepsOf({ id, state: word, lastCopies }: AnyView<"worker">): readonly Suggestion[] {
-  if (lastCopies && word !== "draining") return [["see what needs it", "skein status"]];
-  if (word === "lost" || word === "gone") return [["remove", `skein worker remove ${id}`]];
+function stepsOf(worker: AnyView<"worker">): readonly Suggestion[] {
+  const { id, state: word, lastCopies, places } = worker;
+  const isAway = word === "lost" || word === "gone";
+  const start: Suggestion[] =
+    isAway && !places ? [["start it on its machine", startCommand(id)]] : [];
+  if (lastCopies && word !== "draining") return [...start, ["see what needs it", "skein status"]];
+  if (isAway) return [...start, ["remove", `skein worker remove ${id}`]];
   if (word === "cordoned" || word === "draining" || word === "drained") {
     return [["uncordon", `skein worker uncordon ${id}`]];
   }

@@ -41,6 +41,7 @@ import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts"
 import { defineGet } from "./worker-get.ts";
 import { tokenFileOf, withListenVariables, withSharedToken } from "../daemon/variables.ts";
 import { countPlaces } from "../../protocol/apps/places.ts";
+import { drainEffect, loadText, tasksRunning } from "../../protocol/states/worker-words.ts";
 
 const lookMs = 500;
 
@@ -162,6 +163,11 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
     { title: "MORE", cell: others, shrinks: true, spare: true },
     { title: "AHEAD", cell: (one: WorkerItem) => count(one.ahead), align: "right", spare: true },
   ] as const;
+  const replicas = {
+    title: "REPLICAS",
+    cell: (one: WorkerItem) => count(one.replicas ?? 0),
+    align: "right",
+  } as const;
   const hasOrdinary = workers.some((one) => !one.places);
   return table<WorkerItem>(
     [
@@ -176,7 +182,8 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
       },
       ...(hasOrdinary ? amounts : []),
       ...(workers.some((one) => one.places) ? [places] : []),
-      { title: "RUNNING", cell: (worker) => count(worker.running), align: "right" },
+      { title: "RUNNING", cell: (worker) => count(tasksRunning(worker)), align: "right" },
+      ...(workers.some((one) => one.replicas) ? [replicas] : []),
       ...(workers.some((one) => one.measured) ? [measured] : []),
       ...(workers.some(({ app }) => app) ? [apps] : []),
       ...(hasOrdinary ? [pool] : []),
@@ -239,7 +246,13 @@ function defineDrain(drain: Command, cli: Cli): void {
       return items.find((one) => one.id === id);
     };
     const workers = await forEach(ids, cli, async (id) => {
-      if (options.dryRun) return planned(id, await find(id), options, cli);
+      if (options.dryRun) {
+        const worker = planned(id, await find(id), options, cli);
+        if (!worker?.replicas || options.json) return worker;
+        const { services = [] } = await client.worker(id, { signal });
+        for (const service of services) cli.say(drainEffect(service));
+        return worker;
+      }
       const overdueAt = performance.now() + (body.deadlineMs || Infinity);
       const worker = await client.drainWorker(id, body, { signal });
       if (!options.json) sayDrained(worker, options, cli);
@@ -260,7 +273,7 @@ function planned(
   if (!worker) {
     cli.exitCode = exitCodes.notFound;
     cli.say(`There is no worker ${id}.`);
-  } else cli.say(`Would drain worker ${id}: ${plural(worker.running, "task")} running on it.`);
+  } else cli.say(`Would drain worker ${id}: ${loadText(worker)} on it.`);
   return worker;
 }
 
@@ -268,7 +281,7 @@ function sayDrained(worker: WorkerItem, options: DrainOptions, cli: Cli): void {
   const { ok } = cli.err.symbols;
   const limit = duration(parseDuration(options.deadline));
   const end = options.exit ? "It will then exit" : "It will then stay up";
-  const running = `${plural(worker.running, "task")} running, at most ${limit}`;
+  const running = `${loadText(worker)}, at most ${limit}`;
   const text = `${ok} Draining ${worker.id}: ${running}.${copyingText(worker)} ${end}.`;
   cli.sayNext(text, ["undo", `skein worker uncordon ${worker.id}`]);
 }

@@ -234,10 +234,7 @@ class Up {
       this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {}, ready[i]?.app)}`);
       this.#watch(service, [
         "Its tasks will restart elsewhere. To restart it:",
-        [
-          `skein worker --data ${this.#dataDir} --id ${id}`,
-          ...wordsForWorkers(this.#options).map(shellWord),
-        ].join(" "),
+        this.#workerCommand(id),
       ]);
     }
     if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);
@@ -344,6 +341,11 @@ class Up {
     });
   }
 
+  #workerCommand(id: string): string {
+    const own = ["--data", this.#dataDir, "--id", id, ...wordsForWorkers(this.#options)];
+    return `skein worker ${own.map(shellWord).join(" ")}`;
+  }
+
   #createSupervisor(): Supervisor {
     const { symbols } = this.#cli.err;
     return new Supervisor({
@@ -353,7 +355,10 @@ class Up {
         this.#sayEnd(child, exit);
         if (waitMs !== undefined) this.#cli.say(`  Restarting it in ${duration(waitMs)}.`);
       },
-      onLeave: ({ name }) => this.#cli.say(`The ${name} was drained and has left.`),
+      onLeave: ({ id, child }) =>
+        this.#cli.say(
+          `The ${child.name} was drained and has left. To restart it:  ${this.#workerCommand(id)}`,
+        ),
       onBack: ({ child }) =>
         this.#cli.say(`${symbols.ok} The ${child.name} is running again (pid ${child.pid}).`),
     });

@@ -50,7 +50,7 @@ function revive(services: readonly FakeService[], healthyMs = 60_000) {
     services: () => services,
     signal: ending.signal,
     onEnd: (_child, _exit, waitMs) => waits.push(waitMs),
-    onLeave: ({ name }) => left.push(name),
+    onLeave: ({ child }) => left.push(child.name),
     onBack: ({ id }) => back.push(id),
     timing: { firstMs: 1, maxMs: 4, healthyMs },
   });

@@ -24,7 +24,7 @@ export interface SupervisorOptions {
   readonly services: () => readonly Service[];
   /** `waitMs` is the delay before the restart, or undefined if there will be none. */
   readonly onEnd: (child: Child, exit: Exit, waitMs: number | undefined) => void;
-  readonly onLeave: (child: Child) => void;
+  readonly onLeave: (service: Service) => void;
   readonly onBack: (service: Service) => void;
   /** Aborted when the cluster shuts down. */
   readonly signal: AbortSignal;
@@ -76,7 +76,7 @@ export class Supervisor {
       if (signal.aborted) return;
       if (child.hasLeft) {
         this.#health.delete(service);
-        return onLeave(child);
+        return onLeave(service);
       }
       const failures = this.#noteFailure(service);
       const waitMs = exponentialMs(failures - 1, this.#timing);

@@ -144,7 +144,7 @@ function share(job: JobView): Html | undefined {
       [state]: counts[state],
     };
     const apart = {
-      asleep: state === "assigned" ? job.asleep : 0,
+      ...(state !== "assigned" && { asleep: 0, ahead: 0 }),
       ...(state !== "backoff" && { asks: undefined, suspended: undefined, parked: undefined }),
     };
     return countsText(shownCounts({ ...job, ...apart, counts: only }));

@@ -101,7 +101,7 @@ export function replicaTable(replicas: readonly Replica[], cli: Cli): string {
       { title: "FOR", cell: ({ since }) => between(since, null, cli.now()), align: "right" },
       { title: "WORKER", cell: place, shrinks: true },
       {
-        title: "CALLS",
+        title: "IN FLIGHT",
         cell: ({ calls = null }) => (calls === null ? "-" : count(calls)),
         align: "right",
       },

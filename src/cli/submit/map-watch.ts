@@ -168,11 +168,11 @@ export class MapWatch {
       for (;;) {
         if (performance.now() >= askAt) {
           askAt = performance.now() + askMs;
-          const { counts, tasks } = await job.view({ signal });
-          this.#running = counts.assigned;
+          const { counts, tasks, ahead = 0 } = await job.view({ signal });
+          this.#running = counts.assigned - ahead;
           this.#total = Math.max(this.#total ?? 0, tasks);
           const isWaiting =
-            tasks > 0 && this.#running + this.done === 0 && performance.now() >= whyAt;
+            tasks > 0 && counts.assigned + this.done === 0 && performance.now() >= whyAt;
           const why = isWaiting ? await job.why(0, { signal }) : undefined;
           waiting = why && waitingLine(why.verdict, this.#cli);
         }

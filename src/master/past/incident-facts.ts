@@ -25,11 +25,14 @@ export interface AttemptCounts {
   failedAt: number;
 }
 
-export interface FailedJob {
+export interface NamedJob {
   readonly id: string;
   readonly task: string;
   /** When it was submitted. */
   readonly wall: number;
+}
+
+export interface FailedJob extends NamedJob {
   /** Tasks that failed permanently. */
   failed: number;
 }
@@ -82,6 +85,8 @@ export interface SpanFacts {
   readonly waitingMax: number;
   /** Attempts that were lost with their worker, by worker. */
   readonly lost: readonly (readonly [worker: string, attempts: number])[];
+  /** The first jobs that had such attempts, and how many did. */
+  readonly lostJobs: { readonly first: readonly NamedJob[]; readonly total: number };
   /** Failures of the suspects, and those that were not the task's own. */
   readonly blamed: Failures;
   readonly others: Failures;

@@ -51,8 +51,11 @@ export function measuredText(measured: Measured | undefined, reserved?: Amounts)
   if (!measured) return "unknown";
   const [cores, memory] = [(measured.cpu / 1_000).toFixed(1), amount("memory", measured.memory)];
   if (!reserved) return `${cores} cpu, ${memory}`;
-  const of = (name: string) => amount(name, reserved[name] ?? 0);
-  return `${cores} cores of ${of("cpu")} reserved, and ${memory} of ${of("memory")}`;
+  const of = (name: string, word = "") =>
+    reserved[name] ? `of ${amount(name, reserved[name])}${word}` : "with none reserved";
+  if (!reserved["cpu"] && !reserved["memory"])
+    return `${cores} cores and ${memory}, with nothing reserved`;
+  return `${cores} cores ${of("cpu", " reserved")}, and ${memory} ${of("memory")}`;
 }
 
 /** An option to paste, and the rest of its sentence. */

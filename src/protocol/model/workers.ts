@@ -82,3 +82,24 @@ export type LossCause = "silence" | "exit" | "absence" | "restart";
 export function runsOnWindows({ platform }: WorkerInfo): boolean {
   return platform.startsWith("win32-");
 }
+
+/** A service with replicas on a worker. */
+export interface ServiceOnWorker {
+  readonly name: string;
+  readonly replicas: number;
+  /** Its ready replicas on workers that are not draining. */
+  readonly elsewhere: number;
+  /** Whether another worker has room for a replica, or will have once its tasks end. */
+  readonly canMove: boolean;
+}
+
+/** Only the worker's own machine can start it. The id brings back its stored files. */
+export function startCommand(id: string): string {
+  return `skein worker --id ${id}`;
+}
+
+export function returnHint(id: string, isHosted: boolean): string {
+  return isHosted
+    ? "It ran inside its application. Restart that process to get a new worker."
+    : `To bring it back, run \`${startCommand(id)}\` on its machine, with the options that it had.`;
+}

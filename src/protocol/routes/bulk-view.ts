@@ -56,7 +56,7 @@ export const bulkSchema = lazyObject(() => ({
       heldKey: z.string().optional(),
       /** For a retry: it is skipped because it is a child of this job. */
       parent: z.string().optional(),
-      /** For a retry: the job's names. */
+      /** For a retry: the job's names. The dry run of a cancel or a release has the tenant. */
       ...namesShape,
     }),
   ),

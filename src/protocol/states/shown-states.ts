@@ -54,6 +54,7 @@ interface Counted {
   readonly queue?: string | undefined;
   readonly asks?: { readonly tasks: number } | undefined;
   readonly asleep?: number | undefined;
+  readonly ahead?: number | undefined;
   readonly suspended?: { readonly tasks: number } | undefined;
   readonly parked?: { readonly tasks: number } | undefined;
 }
@@ -62,12 +63,13 @@ export type ShownCounts = readonly (readonly [state: string, count: number])[];
 
 /** A job's tasks by their shown states. Zeros are omitted. */
 export function shownCounts(job: Counted): ShownCounts {
-  const { counts, asleep = 0 } = job;
+  const { counts, asleep = 0, ahead = 0 } = job;
   const [held, suspended] = [job.asks?.tasks ?? 0, job.suspended?.tasks ?? 0];
   const parked = job.parked?.tasks ?? 0;
   return Object.entries({
     ready: counts.ready,
-    running: counts.assigned - asleep,
+    running: runningAmong(counts.assigned, job),
+    assigned: ahead,
     sleeping: asleep,
     [waitingWord(job)]: counts.waiting,
     retrying: counts.backoff - held - suspended - parked,
@@ -76,6 +78,14 @@ export function shownCounts(job: Counted): ShownCounts {
     parked,
     ...Object.fromEntries(endStates.map((state) => [state, counts[state]])),
   }).filter(([, n]) => n > 0);
+}
+
+/** Of the assigned tasks of a job or a queue, those that neither sleep nor wait for a free slot. */
+export function runningAmong(
+  assigned: number,
+  { asleep = 0, ahead = 0 }: Pick<Counted, "asleep" | "ahead">,
+): number {
+  return Math.max(0, assigned - asleep - ahead);
 }
 
 /** The shown state of those tasks of a job whose `state` is "waiting". They all wait for the same thing. */
@@ -101,6 +111,18 @@ export function countsIn(
   phases: readonly JobPhase[] = jobPhases,
 ): ShownCounts {
   return phases.map((phase) => [phase, counts[phase]] as const).filter(([, n]) => n > 0);
+}
+
+/** The unfinished tasks of a queue or a cluster. Their phase `running` covers every assigned task. */
+export function shownTasks(
+  view: Pick<Counted, "asleep" | "ahead"> & { readonly phases: { readonly tasks: PhaseCounts } },
+): ShownCounts {
+  const { asleep: sleeping = 0, ahead: assigned = 0 } = view;
+  return countsIn(view.phases.tasks).flatMap(([phase, n]): ShownCounts => {
+    if (phase !== "running") return [[phase, n]];
+    const parts = { running: runningAmong(n, view), assigned, sleeping };
+    return Object.entries(parts).filter(([, part]) => part > 0);
+  });
 }
 
 /** "3 ready, 90 suspended". */

@@ -1,8 +1,8 @@
 // The one dialog that shows the form of an action, and the button that opens it. The dialog belongs to the shell
 // and not to the button, because an action often removes its own button or row before its outcome has been read.
 
-import { Link, useRouterState } from "@tanstack/react-router";
-import { createContext, useContext, useEffect, useState, type ReactNode } from "react";
+import { Link } from "@tanstack/react-router";
+import { createContext, useContext, useState, type ReactNode } from "react";
 import { Dialog } from "../../ui/dialog.tsx";
 
 interface Action {
@@ -14,9 +14,6 @@ const ActionContext = createContext<(action: Action | undefined) => void>(() => 
 
 export function ActionProvider({ children }: { readonly children: ReactNode }) {
   const [action, show] = useState<Action>();
-  const address = useRouterState({ select: ({ location }) => location.href });
-  // The browser's back button may lead to another job, or into the past.
-  useEffect(() => show(undefined), [address]);
   return (
     <ActionContext.Provider value={show}>
       {children}

@@ -2,6 +2,7 @@
 
 import { useEffect, useRef, type MouseEvent, type ReactNode } from "react";
 import { Command, messageOf } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { CloseButton, JobButton } from "./action-dialog.tsx";
 import { isUnknown, type Sending } from "./sending.ts";
 
@@ -52,19 +53,21 @@ function Failure({ error }: { readonly error: unknown }) {
   return (
     <p className="trouble" role="alert">
       <b>{isUnknown(error) ? "The outcome is unknown." : "The request was refused."}</b>{" "}
-      {messageOf(error)}
+      <Prose text={messageOf(error)} />
     </p>
   );
 }
 
 /** It replaces the form, and takes over the focus. */
 export function Outcome(props: {
-  readonly tone: "ok" | "warn";
+  readonly tone: "ok" | "warn" | "bad";
   readonly headline: string;
   readonly job: string;
+  /** A further button. */
+  readonly next?: ReactNode;
   readonly children: ReactNode;
 }) {
-  const { tone, headline, job, children } = props;
+  const { tone, headline, job, next, children } = props;
   const ref = useRef<HTMLDivElement>(null);
   useEffect(() => ref.current?.focus(), []);
   return (
@@ -76,6 +79,7 @@ export function Outcome(props: {
       <footer>
         <JobButton job={job}>Open the job</JobButton>
         <CloseButton>Done</CloseButton>
+        {next}
       </footer>
     </div>
   );

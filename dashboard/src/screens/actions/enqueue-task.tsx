@@ -1,29 +1,26 @@
 // Enqueues a job by its task's name. Every request has a caller's id, so a repeat creates no second job (I1).
 
-import { useQuery } from "@tanstack/react-query";
-import { useEffect, useMemo, useState } from "react";
+import { useMemo, useState } from "react";
 import type { Client, JobView } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
 import { parseExact, stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
 import { fromProblem, type Problem } from "../../../../src/protocol/errors.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
-import { isEndState } from "../../../../src/protocol/model.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useApps, useTask } from "../../api/queries.ts";
 import { Command, Empty, Fact, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
-import { shownState, State } from "../../ui/states.tsx";
 import { ActionButton } from "./action-dialog.tsx";
-import { ActionForm, Outcome } from "./action-form.tsx";
+import { ActionForm } from "./action-form.tsx";
 import { commandOf } from "./commands.ts";
+import { EnqueueOutcome, type Enqueued, type Wanted } from "./enqueue-outcome.tsx";
 import { copiedInput, copiedOptions, flagsOf } from "./job-copy.ts";
 import type { CopiedInput, CopiedOptions } from "./job-copy.ts";
 import { checkJson } from "./json-check.ts";
 import { JsonField } from "./json-field.tsx";
-import { isViewOf, textOfView } from "./json-view.ts";
-import { forgetKey, keyFor, useSending } from "./sending.ts";
+import { keyFor, useSending } from "./sending.ts";
 
 const title = "Enqueue a job";
 
@@ -85,9 +82,10 @@ function EnqueueForm({ tasks, copy }: { readonly tasks: readonly string[]; reado
   const [typedId, setTypedId] = useState("");
   const checked = useMemo(() => checkJson(text, limits.enqueueInputBytesMax), [text]);
   const sending = useSending<Enqueued>();
-  if (sending.outcome) return <EnqueueOutcome {...sending.outcome} />;
-  const isOwnId = typedId === "";
-  const id = isOwnId ? keyFor(`enqueue ${task}`) : typedId;
+  if (sending.outcome) return <EnqueueOutcome {...sending.outcome} onBack={sending.reset} />;
+  // A pasted id often ends in a space, which nobody sees and which would make it another id.
+  const isOwnId = typedId.trim() === "";
+  const id = isOwnId ? keyFor(`enqueue ${task}`) : typedId.trim();
   // Another task or id would create a second job beside the one that may exist.
   const isFixed = sending.isBusy || sending.isInDoubt;
   const flags = copy ? flagsOf(copy.options) : [];
@@ -189,22 +187,16 @@ function TaskChoice(props: {
   );
 }
 
-interface Wanted {
-  readonly task: string;
-  readonly id: string;
-  /** The page has generated the id, so only an earlier try can have created a job with it. */
-  readonly isOwnId: boolean;
-  readonly json: string;
-}
-
-interface Enqueued extends Wanted {
-  readonly job: EnqueuedView;
-  /** For a job that existed: its input. It is undefined if that cannot be read. */
-  readonly kept?: unknown;
-}
-
 async function enqueue(wanted: Wanted, options: CopiedOptions | undefined): Promise<Enqueued> {
-  const { task, id, json } = wanted;
+  const job = await jobFor(wanted, options);
+  if (job.created || job.skipped) return { ...wanted, job };
+  // The outcome is known, so a failed read must not fail the request.
+  const existing = await client.task(job.jobId, 0).catch(() => undefined);
+  return { ...wanted, job, kept: existing?.input };
+}
+
+async function jobFor(wanted: Wanted, options: CopiedOptions | undefined): Promise<EnqueuedView> {
+  const { task, id, isOwnId, json } = wanted;
   // The outcome shows the input that an existing job keeps, which says more than a conflict.
   const member = { task, id, input: parseExact(json), ...options, keepFirst: true };
   // The client's own method would round a long integer. The response is trusted, as it is there.
@@ -214,70 +206,11 @@ async function enqueue(wanted: Wanted, options: CopiedOptions | undefined): Prom
     body: stringifyExact({ jobs: [member] }),
   })) as Awaited<ReturnType<Client["enqueue"]>>;
   const [job = { problem: {} }] = items;
+  if (!("problem" in job)) return job;
   // The route's schema leaves the problem untyped.
-  if ("problem" in job) throw fromProblem(job.problem as Partial<Problem>);
-  if (job.created) return { ...wanted, job };
-  // The outcome is known, so a failed read must not fail the request.
-  const existing = await client.task(job.jobId, 0).catch(() => undefined);
-  return { ...wanted, job, kept: existing?.input };
-}
-
-function EnqueueOutcome({ task, id, isOwnId, json, job, kept }: Enqueued) {
-  useEffect(() => (isOwnId ? forgetKey(`enqueue ${task}`) : undefined), [isOwnId, task]);
-  const isSame = isViewOf(kept, json);
-  if (job.created || (isOwnId && isSame)) {
-    return (
-      <Outcome tone="ok" headline="The job was enqueued." job={job.jobId}>
-        <Progress job={job.jobId} />
-      </Outcome>
-    );
-  }
-  const headline = isOwnId ? "An earlier try has created the job." : "This job already exists.";
-  return (
-    <Outcome tone="warn" headline={headline} job={job.jobId}>
-      <p>
-        <b>{task}</b> has a job with the id “{id}”, so no second job was created.{" "}
-        {kept === undefined ? "Its input may differ from the one you just sent." : null}
-        {isSame ? "It has the same input." : null}
-      </p>
-      {kept === undefined || isSame ? null : (
-        <>
-          <p>The input that you just sent was not used. The job has this one:</p>
-          <pre tabIndex={0}>{textOfView(kept)}</pre>
-        </>
-      )}
-      <Progress job={job.jobId} />
-    </Outcome>
-  );
-}
-
-const followMs = 1_000;
-
-/** Only a worker has the task's schema, so a rejected input shows in the job and not in the response. */
-function Progress({ job }: { readonly job: string }) {
-  const { data: task } = useQuery({
-    queryKey: ["task", job, 0],
-    queryFn: ({ signal }) => client.task(job, 0, { signal }),
-    refetchInterval: ({ state }) => !(state.data && isEndState(state.data.state)) && followMs,
-  });
-  if (!task) return null;
-  const latest = task.attempts.at(-1);
-  const reason = task.reason ?? latest?.reason;
-  // A slot has written the error. A suspension ends an attempt, but nothing has gone wrong.
-  const error = (task.error ?? (reason === "suspended" ? null : latest?.error)) as
-    | { readonly name?: string; readonly message?: string; readonly hint?: string }
-    | null
-    | undefined;
-  return (
-    <>
-      <p className="row">
-        Its state: <State state={shownState(task)} />
-      </p>
-      {error ? (
-        <p className="tone-bad">
-          {error.name}: {error.message} {error.hint}
-        </p>
-      ) : null}
-    </>
-  );
+  const refusal = fromProblem(job.problem as Partial<Problem>);
+  if (!isOwnId || refusal.code !== "conflict") throw refusal;
+  // An earlier try may have used the page's id for another tenant. That id is kept until its job has been shown.
+  const earlier = await client.namedJob(task, id).catch(() => Promise.reject(refusal));
+  return { id, jobId: earlier.id, created: false, state: earlier.state };
 }

@@ -5,7 +5,7 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { isRounded } from "../../../../src/protocol/data/exact-json.ts";
 import { mayHaveTags } from "../../../../src/protocol/data/values.ts";
 import { hookInputStart } from "../../../../src/protocol/model/hooks.ts";
-import { textOfView } from "./json-view.ts";
+import { isStoredApart, textOfView } from "./json-view.ts";
 
 export type CopiedOptions = Pick<JobView, "queue" | "priority" | "tenant" | "labels">;
 
@@ -42,7 +42,7 @@ export function copiedInput(input: unknown): CopiedInput {
   if (input === undefined) return omitted("is no longer available");
   const json = JSON.stringify(input);
   if (json.startsWith(hookInputStart)) return omitted("refers to the event of a hook");
-  if (json.startsWith('{"stored":{')) return omitted("is stored separately");
+  if (isStoredApart(input)) return omitted("is stored separately");
   const text = textOfView(input);
   if (mayHaveTags(text))
     return omitted("contains a value that JSON lacks, such as a Map or a file");

@@ -2,6 +2,7 @@
 
 import { parseForView } from "../../../../src/protocol/data/decode.ts";
 import { isRounded } from "../../../../src/protocol/data/exact-json.ts";
+import { isSameJson } from "../../../../src/protocol/data/same-value.ts";
 
 /**
  * A view has a tag in place of a long integer. A small bigint keeps its tag, because its digits would be a number.
@@ -13,7 +14,12 @@ export function textOfView(value: unknown): string {
   return JSON.stringify(value, null, 2).replace(tags, shown);
 }
 
-/** Whether a master's view shows this JSON. */
-export function isViewOf(value: unknown, json: string): boolean {
-  return JSON.stringify(value) === JSON.stringify(parseForView(json));
+/** A view has only a reference in place of a large value. */
+export const isStoredApart = (value: unknown): boolean =>
+  JSON.stringify(value).startsWith('{"stored":{');
+
+/** Compares what was sent with a view of what the job has kept, which is undefined if it could not be read. */
+export function compareKept(kept: unknown, json: string): "same" | "other" | "unknown" {
+  if (kept === undefined || isStoredApart(kept)) return "unknown";
+  return isSameJson(JSON.stringify(kept), JSON.stringify(parseForView(json))) ? "same" : "other";
 }

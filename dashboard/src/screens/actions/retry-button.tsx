@@ -3,49 +3,39 @@
 
 import { useState, type ReactNode } from "react";
 import { SkeinError } from "../../../../src/protocol/errors.ts";
-import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
+import { ChangeButton, Confirm } from "./change-buttons.tsx";
 
 export function needsForce(error: unknown): boolean {
   return error instanceof SkeinError && error.details.needsForce === true;
 }
 
 export function RetryButton(props: {
-  readonly retry: (force: boolean) => Promise<void>;
+  readonly title: string;
+  readonly retry: (key: string, force: boolean) => Promise<void>;
   readonly children: ReactNode;
 }) {
+  const { title, retry, children } = props;
   const [risk, setRisk] = useState<string>();
-  const [trouble, setTrouble] = useState<string>();
-  const [isBusy, setBusy] = useState(false);
   const close = () => setRisk(undefined);
-  const send = (force: boolean) => {
-    setBusy(true);
-    setTrouble(undefined);
-    void props
-      .retry(force)
-      .then(close, (error: unknown) => (needsForce(error) ? setRisk : setTrouble)(messageOf(error)))
-      .finally(() => setBusy(false));
-  };
+  const send = (key: string) =>
+    retry(key, false).catch((error: unknown) => {
+      if (!needsForce(error)) throw error;
+      setRisk(messageOf(error));
+    });
   return (
     <>
-      {trouble === undefined || risk !== undefined ? null : (
-        <span className="tone-bad" role="alert">
-          {trouble}
-        </span>
-      )}
-      <button type="button" className="primary" disabled={isBusy} onClick={() => send(false)}>
-        {props.children}
-      </button>
-      <Dialog title="Retry this job" open={risk !== undefined} onClose={close}>
-        <p>
-          <Prose text={risk ?? ""} />
-        </p>
-        <DialogFooter trouble={trouble} onClose={close}>
-          <button type="button" className="danger" disabled={isBusy} onClick={() => send(true)}>
-            Retry anyway
-          </button>
-        </DialogFooter>
+      <ChangeButton look="primary" send={send}>
+        {children}
+      </ChangeButton>
+      <Dialog title={title} open={risk !== undefined} onClose={close}>
+        <Confirm verb="Retry anyway" isFinal send={(key) => retry(key, true)} onClose={close}>
+          <p>
+            <Prose text={risk} />
+          </p>
+        </Confirm>
       </Dialog>
     </>
   );

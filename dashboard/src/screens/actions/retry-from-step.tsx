@@ -10,14 +10,16 @@ import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { useSteps, useTasks } from "../../api/queries.ts";
 import { messageOf, Name } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { ActionButton } from "./action-dialog.tsx";
 import { ActionForm, Outcome } from "./action-form.tsx";
 import { commandOf } from "./commands.ts";
 import { useJobForAction } from "./job-for-action.ts";
+import { jobName } from "./objects.ts";
 import { needsForce, RiskChoice } from "./retry-button.tsx";
 import { forgetKey, keyFor, useSending } from "./sending.ts";
 
-const title = "Retry from a step";
+const titleOf = (job: JobView) => `Retry ${jobName(job)} from a step`;
 
 /** A job of several tasks has only `RetryFromAnyStep`, because `step` may belong to one that has succeeded. */
 export function RetryFromStep({ job: id, step }: { readonly job: string; readonly step: string }) {
@@ -26,7 +28,7 @@ export function RetryFromStep({ job: id, step }: { readonly job: string; readonl
   if (!job || !mayChange(job) || job.tasks !== 1 || !hasOneTaskToRetry(job)) return null;
   return (
     <ActionButton
-      title={title}
+      title={titleOf(job)}
       label={`Retry from here: ${step}`}
       form={<RetryForm job={job} steps={[step]} first={step} />}
     >
@@ -55,7 +57,7 @@ function StepsOfTask({ job, task }: { readonly job: JobView; readonly task: numb
   const steps = [...new Set(items.map(({ name }) => name))];
   return (
     <ActionButton
-      title={title}
+      title={titleOf(job)}
       look="regular"
       form={<RetryForm job={job} steps={steps} first={first.name} />}
     >
@@ -119,7 +121,11 @@ function RetryForm(props: {
       sending={isQuestion ? { ...sending, error: undefined } : sending}
       doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >
-      {job.retryRefused ? <p className="tone-warn">{job.retryWarning}</p> : null}
+      {job.retryRefused ? (
+        <p className="tone-warn">
+          <Prose text={job.retryWarning} />
+        </p>
+      ) : null}
       {undo?.state === "succeeded" ? <Undone /> : null}
       <fieldset hidden={undo !== undefined} disabled={isFixed}>
         <StepChoice steps={props.steps} from={from} onChoose={(step) => choose({ from: step })} />
@@ -264,7 +270,7 @@ function RetryOutcome({ job, mode, subject, existed }: Retried) {
       ) : null}
       {warnings.map((text) => (
         <p key={text} className="tone-warn">
-          {text}
+          <Prose text={text} />
         </p>
       ))}
     </Outcome>

@@ -15,7 +15,7 @@ import { commandOf } from "./commands.ts";
 import { useJobForAction } from "./job-for-action.ts";
 import { checkJson, type CheckedJson } from "./json-check.ts";
 import { JsonField } from "./json-field.tsx";
-import { isViewOf, textOfView } from "./json-view.ts";
+import { compareKept, textOfView } from "./json-view.ts";
 import { useSending } from "./sending.ts";
 
 interface Target {
@@ -124,7 +124,8 @@ function EventOutcomeView({ job, name, sent }: Target & { readonly sent: Sent })
       </Outcome>
     );
   }
-  if (isViewOf(kept, json)) {
+  const verdict = compareKept(kept, json);
+  if (verdict === "same") {
     return (
       <Outcome tone="ok" headline="The job already has this event." job={job}>
         <p>It has received “{name}” once, with the same value.</p>
@@ -132,12 +133,12 @@ function EventOutcomeView({ job, name, sent }: Target & { readonly sent: Sent })
     );
   }
   return (
-    <Outcome tone="warn" headline="The job already has an event of this name." job={job}>
-      {kept === undefined ? (
-        <p>It keeps the first value of “{name}”, which may differ from the one you just sent.</p>
+    <Outcome tone="warn" headline="This value was not used." job={job}>
+      {verdict === "unknown" ? (
+        <p>The job already has the event “{name}”. It keeps the first value, which may differ.</p>
       ) : (
         <>
-          <p>The value that you just sent was not used. The job keeps the first one:</p>
+          <p>The job already has the event “{name}” with another value, and keeps that one:</p>
           <pre tabIndex={0}>{textOfView(kept)}</pre>
         </>
       )}

@@ -9,6 +9,7 @@ import { Card, Empty, Fact, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { Copies } from "./copies.tsx";
 import { Names } from "./names.tsx";
+import { Prose } from "../../ui/prose.tsx";
 
 export function Data() {
   const { data, error } = useBlobs();
@@ -44,7 +45,9 @@ function Summary({ view }: { readonly view: BlobsView }) {
       </dl>
       {view.complete ? null : <p>Some workers have not listed their blobs yet.</p>}
       {view.notes.map((note) => (
-        <p key={note}>{note}</p>
+        <p key={note}>
+          <Prose text={note} />
+        </p>
       ))}
       {view.atRisk.length === 0 ? null : (
         <details>

@@ -6,7 +6,7 @@ import { shortId, sizeText } from "../../../../src/protocol/text.ts";
 import { useNameInfo, useNames } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
 import { NamedList } from "../../ui/named-list.tsx";
-import { Ago, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Ago, Loading, Owner, Trouble } from "../../ui/parts.tsx";
 import type { Column } from "../../ui/table.tsx";
 import { Copies } from "./copies.tsx";
 
@@ -52,7 +52,7 @@ function Details({ name }: { readonly name: string }) {
 const columns: readonly Column<NameView>[] = [
   { id: "kind", head: "Kind", width: "56px", cell: ({ kind }) => kind },
   { id: "size", head: "Size", width: "84px", end: true, cell: ({ size }) => sizeText(size) },
-  { id: "by", head: "By", from: 800, width: "100px", cell: ({ by }) => <Name text={by} /> },
+  { id: "by", head: "By", from: 800, width: "100px", cell: ({ by }) => <Owner by={by} /> },
   { id: "kept", head: "Stored", from: 480, width: "96px", cell: ({ kept }) => <Ago at={kept} /> },
   {
     id: "until",

@@ -10,6 +10,7 @@ import { dayAndTime, exactTime, localTimes } from "../../ui/format.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { SpanForm } from "./span-form.tsx";
+import { Prose } from "../../ui/prose.tsx";
 
 export function Incidents() {
   const { data, error } = useIncidents();
@@ -55,12 +56,12 @@ function Row({ incident }: { readonly incident: IncidentView }) {
       <Lasted {...first} />
       <p>
         <Link to="/incidents/$incident" params={{ incident: id }}>
-          {localTimes(text)}
+          <Prose text={localTimes(text)} />
         </Link>
         {others.map((finding, at) => (
           <span key={at}>
             <br />
-            {localTimes(finding.text)} <Lasted {...finding} />
+            <Prose text={localTimes(finding.text)} /> <Lasted {...finding} />
           </span>
         ))}
         {more > 0 ? <span className="dim"> The report has {count(more)} more.</span> : null}

@@ -8,8 +8,9 @@ import type { ReportView } from "../../../../src/protocol/past/incident-routes.t
 import { count } from "../../../../src/protocol/text.ts";
 import { useReport, type Reported } from "../../api/incidents.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { clockTime, dayAndTime, exactTime, localTimes } from "../../ui/format.ts";
+import { clockTime, exactTime, localTimes, spanText } from "../../ui/format.ts";
 import { Card, Command, Loading, Trouble } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { Lasted } from "./incidents.tsx";
 import { ScreensThen } from "./screens-then.tsx";
 import { SpanForm } from "./span-form.tsx";
@@ -51,13 +52,10 @@ function Report(props: {
           </Link>{" "}
           <span aria-hidden="true">/</span> {name}
         </p>
-        <h1>{data ? localTimes(data.text) : name}</h1>
+        <h1>{data ? <Said text={data.text} /> : name}</h1>
         <div className="head-line">
           {data ? (
-            <span className="dim">
-              This report covers {dayAndTime(data.since)} to{" "}
-              {dayAndTime(data.until, { zone: true })}.
-            </span>
+            <span className="dim">This report covers {spanText(data.since, data.until)}.</span>
           ) : null}
           <span className="grow" />
           <button type="button" onClick={() => void refetch({ cancelRefetch: false })}>
@@ -75,7 +73,11 @@ function Report(props: {
 
 function Sections({ report }: { readonly report: ReportView }) {
   const { todo, findings, harm, proof, errors, before, during, unknown } = report;
-  const sentence = (text: string) => <p>{localTimes(text)}</p>;
+  const sentence = (text: string) => (
+    <p>
+      <Said text={text} />
+    </p>
+  );
   return (
     <>
       <Section title="What to do" items={todo}>
@@ -92,7 +94,7 @@ function Sections({ report }: { readonly report: ReportView }) {
           <>
             <At time={since} />
             <p>
-              {localTimes(text)} <Lasted since={since} until={until} stopped={stopped} />
+              <Said text={text} /> <Lasted since={since} until={until} stopped={stopped} />
             </p>
           </>
         )}
@@ -126,7 +128,9 @@ function Changes(props: { readonly title: string; readonly changes: ReportView["
       {({ at, text }) => (
         <>
           <At time={at} />
-          <p>{localTimes(text)}</p>
+          <p>
+            <Said text={text} />
+          </p>
         </>
       )}
     </Section>
@@ -152,6 +156,10 @@ function Section<Item>(props: {
       </ul>
     </Card>
   );
+}
+
+function Said({ text }: { readonly text: string }) {
+  return <Prose text={localTimes(text)} />;
 }
 
 function At({ time }: { readonly time: string }) {

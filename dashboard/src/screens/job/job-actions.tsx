@@ -2,24 +2,26 @@
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { useState, type ReactNode } from "react";
+import type { ReactNode } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
+import { SkeinError } from "../../../../src/protocol/errors.ts";
 import { count, plural, shortId } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
-import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
-import { messageOf } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { useActionDialog } from "../actions/action-dialog.tsx";
 import { Outcome } from "../actions/action-form.tsx";
+import { ChangeButton, Confirm, ConfirmButton } from "../actions/change-buttons.tsx";
 import { EnqueueAgain } from "../actions/enqueue-task.tsx";
+import { jobName } from "../actions/objects.ts";
 import { RetryButton } from "../actions/retry-button.tsx";
 import { RetryFromAnyStep } from "../actions/retry-from-step.tsx";
+import { sendWithKey } from "../actions/send-once.ts";
 
 export function Actions({ job, now }: { readonly job: JobView; readonly now: number }) {
-  const { isBusy, trouble, attempt } = useAttempt();
   const queries = useQueryClient();
   const navigate = useNavigate();
   const show = useActionDialog();
-  const refresh = () => queries.invalidateQueries({ queryKey: ["job", job.id] });
+  const params = { job: job.id };
   const again = job.counts.failed + job.counts.cancelled;
   const left = job.tasks - again - job.counts.succeeded;
   // An undo that has not succeeded comes first, and rules out a retry.
@@ -27,18 +29,19 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   const isBarred =
     job.retriedBy ?? job.incomplete ?? job.retryRefused ?? (undo && undo.state !== "succeeded");
   const retried = job.ended === null ? (job.asks?.tasks ?? 0) : isBarred ? 0 : again;
-  const retry = async (force = false) => {
-    const how = { ...(undo && { fromStart: true }), ...(force && { force }) };
-    const next = await client.retryJob(job.id, { ...untilDone, ...how });
+  const retry = async (key: string, force: boolean) => {
+    const json = { ...(undo && { fromStart: true }), ...(force && { force }) };
+    // A job that has ended has at most one retry, whereas held tasks can be retried again and again.
+    const next = await (job.ended === null
+      ? sendWithKey(key, "retryJob", { params, json })
+      : client.retryJob(job.id, { ...untilDone, ...json }));
     // The dialog of a forced retry has already shown its risks.
-    const hasNews = next.warnings && !force;
-    if (hasNews) show({ title: "Retry", form: <RetryWarnings retry={next} /> });
-    if (hasNews || next.id === job.id) await refresh();
-    else await navigate({ to: "/jobs/$job", params: { job: next.id } });
+    if (next.warnings && !force)
+      show({ title: `Retry ${jobName(job)}`, form: <RetryWarnings retry={next} /> });
+    else if (next.id !== job.id) await navigate({ to: "/jobs/$job", params: { job: next.id } });
   };
-  const runNow = () => client.changeJob(job.id, { at: "now" }).then(refresh);
-  const cancel = () =>
-    client.cancelJob(job.id, { reason: "cancelled in the dashboard" }).then(refresh);
+  const runNow = (key: string) => sendWithKey(key, "changeJob", { params, json: { at: "now" } });
+  const cancel = () => client.cancelJob(job.id, { reason: "cancelled in the dashboard" });
   const remove = async () => {
     await client.deleteJob(job.id);
     await navigate({ to: "/jobs" });
@@ -49,30 +52,32 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   };
   return (
     <span className="actions">
-      {trouble}
       {waitsForTime(job, now) ? (
-        <button type="button" className="primary" disabled={isBusy} onClick={() => attempt(runNow)}>
+        <ChangeButton look="primary" send={runNow}>
           Run now
-        </button>
+        </ChangeButton>
       ) : null}
       {retried > 0 ? (
-        // An open question must not carry over to another job, as with the browser's back button.
-        <RetryButton key={job.id} retry={retry}>
+        <RetryButton title={`Retry ${jobName(job)}`} retry={retry}>
           Retry {plural(retried, "task")}
           {undo ? " from the start" : ""}
         </RetryButton>
       ) : null}
-      {job.parked ? <Release job={job.id} refresh={refresh} /> : null}
+      {job.parked ? <ChangeButton send={() => release(job.id)}>Release</ChangeButton> : null}
       <RetryFromAnyStep job={job} />
       <EnqueueAgain job={job} />
       {job.ended === null ? (
-        <Confirmed verb="Cancel" what={plural(left, "task")} act={cancel}>
+        <Confirmed job={job} verb="Cancel" what={plural(left, "task")} send={cancel}>
           {count(left)} of {plural(job.tasks, "task")} {left === 1 ? "has" : "have"} not finished.{" "}
           {cancelText(job)}
         </Confirmed>
       ) : null}
-      <CancelFailed job={job} act={cancel} />
-      <Confirmed verb="Delete" what="permanently" act={remove}>
+      {job.state === "failed" && !job.retriedBy && !job.cancelledAfterFailure ? (
+        <Confirmed job={job} verb="Cancel" what="the job" send={cancel}>
+          The job stays failed, but bulk retries then skip it. You can still retry it on this page.
+        </Confirmed>
+      ) : null}
+      <Confirmed job={job} verb="Delete" what="permanently" send={remove}>
         {job.ended === null ? "The job is cancelled first. " : ""}Its inputs, results, steps and
         errors are deleted, and so are its children and retries. This cannot be undone.
         {otherRunsText(job)}
@@ -84,36 +89,9 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
 }
 
 /** It needs no confirmation, because a job that is refused again is only parked again. */
-function Release({
-  job,
-  refresh,
-}: {
-  readonly job: string;
-  readonly refresh: () => Promise<void>;
-}) {
-  const { isBusy, trouble, attempt } = useAttempt();
-  const release = async () => {
-    const [item] = (await client.releaseJobs({ ids: [job] })).items;
-    if (item?.ok === false) throw new Error(item.message);
-    await refresh();
-  };
-  return (
-    <>
-      {trouble}
-      <button type="button" disabled={isBusy} onClick={() => attempt(release)}>
-        Release
-      </button>
-    </>
-  );
-}
-
-function CancelFailed({ job, act }: { readonly job: JobView; readonly act: () => Promise<void> }) {
-  if (job.state !== "failed" || job.retriedBy || job.cancelledAfterFailure) return null;
-  return (
-    <Confirmed verb="Cancel" what="the job" act={act}>
-      The job stays failed, but bulk retries then skip it. You can still retry it on this page.
-    </Confirmed>
-  );
+async function release(job: string): Promise<void> {
+  const [item] = (await client.releaseJobs({ ids: [job] })).items;
+  if (item?.ok === false) throw new SkeinError("conflict", item.message ?? "", { hint: "" });
 }
 
 function cancelText({ undoOf }: JobView): string {
@@ -136,7 +114,9 @@ function RetryWarnings({ retry: { id, warnings = [] } }: { readonly retry: JobVi
   return (
     <Outcome tone="warn" headline="The retry was created." job={id}>
       {warnings.map((text) => (
-        <p key={text}>{text}</p>
+        <p key={text}>
+          <Prose text={text} />
+        </p>
       ))}
     </Outcome>
   );
@@ -150,55 +130,21 @@ function waitsForTime(job: JobView, now: number): boolean {
   return isDelayed || job.counts.backoff > 0;
 }
 
-/** A button that asks first. The dialog shows a refusal itself, because it covers the page. */
 function Confirmed(props: {
+  readonly job: JobView;
   readonly verb: string;
   readonly what: string;
-  readonly act: () => Promise<void>;
+  readonly send: () => Promise<unknown>;
   readonly children: ReactNode;
 }) {
-  const { verb, what, act, children } = props;
-  const [asks, setAsks] = useState(false);
-  const { isBusy, trouble, attempt } = useAttempt();
-  const close = () => setAsks(false);
+  const { job, verb, what, send, children } = props;
   return (
-    <>
-      <button type="button" onClick={() => setAsks(true)}>
-        {verb}
-      </button>
-      <Dialog title={`${verb} this job`} open={asks} onClose={close}>
-        <p>{children}</p>
-        {trouble}
-        <DialogFooter onClose={close}>
-          <button
-            type="button"
-            className="danger"
-            disabled={isBusy}
-            onClick={() => attempt(() => act().then(close))}
-          >
-            {verb} {what}
-          </button>
-        </DialogFooter>
-      </Dialog>
-    </>
+    <ConfirmButton title={`${verb} ${jobName(job)}`} text={verb}>
+      {(close) => (
+        <Confirm verb={`${verb} ${what}`} isFinal send={send} onClose={close}>
+          <p>{children}</p>
+        </Confirm>
+      )}
+    </ConfirmButton>
   );
-}
-
-function useAttempt() {
-  const [message, setMessage] = useState<string>();
-  const [isBusy, setBusy] = useState(false);
-  const attempt = (what: () => Promise<void>) => {
-    setMessage(undefined);
-    setBusy(true);
-    void what()
-      .catch((error: unknown) => setMessage(messageOf(error)))
-      .finally(() => setBusy(false));
-  };
-  const trouble =
-    message === undefined ? null : (
-      <span className="tone-bad" role="alert">
-        {message}
-      </span>
-    );
-  return { isBusy, trouble, attempt };
 }

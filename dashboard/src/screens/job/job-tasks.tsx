@@ -17,7 +17,11 @@ import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
 import { shownState, State, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { HeldActions } from "../task/held-actions.tsx";
-import { shownCounts, waitingWord } from "../../../../src/protocol/states/shown-states.ts";
+import {
+  countsText,
+  shownCounts,
+  waitingWord,
+} from "../../../../src/protocol/states/shown-states.ts";
 
 type TaskView = AnyItem<"tasks">;
 
@@ -101,8 +105,9 @@ const filterValues: Readonly<Record<string, string>> = { running: "assigned", un
 
 function Chips({ job, filter }: { readonly job: JobView; readonly filter: string }) {
   const navigate = useNavigate();
-  // The filter `state:assigned` includes the tasks that run and those that sleep.
-  const counts = new Map(shownCounts({ ...job, asleep: 0 }));
+  const counts = new Map(shownCounts(job));
+  // The filter `state:assigned` includes these with the tasks that run.
+  const beside = countsText([...counts].filter(([state]) => /^(assigned|sleeping)$/.test(state)));
   const valueOf = (state: string) => filterValues[state] ?? state;
   const chosen = valuesOf(filter, "asks").includes("true") ? ["held"] : valuesOf(filter, "state");
   const isChosen = (state: string) => chosen.includes(valueOf(state));
@@ -133,6 +138,7 @@ function Chips({ job, filter }: { readonly job: JobView; readonly filter: string
           onClick={() => choose(state)}
         >
           <State state={state} /> <span className="num dim">{count(counts.get(state) ?? 0)}</span>
+          {state === "running" && beside ? <span className="dim">, {beside}</span> : null}
         </button>
       ))}
     </div>

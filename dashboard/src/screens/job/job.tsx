@@ -9,6 +9,7 @@ import { isSingle } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { cacheText, count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
+import { isGone } from "../../api/lists.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { isMounted } from "../../api/mount.ts";
@@ -17,6 +18,7 @@ import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { exactTime, percent, rate } from "../../ui/format.ts";
+import { GoneJob } from "../../ui/gone-job.tsx";
 import { Ago, Command, Fact, Id, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { shownState, State, StateBar, StateLegend } from "../../ui/states.tsx";
 import { actionCommands } from "../actions/commands.ts";
@@ -70,7 +72,7 @@ export function Job() {
   usePrefetchTask(asked, 0);
   // The URL may hold only a prefix of the id.
   const id = job.data?.id ?? asked;
-  useLiveJob(job.data?.id);
+  useLiveJob(isGone(job) ? undefined : job.data?.id);
   const version = job.data && versionOfJob(job.data);
   const isPast = useIsPast();
   const isOne = job.data !== undefined && isOneTask(job.data);
@@ -103,6 +105,7 @@ export function Job() {
     ...(isOne ? ofOne : [{ does: "Its tasks", command: `skein task list ${id}` }]),
     ...(version ? ofVersion : ofJob),
   ]);
+  if (isGone(job)) return <GoneJob id={id} />;
   if (job.error && !job.data) return <Trouble error={job.error} what={`Job ${id}`} />;
   if (!job.data) return <Loading what={`job ${id}`} />;
   const { data } = job;

@@ -1,15 +1,21 @@
 // Confirms the cancel of all jobs that match a filter. A dry run counts the jobs. If they are few, the master
 // acts only if the count is still the same. The count of a flood is never the same twice.
 
-import { useQuery, useQueryClient } from "@tanstack/react-query";
+import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
+import { bulkMs } from "../../../../src/client/job-calls.ts";
 import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
+import { failureOf } from "../actions/change-buttons.tsx";
+import { sendWithKey } from "../actions/send-once.ts";
+import { useSending } from "../actions/sending.ts";
 import { Remarks } from "./remarks.tsx";
+import { Tenants } from "./tenants.tsx";
 
 /** Up to this many jobs, a person may have looked at each one. */
 const fewMax = 100;
@@ -18,8 +24,10 @@ export const reason = "cancelled in the dashboard";
 export const everything = {
   retry: "state:failed",
   release: "state:parked",
-  cancel: "state:unfinished",
 };
+
+/** The master takes failed jobs only if the filter names them. Selecting all must do what ticking each one does. */
+export const cancelFilter = (filter: string): string => `${filter} state:unfinished,failed`.trim();
 
 export function CancelMatching(props: {
   readonly filter: string;
@@ -27,11 +35,12 @@ export function CancelMatching(props: {
 }) {
   const { filter, onClose } = props;
   const { mayOperate } = useAccess();
-  const bulk = useCancel(filter);
-  const { matched, outcome, trouble, differed } = bulk;
-  const close = () => onClose(bulk.isBusy || outcome !== undefined);
+  const bulk = useCancel(cancelFilter(filter));
+  const { plan, outcome, trouble, differed, hasBegun } = bulk;
+  const matched = plan?.matched;
+  const close = () => onClose(hasBegun);
   return (
-    <Dialog title="Cancel" open onClose={close}>
+    <Dialog title="Cancel all matching jobs" open onClose={close}>
       {outcome ? (
         <Outcome outcome={outcome} />
       ) : (
@@ -39,18 +48,30 @@ export function CancelMatching(props: {
           {differed === undefined ? null : <p role="alert">{differed}</p>}
           <p role="status">{matched === undefined ? "Counting …" : cancelQuestion(matched)}</p>
           <p className="dim">
-            All {mayOperate ? "" : "your "}jobs that match <code>{filter}</code>
+            All {mayOperate ? "" : "your "}unfinished and failed jobs
+            {filter === "" ? null : (
+              <>
+                {" "}
+                that match <code>{filter}</code>
+              </>
+            )}
             {bulk.isExact ? "" : ", even if the count changes in the meantime"}
           </p>
+          <Tenants jobs={plan?.items ?? []} />
+          {plan?.note === undefined ? null : (
+            <p className="dim">
+              <Prose text={plan.note} />
+            </p>
+          )}
         </>
       )}
-      <DialogFooter trouble={trouble} hasBegun={outcome !== undefined} onClose={close}>
+      <DialogFooter trouble={trouble} hasBegun={hasBegun} onClose={close}>
         {outcome ? null : (
           <button
             type="button"
             className="danger"
             disabled={bulk.isBusy || !matched}
-            onClick={() => void bulk.run()}
+            onClick={bulk.run}
           >
             {bulk.isBusy ? "Working …" : `Cancel ${plural(matched ?? 0, "job")}`}
           </button>
@@ -61,7 +82,7 @@ export function CancelMatching(props: {
 }
 
 export function cancelQuestion(jobs: number): string {
-  return `Cancel ${plural(jobs, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs, and no undo is cancelled. A failed job is left out of bulk retries.`;
+  return `Cancel ${plural(jobs, "job")}? Running tasks are stopped, and waiting tasks never start. If a started task has an undo, the undo then runs, and no undo is cancelled. A failed job stays failed, but bulk retries then skip it.`;
 }
 
 export function Outcome({ outcome }: { readonly outcome: BulkView }) {
@@ -69,7 +90,7 @@ export function Outcome({ outcome }: { readonly outcome: BulkView }) {
   return (
     <>
       <p role="status">
-        {count(outcome.done)} done, {count(failed.length)} failed. {outcome.note}
+        {count(outcome.done)} done, {count(failed.length)} failed. <Prose text={outcome.note} />
       </p>
       <Remarks remarks={outcome.items} />
     </>
@@ -77,11 +98,9 @@ export function Outcome({ outcome }: { readonly outcome: BulkView }) {
 }
 
 function useCancel(filter: string) {
-  const [outcome, setOutcome] = useState<BulkView>();
-  const [refused, setRefused] = useState<string>();
   const [differed, setDiffered] = useState<string>();
-  const [isBusy, setBusy] = useState(false);
-  const queries = useQueryClient();
+  const sending = useSending<BulkView | undefined>();
+  const { outcome, isBusy, isInDoubt } = sending;
   const asked = useQuery({
     queryKey: ["bulk", filter],
     queryFn: () => client.cancelJobs({ filter, dryRun: true }),
@@ -89,27 +108,22 @@ function useCancel(filter: string) {
     gcTime: 0,
     refetchOnWindowFocus: false,
   });
-  const matched = asked.data?.matched;
-  const isExact = (matched ?? 0) <= fewMax && differed === undefined;
-  const run = async () => {
-    if (matched === undefined) return;
-    setBusy(true);
-    setRefused(undefined);
+  const plan = asked.data;
+  const isExact = (plan?.matched ?? 0) <= fewMax && differed === undefined;
+  const cancel = async (key: string) => {
+    // The cancel of a flood also takes the jobs that arrive while the dialog is open.
+    const json = { filter, reason, ...(isExact && { expectedCount: plan?.matched ?? 0 }) };
     try {
-      // The cancel of a flood also takes the jobs that arrive while the dialog is open.
-      const bound = isExact && { expectedCount: matched };
-      setOutcome(await client.cancelJobs({ filter, reason, ...bound }));
-      await queries.invalidateQueries({ queryKey: ["jobs"] });
+      return await sendWithKey(key, "cancelJobs", { json, waitMs: bulkMs });
     } catch (error) {
-      const differs = error instanceof SkeinError && error.code === "count_differs";
-      if (differs) {
-        setDiffered(error.message);
-        await asked.refetch();
-      } else setRefused(messageOf(error));
-    } finally {
-      setBusy(false);
+      if (!(error instanceof SkeinError) || error.code !== "count_differs") throw error;
+      setDiffered(error.message);
+      await asked.refetch();
+      return undefined;
     }
   };
-  const trouble = refused ?? (asked.error ? messageOf(asked.error) : undefined);
-  return { matched, outcome, trouble, differed, isExact, isBusy, run };
+  const trouble = failureOf(sending) ?? (asked.error ? messageOf(asked.error) : undefined);
+  const hasBegun = isBusy || isInDoubt || outcome !== undefined;
+  const run = () => sending.send(cancel);
+  return { plan, outcome, trouble, differed, isExact, isBusy, hasBegun, run };
 }

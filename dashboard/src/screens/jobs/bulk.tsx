@@ -1,18 +1,21 @@
 // Bulk actions on the selected jobs, with a count before and the failures after. retry-dialog.tsx handles retries,
 // release-dialog.tsx releases, and bulk-filter.tsx the cancel of "all jobs that match the filter".
 
-import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import type { JobView } from "../../../../src/client/index.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { SkeinError, type JobView } from "../../../../src/client/index.ts";
+import { count, listed, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
+import { failureOf } from "../actions/change-buttons.tsx";
+import { jobName } from "../actions/objects.ts";
+import { isUnknown, useSending } from "../actions/sending.ts";
 import { CancelMatching, cancelQuestion, everything, reason } from "./bulk-filter.tsx";
 import { ReleaseDialog } from "./release-dialog.tsx";
 import { Remarks, type Remark } from "./remarks.tsx";
 import { RetryDialog } from "./retry-dialog.tsx";
+import { Tenants } from "./tenants.tsx";
 import { shownCounts, type ShownCounts } from "../../../../src/protocol/states/shown-states.ts";
 
 type Verb = "retry" | "release" | "cancel";
@@ -23,8 +26,10 @@ const verbNames: Readonly<Record<Verb, string>> = {
   cancel: "Cancel",
 };
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
-  retry: ({ ended, counts, asks }) =>
-    ended === null ? asks !== undefined : counts.failed + counts.cancelled > 0,
+  retry: ({ ended, counts, asks, cancelledAfterFailure }) =>
+    ended === null
+      ? asks !== undefined
+      : counts.failed + counts.cancelled > 0 && !cancelledAfterFailure,
   release: ({ parked }) => parked !== undefined,
   cancel: ({ ended, state, undoOf, retriedBy, cancelledAfterFailure }) =>
     !undoOf && (ended === null || (state === "failed" && !(retriedBy ?? cancelledAfterFailure))),
@@ -60,7 +65,6 @@ export function BulkBar(props: {
   const verbs: readonly Verb[] = (all ? props.hasParked : chosen.some(fits.release))
     ? ["retry", "release", "cancel"]
     : ["retry", "cancel"];
-  const filterFor = (one: Verb) => filter.trim() || everything[one];
   /** An action that has started keeps running, so the selection is cleared to prevent a repeat. */
   const close = (begun: boolean) => {
     setRequest(undefined);
@@ -97,7 +101,7 @@ export function BulkBar(props: {
         </div>
       )}
       {request ? <ChosenDialog {...request} onClose={close} /> : null}
-      {verb ? <MatchingDialog verb={verb} filter={filterFor(verb)} onClose={close} /> : null}
+      {verb ? <MatchingDialog verb={verb} filter={filter.trim()} onClose={close} /> : null}
     </>
   );
 }
@@ -116,7 +120,7 @@ function MatchingDialog(props: { readonly verb: Verb; readonly filter: string } 
   const { verb, filter, onClose } = props;
   if (verb === "cancel") return <CancelMatching filter={filter} onClose={onClose} />;
   const Confirm = verb === "retry" ? RetryDialog : ReleaseDialog;
-  return <Confirm selection={{ filter }} onClose={onClose} />;
+  return <Confirm selection={{ filter: filter || everything[verb] }} onClose={onClose} />;
 }
 
 function VerbButton(props: {
@@ -135,19 +139,14 @@ function VerbButton(props: {
 
 function CancelChosen(props: Request & Closable) {
   const { jobs, left, onClose } = props;
-  const [outcomes, setOutcomes] = useState<readonly Remark[]>();
-  const [isBusy, setBusy] = useState(false);
-  const queries = useQueryClient();
-  const run = async () => {
-    setBusy(true);
-    setOutcomes(await cancelAll(jobs));
-    setBusy(false);
-    await queries.invalidateQueries({ queryKey: ["jobs"] });
-  };
-  const close = () => onClose(isBusy || outcomes !== undefined);
+  const sending = useSending<readonly Remark[]>();
+  const { outcome: outcomes, isBusy } = sending;
+  const run = () => sending.send(() => cancelAll(jobs));
+  const hasBegun = isBusy || sending.isInDoubt || outcomes !== undefined;
+  const close = () => onClose(hasBegun);
   const failed = outcomes?.filter(({ message }) => message !== undefined) ?? [];
   return (
-    <Dialog title="Cancel" open onClose={close}>
+    <Dialog title="Cancel the selected jobs" open onClose={close}>
       {outcomes ? (
         <p role="status">
           {count(outcomes.length - failed.length)} done, {count(failed.length)} failed.
@@ -155,6 +154,8 @@ function CancelChosen(props: Request & Closable) {
       ) : (
         <>
           <p>{cancelQuestion(jobs.length)}</p>
+          <p className="dim">{listed(jobs.map(jobName))}</p>
+          <Tenants jobs={jobs} />
           <StateLegend counts={summed(jobs)} />
           {left > 0 ? (
             <p className="dim">
@@ -164,9 +165,9 @@ function CancelChosen(props: Request & Closable) {
         </>
       )}
       <Remarks remarks={outcomes ?? []} />
-      <DialogFooter hasBegun={outcomes !== undefined} onClose={close}>
+      <DialogFooter trouble={failureOf(sending)} hasBegun={hasBegun} onClose={close}>
         {outcomes ? null : (
-          <button type="button" className="danger" disabled={isBusy} onClick={() => void run()}>
+          <button type="button" className="danger" disabled={isBusy} onClick={run}>
             {isBusy ? "Working …" : `Cancel ${plural(jobs.length, "job")}`}
           </button>
         )}
@@ -183,7 +184,11 @@ async function cancelAll(jobs: readonly JobView[]): Promise<Remark[]> {
     for (let job = waiting.shift(); job; job = waiting.shift()) {
       const outcome = await cancelUnlessUndo(job).then(
         ({ warnings }) => ({ warnings }),
-        (error: unknown) => ({ message: messageOf(error) }),
+        (error: unknown) => {
+          // "Failed" may be untrue. A cancel is safe to repeat for all jobs.
+          if (isUnknown(error)) throw error;
+          return { message: messageOf(error) };
+        },
       );
       outcomes.push({ id: job.id, ...outcome });
     }
@@ -196,7 +201,10 @@ async function cancelAll(jobs: readonly JobView[]): Promise<Remark[]> {
 async function cancelUnlessUndo(job: JobView) {
   for (let above = job; above.childOf && above.ended === null;) {
     above = await client.job(above.childOf.job);
-    if (above.undoOf) throw new Error("It is part of an undo, so cancel it on its own page.");
+    if (above.undoOf)
+      throw new SkeinError("conflict", "It is part of an undo.", {
+        hint: "Cancel it on its own page.",
+      });
   }
   return client.cancelJob(job.id, { reason });
 }

@@ -15,7 +15,7 @@ import { etaOf, tookMs } from "../../api/eta.ts";
 import { useShownTime } from "../../api/moment.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { exactTime } from "../../ui/format.ts";
-import { Ago, Labels, Name } from "../../ui/parts.tsx";
+import { Ago, Labels, Name, Owner } from "../../ui/parts.tsx";
 import { shownState, State, StateBar } from "../../ui/states.tsx";
 import type { Column } from "../../ui/table.tsx";
 
@@ -67,7 +67,7 @@ const columns: readonly Column<JobView>[] = [
     head: "Labels",
     width: "minmax(150px, 1.6fr)",
     belowUpTo: 820,
-    cell: ({ labels }) => (Object.keys(labels).length === 0 ? null : <Labels labels={labels} />),
+    cell: (job) => <JobLabels job={job} />,
   },
   {
     id: "work",
@@ -99,7 +99,7 @@ const columns: readonly Column<JobView>[] = [
     end: true,
     cell: (job) => job.priority,
   },
-  { id: "by", from: 1400, head: "By", width: "72px", cell: (job) => <Name text={job.by} /> },
+  { id: "by", from: 1400, head: "By", width: "96px", cell: (job) => <Owner by={job.by} /> },
   {
     id: "age",
     from: 500,
@@ -120,6 +120,12 @@ const columns: readonly Column<JobView>[] = [
     cell: (job) => <Failure job={job} />,
   },
 ];
+
+/** The last labels are cut off first, so a run's schedule comes before its time. */
+function JobLabels({ job: { labels, schedule } }: { readonly job: JobView }) {
+  if (Object.keys(labels).length === 0) return null;
+  return <Labels labels={schedule === undefined ? labels : { schedule, ...labels }} />;
+}
 
 function CallerId({ job }: { readonly job: JobView }) {
   const id = callerIdOf(job);
@@ -193,10 +199,11 @@ function Progress({ job }: { readonly job: JobView }) {
 /** A job that has not ended may still get over its error. */
 function Failure({ job }: { readonly job: JobView }) {
   const text = errorOf(job);
-  const tone = job.retriedBy ? "dim" : job.ended === null ? "tone-retry" : "tone-bad";
+  const fate = job.retriedBy ? "retried" : job.cancelledAfterFailure && "cancelled after failing";
+  const tone = fate ? "dim" : job.ended === null ? "tone-retry" : "tone-bad";
   return text === undefined ? null : (
     <code className={tone} title={text}>
-      {job.retriedBy ? `retried: ${text}` : text}
+      {fate ? `${fate}: ${text}` : text}
     </code>
   );
 }

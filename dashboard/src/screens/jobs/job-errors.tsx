@@ -27,13 +27,14 @@ export function JobErrors(props: {
   const [showsAll, setShowsAll] = useState(false);
   if (error && !data) return <Trouble error={error} what="The errors" />;
   if (!data || data.groups.length === 0) return null;
-  const { groups, total, partial } = data;
+  const { groups, total, cancelled, partial } = data;
   return (
     <section className="job-errors" aria-label="Errors in these jobs">
       <header className="head-line">
         <h2>
           {plural(total, "job")} failed, with {plural(groups.length, "kind")} of error
         </h2>
+        {cancelled ? <span className="note">{cancelledText(cancelled)}</span> : null}
         {groups.length > fewMax ? (
           <button type="button" className="as-link" onClick={() => setShowsAll(!showsAll)}>
             {showsAll ? "Show fewer" : "Show all"}
@@ -103,3 +104,6 @@ export function ErrorsToRetry({ filter }: { readonly filter: string }) {
 }
 
 const ofGroup = (filter: string, group: string): string => withValues(filter, "error", [group]);
+
+const cancelledText = (jobs: number): string =>
+  `${count(jobs)} more failed and ${jobs === 1 ? "was" : "were"} then cancelled`;

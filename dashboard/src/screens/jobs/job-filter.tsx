@@ -156,7 +156,8 @@ function Help() {
       <Dialog title="How to filter" open={open} onClose={() => setOpen(false)}>
         <p>
           All terms must match. A comma means “or”, and <code>!</code> before a term means “not”.
-          Put a value with spaces or symbols in double quotes.
+          Put a value with spaces or commas in double quotes, and so an id that begins like a field:{" "}
+          <code>"task:7"</code>.
         </p>
         <dl className="keys">
           {Object.values(examples)

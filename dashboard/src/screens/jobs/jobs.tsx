@@ -6,7 +6,7 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/shown-command.ts";
 import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
-import { filterOption, valuesOf, withoutState } from "../../api/filter.ts";
+import { filterOption, meantField, valuesOf, withoutState } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";
 import { isRefused, isHighChurn } from "../../api/lists.ts";
 import { useIsPast } from "../../api/moment.ts";
@@ -19,7 +19,7 @@ import { useCli } from "../../ui/cli.tsx";
 import { Command, Empty, Loaded, Loading, Refused, Trouble } from "../../ui/parts.tsx";
 import { Table } from "../../ui/table.tsx";
 import { EnqueueTask } from "../actions/enqueue-task.tsx";
-import { everything } from "./bulk-filter.tsx";
+import { cancelFilter, everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
 import { jobColumns } from "./job-columns.tsx";
 import { JobErrors } from "./job-errors.tsx";
@@ -164,7 +164,7 @@ function cliOf(filter: string, scope: string) {
     },
     {
       does: "Cancel them",
-      command: `skein job cancel${filterOption(filter || everything.cancel)}`,
+      command: `skein job cancel${filterOption(cancelFilter(filter))}`,
     },
   ];
 }
@@ -172,8 +172,10 @@ function cliOf(filter: string, scope: string) {
 function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear: () => void }) {
   const isPast = useIsPast();
   if (filter !== "") {
+    const meant = meantField(filter);
+    const guess = meant === undefined ? "" : ` Did you mean the field ${meant}?`;
     return (
-      <Empty why={`No job matches “${filter}”.`}>
+      <Empty why={`No job matches “${filter}”.${guess}`}>
         <button type="button" onClick={onClear}>
           Show all jobs
         </button>

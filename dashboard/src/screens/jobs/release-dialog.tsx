@@ -1,13 +1,17 @@
 // Confirms the release of many parked jobs. A dry run counts them. The count may change meanwhile, because a job that
 // is released by mistake is only parked again.
 
-import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useQuery } from "@tanstack/react-query";
 import { byIds } from "../../../../src/client/bulk-parts.ts";
+import type { BulkView } from "../../../../src/client/index.ts";
 import { plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
+import { failureOf } from "../actions/change-buttons.tsx";
+import { useSending } from "../actions/sending.ts";
 import { Outcome } from "./bulk-filter.tsx";
+import { Tenants } from "./tenants.tsx";
 
 type Selection = { readonly filter: string } | { readonly ids: readonly string[] };
 
@@ -16,40 +20,46 @@ export function ReleaseDialog(props: {
   readonly onClose: (begun: boolean) => void;
 }) {
   const { selection, onClose } = props;
-  const queries = useQueryClient();
   const plan = useQuery({
     queryKey: ["bulk release", selection],
     queryFn: () => release(selection, true),
     staleTime: Infinity,
     gcTime: 0,
   });
-  const run = useMutation({
-    mutationFn: () => release(selection, false),
-    onSuccess: () => void queries.invalidateQueries({ queryKey: ["jobs"] }),
-  });
+  const sending = useSending<BulkView>();
+  const { outcome, isBusy } = sending;
   const matched = plan.data?.matched;
-  const error = run.error ?? plan.error;
-  const close = () => onClose(run.isPending || run.isSuccess);
+  const hasBegun = isBusy || sending.isInDoubt || outcome !== undefined;
+  const close = () => onClose(hasBegun);
+  const which = "ids" in selection ? "the selected" : "all matching";
   return (
-    <Dialog title="Release" open onClose={close}>
-      {run.data ? (
-        <Outcome outcome={run.data} />
+    <Dialog title={`Release ${which} jobs`} open onClose={close}>
+      {outcome ? (
+        <Outcome outcome={outcome} />
       ) : (
-        <p role="status">{matched === undefined ? "Counting …" : question(matched)}</p>
+        <>
+          <p role="status">{matched === undefined ? "Counting …" : question(matched)}</p>
+          {"filter" in selection ? (
+            <p className="dim">
+              All parked jobs that match <code>{selection.filter}</code>
+            </p>
+          ) : null}
+          <Tenants jobs={plan.data?.items ?? []} />
+        </>
       )}
       <DialogFooter
-        trouble={error ? messageOf(error) : undefined}
-        hasBegun={run.isSuccess}
+        trouble={failureOf(sending) ?? (plan.error ? messageOf(plan.error) : undefined)}
+        hasBegun={hasBegun}
         onClose={close}
       >
-        {run.data ? null : (
+        {outcome ? null : (
           <button
             type="button"
             className="primary"
-            disabled={run.isPending || !matched}
-            onClick={() => run.mutate()}
+            disabled={isBusy || !matched}
+            onClick={() => sending.send(() => release(selection, false))}
           >
-            {run.isPending ? "Working …" : `Release ${plural(matched ?? 0, "job")}`}
+            {isBusy ? "Working …" : `Release ${plural(matched ?? 0, "job")}`}
           </button>
         )}
       </DialogFooter>

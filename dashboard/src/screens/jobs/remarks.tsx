@@ -4,6 +4,7 @@ import { Link } from "@tanstack/react-router";
 import { namesText } from "../../../../src/client/recovery-text.ts";
 import type { JobNames } from "../../../../src/protocol/routes/bulk-view.ts";
 import { count, shortId } from "../../../../src/protocol/text.ts";
+import { Prose } from "../../ui/prose.tsx";
 
 export interface Remark extends JobNames {
   readonly id: string;
@@ -30,7 +31,7 @@ export function Remarks({ remarks }: { readonly remarks: readonly Remark[] }) {
             <code>{shortId(id)}</code>
           </Link>
           {kind === undefined ? "" : ` (${kind})`}
-          {names} {text}
+          {names} <Prose text={text} />
         </li>
       ))}
       {lines.length > shownMax ? <li>and {count(lines.length - shownMax)} more</li> : null}

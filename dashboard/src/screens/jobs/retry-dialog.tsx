@@ -1,6 +1,6 @@
 // Retries the selected jobs, their failed undos first. It shows the plan of a dry run, and acts only on the jobs in it.
 
-import { keepPreviousData, useQuery, useQueryClient } from "@tanstack/react-query";
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { recoverySummary } from "../../../../src/client/recovery-text.ts";
 import { offersRestart, planRecovery, runRecovery } from "../../../../src/client/recovery.ts";
@@ -10,8 +10,12 @@ import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
+import { failureOf } from "../actions/change-buttons.tsx";
+import { useSending } from "../actions/sending.ts";
 import { ErrorsToRetry } from "./job-errors.tsx";
 import { Remarks, type Remark } from "./remarks.tsx";
+import { Tenants } from "./tenants.tsx";
 
 const ask = (body: object) => client.retryJobs(body, untilDone);
 
@@ -27,7 +31,11 @@ export function RetryDialog(props: {
   const close = () => onClose(doing !== undefined || outcome !== undefined);
   const action = plan && actionOf(plan);
   return (
-    <Dialog title="Retry" open onClose={close}>
+    <Dialog
+      title={`Retry ${"ids" in selection ? "the selected" : "all matching"} jobs`}
+      open
+      onClose={close}
+    >
       <p role="status">{doing ?? (shown ? recoverySummary(shown) : trouble ? "" : "Counting …")}</p>
       {outcome ? null : (
         <p className="dim">
@@ -40,6 +48,7 @@ export function RetryDialog(props: {
           A job that resumes keeps its finished steps and its keys.
         </p>
       )}
+      {plan && !outcome ? <Tenants jobs={plan.jobs.filter(({ ok }) => ok)} /> : null}
       {"filter" in selection && !outcome ? <ErrorsToRetry filter={selection.filter} /> : null}
       {plan && !outcome && ("restartUndone" in choices || offersRestart(plan, choices)) ? (
         <RestartChoice
@@ -48,7 +57,11 @@ export function RetryDialog(props: {
           isFixed={doing !== undefined}
         />
       ) : null}
-      {shown?.note === undefined ? null : <p className="dim">{shown.note}</p>}
+      {shown?.note === undefined ? null : (
+        <p className="dim">
+          <Prose text={shown.note} />
+        </p>
+      )}
       {shown ? <Remarks remarks={remarksOf(shown)} /> : null}
       <DialogFooter
         trouble={trouble}
@@ -60,7 +73,7 @@ export function RetryDialog(props: {
             type="button"
             className="primary"
             disabled={doing !== undefined || isStale || !action}
-            onClick={() => void run()}
+            onClick={run}
           >
             {doing ? "Working …" : action ? `Retry ${action}` : "Retry"}
           </button>
@@ -71,10 +84,9 @@ export function RetryDialog(props: {
 }
 
 function useRecovery(selection: Selection, choices: RecoveryChoices) {
-  const [outcome, setOutcome] = useState<Recovery>();
+  const sending = useSending<Recovery>();
+  const { outcome, isBusy } = sending;
   const [doing, setDoing] = useState<string>();
-  const [refused, setRefused] = useState<string>();
-  const queries = useQueryClient();
   const {
     data: plan,
     error,
@@ -91,17 +103,12 @@ function useRecovery(selection: Selection, choices: RecoveryChoices) {
     setDoing(
       `Waiting for ${plural(undos, "undo")}. If you reload the page, retry again to continue.`,
     );
-  const run = async () => {
-    if (!plan) return;
+  const run = () => {
+    if (!plan || isBusy) return;
     setDoing("Retrying …");
-    setRefused(undefined);
-    await runRecovery(ask, plan, { onWait }).then(setOutcome, (cause: unknown) =>
-      setRefused(messageOf(cause)),
-    );
-    setDoing(undefined);
-    await queries.invalidateQueries({ queryKey: ["jobs"] });
+    sending.send(() => runRecovery(ask, plan, { onWait }).finally(() => setDoing(undefined)));
   };
-  const trouble = refused ?? (error ? messageOf(error) : undefined);
+  const trouble = failureOf(sending) ?? (error ? messageOf(error) : undefined);
   return { plan, isStale, outcome, doing, trouble, run };
 }
 

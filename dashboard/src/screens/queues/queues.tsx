@@ -1,6 +1,5 @@
 // The Queues screen: each queue's backlog, rates, failures, share, limits and pause switch.
 
-import { useQueryClient } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState, type ReactNode } from "react";
 import type { QueueView } from "../../../../src/client/index.ts";
@@ -10,6 +9,7 @@ import { rateText } from "../../../../src/protocol/data/rate.ts";
 import type { QueueActivity } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { servicesQueue } from "../../../../src/protocol/model/services.ts";
+import { runningAmong } from "../../../../src/protocol/states/shown-states.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast } from "../../api/moment.ts";
@@ -17,20 +17,12 @@ import { useQueues } from "../../api/queries.ts";
 import { useQueueActivity, type Span } from "../../api/summaries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
-import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { wholePercents } from "../../ui/format.ts";
-import {
-  Command,
-  Empty,
-  Fact,
-  Loading,
-  messageOf,
-  Name,
-  OnlyNow,
-  Trouble,
-} from "../../ui/parts.tsx";
+import { Command, Empty, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { Spans } from "../../ui/spans.tsx";
 import { State } from "../../ui/states.tsx";
+import { ChangeButton, Confirm, ConfirmButton } from "../actions/change-buttons.tsx";
 import { ActivityOnRequest, Charts, EndedJobs } from "./queue-activity.tsx";
 import { JobsByState } from "../jobs/jobs-by-state.tsx";
 
@@ -131,7 +123,7 @@ function QueueCard(props: {
         <dl className="facts big">
           <Fact name="Tasks ready">{count(readyIn(queue))}</Fact>
           <Fact name="Tasks running">
-            {count(queue.assigned)}
+            {count(runningAmong(queue.assigned, queue))}
             {queue.runningMax > 0 ? <small> of {count(queue.runningMax)}</small> : null}
           </Fact>
           {activity ? <EndedJobs activity={activity} /> : null}
@@ -181,65 +173,54 @@ function Share({
 }
 
 function PauseSwitch({ queue }: { readonly queue: QueueView }) {
-  const [asks, setAsks] = useState(false);
-  const [reason, setReason] = useState("");
-  const [trouble, setTrouble] = useState<string>();
+  const { name, paused } = queue;
   const [warning, setWarning] = useState<string>();
-  const queries = useQueryClient();
-  const set = async (body: { paused: boolean; pausedReason?: string }) => {
-    try {
-      setTrouble(undefined);
-      setWarning((await client.setQueue(queue.name, body)).warning);
-      setAsks(false);
-      await queries.invalidateQueries({ queryKey: ["queues"] });
-    } catch (error) {
-      setTrouble(messageOf(error));
-    }
-  };
-  const refusal =
-    trouble === undefined ? null : (
-      <span className="tone-bad" role="alert">
-        {trouble}
-      </span>
+  const set = async (body: { paused: boolean; pausedReason?: string }) =>
+    setWarning((await client.setQueue(name, body)).warning);
+  if (!paused) {
+    return (
+      <ConfirmButton title={`Pause ${name}`} text="Pause" label={`Pause ${name}`}>
+        {(close) => (
+          <PauseForm
+            queue={queue}
+            pause={(reason) => set({ paused: true, ...(reason && { pausedReason: reason }) })}
+            onClose={close}
+          />
+        )}
+      </ConfirmButton>
     );
+  }
   return (
     <>
-      {asks ? null : refusal}
-      {warning && queue.paused ? <span role="alert">{warning}</span> : null}
-      <button
-        type="button"
-        aria-label={`${queue.paused ? "Resume" : "Pause"} ${queue.name}`}
-        onClick={() => (queue.paused ? void set({ paused: false }) : setAsks(true))}
-      >
-        {queue.paused ? "Resume" : "Pause"}
-      </button>
-      <Dialog title={`Pause ${queue.name}`} open={asks} onClose={() => setAsks(false)}>
-        <form
-          onSubmit={(event) => {
-            event.preventDefault();
-            void set({ paused: true, ...(reason === "" ? {} : { pausedReason: reason }) });
-          }}
-        >
-          <p>
-            Running tasks continue, but no new ones start.{" "}
-            {plural(readyIn(queue), "task is", "tasks are")} ready.
-          </p>
-          <label className="field">
-            Reason (shown to others)
-            <input
-              maxLength={200}
-              value={reason}
-              onChange={(event) => setReason(event.target.value)}
-            />
-          </label>
-          {refusal}
-          <DialogFooter onClose={() => setAsks(false)}>
-            <button type="submit" className="primary">
-              Pause
-            </button>
-          </DialogFooter>
-        </form>
-      </Dialog>
+      {warning ? (
+        <span role="alert">
+          <Prose text={warning} />
+        </span>
+      ) : null}
+      <ChangeButton label={`Resume ${name}`} send={() => set({ paused: false })}>
+        Resume
+      </ChangeButton>
     </>
+  );
+}
+
+function PauseForm(props: {
+  readonly queue: QueueView;
+  readonly pause: (reason: string) => Promise<void>;
+  readonly onClose: () => void;
+}) {
+  const { queue, pause, onClose } = props;
+  const [reason, setReason] = useState("");
+  return (
+    <Confirm verb="Pause" send={() => pause(reason.trim())} onClose={onClose}>
+      <p>
+        Running tasks continue, but no new ones start.{" "}
+        {plural(readyIn(queue), "task is", "tasks are")} ready.
+      </p>
+      <label className="field">
+        Reason (shown to others)
+        <input maxLength={200} value={reason} onChange={(event) => setReason(event.target.value)} />
+      </label>
+    </Confirm>
   );
 }

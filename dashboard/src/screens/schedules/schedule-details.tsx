@@ -1,8 +1,8 @@
 // One schedule in a dialog: its settings, its next runs in its own time zone, and what its owner can do.
 
-import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { Link, useNavigate } from "@tanstack/react-router";
-import type { ScheduleView } from "../../../../src/client/index.ts";
+import { SkeinError, type ScheduleView } from "../../../../src/client/index.ts";
+import { whom } from "../../../../src/protocol/access/whom.ts";
 import { shownCommand } from "../../../../src/protocol/shown-command.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { localTime, missedWords } from "../../../../src/protocol/schedules/schedule-words.ts";
@@ -13,13 +13,19 @@ import { client } from "../../api/client.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { useSchedule } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
-import { Command, Fact, Loading, messageOf, Name, Trouble, useNow } from "../../ui/parts.tsx";
+import { Command, Fact, Loading, Name, Trouble, useNow } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
+import { Prose } from "../../ui/prose.tsx";
+import { ChangeButton, failureOf } from "../actions/change-buttons.tsx";
+import { mayHaveSent, sendOnce } from "../actions/send-once.ts";
+import { isUnknown, useSending } from "../actions/sending.ts";
 
 export function ScheduleDetails({ name }: { readonly name: string }) {
   const { data: schedule, error } = useSchedule(name);
   const { mayChange } = useAccess();
-  if (error) return <Trouble error={error} what="This schedule" />;
+  // An outage must not hide the outcome of an action.
+  if (error && (!schedule || !isUnknown(error)))
+    return <Trouble error={error} what="This schedule" />;
   if (!schedule) return <Loading what="the schedule" />;
   const { argv, env = [], skipped, stopped, next } = schedule;
   return (
@@ -27,12 +33,18 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
       <dl className="schedule">
         {stopped ? (
           <Fact name="Problem">
-            <p className="tone-bad">{stopped.why}</p>
+            <p className="tone-bad">
+              <Prose text={stopped.why} />
+            </p>
             <Command text={stopped.hint} />
           </Fact>
         ) : null}
         <Fact name="When">{timingText(schedule)}</Fact>
-        {schedule.warning ? <Fact name="Warning">{schedule.warning}</Fact> : null}
+        {schedule.warning ? (
+          <Fact name="Warning">
+            <Prose text={schedule.warning} />
+          </Fact>
+        ) : null}
         <Fact name="Next runs">
           {schedule.paused ? (
             <>
@@ -65,7 +77,7 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
         <Fact name="Overlap">{overlapWords[schedule.overlap]}</Fact>
         <Fact name="Missed runs">{missedWords[schedule.missed]}</Fact>
         <Fact name="Owner">
-          <Name text={schedule.by} />
+          <Name text={whom(schedule.by)} />
         </Fact>
       </dl>
       <p>
@@ -96,39 +108,45 @@ function LastRun({ schedule }: { readonly schedule: ScheduleView }) {
 }
 
 function Actions({ schedule: { name, paused } }: { readonly schedule: ScheduleView }) {
-  const queries = useQueryClient();
   const navigate = useNavigate();
-  const toggle = useMutation({
-    mutationFn: () => client.pauseSchedule(name, { paused: !paused }),
-    onSuccess: (view) => queries.setQueryData(["schedule", name], view),
-  });
-  const run = useMutation({
-    mutationFn: async () => {
-      const { id, skipped } = await client.runSchedule(name);
-      if (skipped)
-        throw new Error(`No run was started, because job ${shortId(id)} has not finished.`);
-      await navigate({ to: "/jobs/$job", params: { job: id } });
-    },
-  });
-  const error = toggle.error ?? run.error;
+  const sending = useSending();
+  const subject = `run schedule ${name}`;
+  const run = async () => {
+    const { id, skipped } = await sendOnce(subject, "runSchedule", { params: { schedule: name } });
+    if (skipped) {
+      const message = `No run was started, because job ${shortId(id)} has not finished.`;
+      throw new SkeinError("conflict", message, { hint: "" });
+    }
+    await navigate({ to: "/jobs/$job", params: { job: id } });
+  };
+  const failure = failureOf(sending);
   return (
     <>
-      {error ? (
-        <p className="tone-bad" role="alert">
-          {messageOf(error)}
+      {failure === undefined ? null : (
+        <p className="trouble" role="alert">
+          <Prose text={failure} />
+        </p>
+      )}
+      {mayHaveSent(subject) ? (
+        <p className="doubt">
+          Your last click may have started a run. If it has, “Run now” opens that run and starts no
+          other.
         </p>
       ) : null}
       <footer>
-        <button type="button" onClick={() => toggle.mutate()}>
+        <ChangeButton
+          key={String(paused)}
+          send={() => client.pauseSchedule(name, { paused: !paused })}
+        >
           {paused ? "Resume" : "Pause"}
-        </button>
+        </ChangeButton>
         <button
           type="button"
           className="primary"
-          disabled={run.isPending}
-          onClick={() => run.mutate()}
+          aria-disabled={sending.isBusy}
+          onClick={({ detail }) => detail > 1 || sending.send(run)}
         >
-          Run now
+          {sending.isBusy ? "Working …" : "Run now"}
         </button>
       </footer>
     </>

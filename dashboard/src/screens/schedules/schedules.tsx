@@ -6,7 +6,7 @@ import { shownLine } from "../../../../src/protocol/shown-command.ts";
 import { useSchedules } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { NamedList } from "../../ui/named-list.tsx";
-import { Ago, Name } from "../../ui/parts.tsx";
+import { Ago, Name, Owner } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import type { Column } from "../../ui/table.tsx";
 import { ScheduleDetails, Until } from "./schedule-details.tsx";
@@ -84,5 +84,5 @@ const columns: readonly Column<ScheduleView>[] = [
     width: "minmax(160px, 1.5fr)",
     cell: ({ command, task }) => <Name text={shownLine(command ?? task)} />,
   },
-  { id: "by", head: "By", from: 1_080, width: "100px", cell: ({ by }) => <Name text={by} /> },
+  { id: "by", head: "By", from: 1_080, width: "100px", cell: ({ by }) => <Owner by={by} /> },
 ];

@@ -1,8 +1,7 @@
 // What the owner of a service and operators can do to it. Each action asks first, and says what will happen.
 
-import { useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
-import { useState, type ReactNode } from "react";
+import { useState } from "react";
 import type { AnyView } from "../../../../src/client/index.ts";
 import type { ServiceVersionView } from "../../../../src/client/index.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
@@ -10,9 +9,9 @@ import { newestVersion } from "../../../../src/protocol/services/service-words.t
 import { plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
-import { serviceQueries } from "../../api/live.ts";
-import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
-import { messageOf } from "../../ui/parts.tsx";
+import { Dialog } from "../../ui/dialog.tsx";
+import { Confirm } from "../actions/change-buttons.tsx";
+import { mayHaveSent, sendOnce } from "../actions/send-once.ts";
 
 interface ServiceProps {
   readonly service: AnyView<"service">;
@@ -123,16 +122,19 @@ const howItStarts = (version: ServiceVersionView | undefined): string =>
 
 function Restart({ service, onClose }: FormProps) {
   const version = newestVersion(service);
+  const subject = `restart service ${service.name}`;
+  const request = { params: { service: service.name }, json: { restart: true } } as const;
   return (
-    <Confirm
-      verb="Restart"
-      send={() => client.setService(service.name, { restart: true }, untilDone)}
-      onClose={onClose}
-    >
+    <Confirm verb="Restart" send={() => sendOnce(subject, "setService", request)} onClose={onClose}>
       <p>
         The code and settings of v{version?.number} are deployed as a new version.{" "}
         {howItStarts(version)}
       </p>
+      {mayHaveSent(subject) ? (
+        <p className="doubt">
+          Your last click may have restarted it. If it has, “Restart” changes nothing.
+        </p>
+      ) : null}
     </Confirm>
   );
 }
@@ -192,45 +194,5 @@ function Remove({ service, onClose }: FormProps) {
         {plural(versions.length, "version")} with all settings and secrets. This cannot be undone.
       </p>
     </Confirm>
-  );
-}
-
-function Confirm(props: {
-  readonly verb: string;
-  readonly isFinal?: boolean;
-  readonly send: () => Promise<unknown>;
-  readonly onClose: () => void;
-  readonly children: ReactNode;
-}) {
-  const { verb, isFinal, send, onClose, children } = props;
-  const [isBusy, setBusy] = useState(false);
-  const [trouble, setTrouble] = useState<unknown>();
-  const queries = useQueryClient();
-  const submit = async () => {
-    setBusy(true);
-    setTrouble(undefined);
-    await send().then(onClose, setTrouble);
-    setBusy(false);
-    for (const key of serviceQueries) void queries.invalidateQueries({ queryKey: [key] });
-  };
-  return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault();
-        if (!isBusy) void submit();
-      }}
-    >
-      {children}
-      {trouble === undefined ? null : (
-        <p className="trouble" role="alert">
-          {messageOf(trouble)}
-        </p>
-      )}
-      <DialogFooter onClose={onClose}>
-        <button type="submit" className={isFinal ? "danger" : "primary"} disabled={isBusy}>
-          {isBusy ? "Working …" : verb}
-        </button>
-      </DialogFooter>
-    </form>
   );
 }

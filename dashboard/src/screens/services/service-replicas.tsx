@@ -78,8 +78,8 @@ const columns: readonly Column<ReplicaView>[] = [
   },
   {
     id: "calls",
-    head: "Calls",
-    width: "44px",
+    head: "In flight",
+    width: "60px",
     end: true,
     cell: ({ calls = null }) => (calls === null ? none : count(calls)),
   },

@@ -9,6 +9,7 @@ import { useIsPast } from "../../api/moment.ts";
 import { useService, useServiceWhy } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Command, Empty, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Actions } from "./service-actions.tsx";
 import { Calls } from "./service-calls.tsx";
@@ -34,9 +35,8 @@ export function Service() {
   }
   if (error && !data) return <Trouble error={error} what={`Service ${name}`} />;
   if (!data) return <Loading what={`service ${name}`} />;
-  // The key closes a dialog that was opened for another service.
   return (
-    <div className="page service" key={name}>
+    <div className="page service">
       <Head service={data} />
       {isPast ? null : <Calls service={data} />}
       <Replicas service={data} />
@@ -110,13 +110,20 @@ function Why({ service }: { readonly service: AnyView<"service"> }) {
   const { verdict, state } = why ?? service;
   return (
     <section className="service-why" aria-label="Why">
-      <p className={`sentence small ${levels[state] ?? ""}`}>{verdict}</p>
+      <p className={`sentence small ${levels[state] ?? ""}`}>
+        <Prose text={verdict} />
+      </p>
       {why?.reasons.map((text, at) => (
-        <p key={at}>{text}</p>
+        <p key={at}>
+          <Prose text={text} />
+        </p>
       ))}
       {change?.map(({ text, command }) => (
         <p key={command} className="row">
-          <span className="dim">{text}</span> <Command text={command} />
+          <span className="dim">
+            <Prose text={text} />
+          </span>{" "}
+          <Command text={command} />
         </p>
       ))}
     </section>

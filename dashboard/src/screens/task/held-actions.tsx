@@ -1,11 +1,11 @@
 // The buttons for held tasks: Retry and Cancel.
 
-import { useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { SkeinError } from "../../../../src/protocol/errors.ts";
+import { count, listed, plural, shortId } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
-import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
-import { messageOf } from "../../ui/parts.tsx";
+import { ChangeButton, Confirm, ConfirmButton } from "../actions/change-buttons.tsx";
+import { sendWithKey } from "../actions/send-once.ts";
+import { isUnknown } from "../actions/sending.ts";
 
 /** Retry needs no confirmation, because a task that fails again is only held again. */
 export function HeldActions(props: {
@@ -14,53 +14,49 @@ export function HeldActions(props: {
   readonly onDone?: () => void;
 }) {
   const { job, tasks, onDone } = props;
-  const [confirms, setConfirms] = useState(false);
-  const [trouble, setTrouble] = useState<string>();
-  const [isBusy, setBusy] = useState(false);
-  const queries = useQueryClient();
-  const act = async (call: (task: number) => Promise<unknown>) => {
-    setBusy(true);
-    const troubles = await eachOf(tasks, call);
-    const more = troubles.length > 1 ? ` ${count(troubles.length - 1)} more also failed.` : "";
-    setTrouble(troubles[0] === undefined ? undefined : troubles[0] + more);
-    setConfirms(false);
-    if (troubles.length === 0) onDone?.();
-    await queries.invalidateQueries({ predicate: ({ queryKey }) => queryKey[1] === job });
-    setBusy(false);
-  };
+  const retry = (key: string) =>
+    eachOf(tasks, (task) =>
+      sendWithKey(`${key}-${task}`, "retryTask", { params: { job, task } }),
+    ).then(onDone);
   const reason = "cancelled in the dashboard";
-  const retry = () => void act((task) => client.retryTask(job, task));
-  const cancel = () => void act((task) => client.cancelTask(job, task, { reason }));
-  const which = plural(tasks.length, "task");
+  const cancel = () =>
+    eachOf(tasks, (task) => client.cancelTask(job, task, { reason })).then(onDone);
+  const numbers = listed(tasks.map(String));
+  const title = `Cancel ${tasks.length === 1 ? "task" : "tasks"} ${numbers} of job ${shortId(job)}`;
   return (
     <span className="actions">
-      {trouble === undefined ? null : (
-        <span className="tone-bad" role="alert">
-          {trouble}
-        </span>
-      )}
-      <button type="button" className="primary" disabled={isBusy} onClick={retry}>
+      <ChangeButton look="primary" send={retry}>
         Retry
-      </button>
-      <button type="button" disabled={isBusy} onClick={() => setConfirms(true)}>
-        Cancel
-      </button>
-      <Dialog title={`Cancel ${which}`} open={confirms} onClose={() => setConfirms(false)}>
-        <p>A cancelled task cannot be retried in this job, and the job can no longer succeed.</p>
-        <DialogFooter onClose={() => setConfirms(false)}>
-          <button type="button" className="danger" disabled={isBusy} onClick={cancel}>
-            Cancel {which}
-          </button>
-        </DialogFooter>
-      </Dialog>
+      </ChangeButton>
+      <ConfirmButton title={title} text="Cancel">
+        {(close) => (
+          <Confirm
+            verb={`Cancel ${plural(tasks.length, "task")}`}
+            isFinal
+            send={cancel}
+            onClose={close}
+          >
+            <p>
+              A cancelled task cannot be retried in this job, and the job can no longer succeed.
+            </p>
+          </Confirm>
+        )}
+      </ConfirmButton>
     </span>
   );
 }
 
-/** Calls for one task after the other, and returns the messages of the calls that failed. */
+/** Calls for one task after the other. A refusal does not stop the rest, but a lost response does. */
 async function eachOf(tasks: readonly number[], call: (task: number) => Promise<unknown>) {
-  const troubles: string[] = [];
+  const refusals: SkeinError[] = [];
+  const note = (error: unknown) => {
+    if (!(error instanceof SkeinError) || isUnknown(error)) throw error;
+    refusals.push(error);
+  };
   // oxlint-disable-next-line no-await-in-loop -- a person has chosen them one by one, so they are few
-  for (const task of tasks) await call(task).catch((error) => troubles.push(messageOf(error)));
-  return troubles;
+  for (const task of tasks) await call(task).catch(note);
+  const [first] = refusals;
+  if (!first) return;
+  const more = refusals.length > 1 ? ` ${count(refusals.length - 1)} more also failed.` : "";
+  throw new SkeinError(first.code, first.message + more, { hint: first.hint });
 }

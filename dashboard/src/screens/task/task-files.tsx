@@ -7,7 +7,7 @@ import { fileOf, type FileRef } from "../../../../src/protocol/data/values.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { count, plural, sizeText } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
-import { percent } from "../../ui/format.ts";
+import { downloadName, percent } from "../../ui/format.ts";
 import { Card, messageOf, Name, Trouble } from "../../ui/parts.tsx";
 
 const firstFiles = 50;
@@ -112,6 +112,6 @@ async function save(hash: string, name: string, onBytes: (bytes: number) => void
   }
   // The address has the page's origin. With this type, a browser never renders what is behind it.
   const href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
-  Object.assign(document.createElement("a"), { href, download: name.split("/").at(-1) }).click();
+  Object.assign(document.createElement("a"), { href, download: downloadName(name) }).click();
   setTimeout(() => URL.revokeObjectURL(href), handOverMs);
 }

@@ -8,6 +8,7 @@ import { placeholderText } from "../../../../src/protocol/data/command-input.ts"
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
 import { count, duration, shortId } from "../../../../src/protocol/text.ts";
 import { masterNow } from "../../api/clock.ts";
+import { isGone } from "../../api/lists.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { isMounted } from "../../api/mount.ts";
@@ -16,6 +17,7 @@ import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { clockTime, exactTime } from "../../ui/format.ts";
+import { GoneJob } from "../../ui/gone-job.tsx";
 import { LogView } from "../../ui/log-view.tsx";
 import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
@@ -35,17 +37,12 @@ import { Prose } from "../../ui/prose.tsx";
 
 type Attempt = TaskDetailView["attempts"][number];
 
-/** The key resets the selected attempt when the user moves to another task. */
 export function Task() {
-  const { job, task } = useParams({ from: "/jobs/$job/$task" });
-  return <TaskPage key={`${job}/${task}`} job={job} text={task} />;
-}
-
-function TaskPage({ job, text }: { readonly job: string; readonly text: string }) {
+  const { job, task: text } = useParams({ from: "/jobs/$job/$task" });
   const number = Number(text);
   const task = useTask(job, number);
   const why = useWhy(job, number);
-  useLiveJob(task.data?.job);
+  useLiveJob(isGone(task) ? undefined : task.data?.job);
   const isPast = useIsPast();
   const id = `${job}/${text}`;
   const view = useJob(job).data;
@@ -57,6 +54,7 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
     { does: "Its output", command: `skein logs ${id}` },
     ...(isReplica ? [] : changesOf(id)),
   ]);
+  if (isGone(task)) return <GoneJob id={job} />;
   if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
   if (!task.data) return <Loading what={`task ${id}`} />;
   return (

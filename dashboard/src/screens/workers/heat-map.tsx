@@ -3,6 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { AnyItem, OverviewView } from "../../../../src/client/index.ts";
 import { countPlaces } from "../../../../src/protocol/apps/places.ts";
+import { tasksRunning } from "../../../../src/protocol/states/worker-words.ts";
 import { percent } from "../../ui/format.ts";
 import { Command, Empty } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";
@@ -12,13 +13,13 @@ type WorkerTile = OverviewView["workers"]["items"][number];
 export const tilesOf = (workers: readonly AnyItem<"workers">[]): WorkerTile[] =>
   workers
     .filter(({ state }) => state !== "gone")
-    .map(({ id, state, used, amounts, places, running }) => ({
+    .map(({ id, state, used, amounts, places, ...load }) => ({
       id,
       state,
       used: used["cpu"] ?? 0,
       total: amounts["cpu"] ?? 0,
       ...(places && { places: countPlaces(places) }),
-      running,
+      running: tasksRunning(load),
     }));
 
 /** Beyond this many the tiles are too small for names. */
@@ -27,7 +28,7 @@ const namedMax = 60;
 export function HeatMap({ workers }: { readonly workers: readonly WorkerTile[] }) {
   if (workers.length === 0) {
     return (
-      <Empty why="No worker has joined, so nothing can run.">
+      <Empty why="No worker is running, so nothing can run.">
         <Command text="skein worker" />
       </Empty>
     );

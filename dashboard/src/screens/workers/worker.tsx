@@ -1,31 +1,30 @@
 // The screen of one worker: its details, resources, attempts and actions.
 
-import { Link, useNavigate, useParams } from "@tanstack/react-router";
-import { useQueryClient } from "@tanstack/react-query";
-import { useState } from "react";
+import { Link, useParams } from "@tanstack/react-router";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import { devicesText } from "../../../../src/protocol/compute/devices.ts";
 import { measuredText } from "../../../../src/protocol/compute/use-text.ts";
-import { amount, count, plural } from "../../../../src/protocol/text.ts";
-import { client } from "../../api/client.ts";
+import { returnHint, startCommand } from "../../../../src/protocol/model/workers.ts";
+import { loadText } from "../../../../src/protocol/states/worker-words.ts";
+import { amount, count } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useWorker } from "../../api/queries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
-import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import {
   Card,
+  Command,
   Empty,
   Fact,
   For,
   Labels,
   Loading,
-  messageOf,
   Name,
   OnlyNow,
   Trouble,
 } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
+import { WorkerActions } from "./worker-actions.tsx";
 import { WorkerAttempts } from "./worker-attempts.tsx";
 import { Meter } from "./workers.tsx";
 
@@ -40,6 +39,9 @@ export function Worker() {
     { does: "Stop assigning tasks to it", command: `skein worker cordon ${id}` },
     { does: "Resume assigning tasks to it", command: `skein worker uncordon ${id}` },
     { does: "Let it finish, then exit", command: `skein worker drain ${id}` },
+    ...(worker.data?.places
+      ? []
+      : [{ does: "Start it again, on its machine", command: startCommand(id) }]),
     { does: "Remove it, if it is lost or gone", command: `skein worker remove ${id}` },
     { does: "All workers", command: "skein worker list" },
   ]);
@@ -76,10 +78,11 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
           )}
           <span className="grow" />
           <Allowed>
-            <Actions worker={worker} />
+            <WorkerActions key={worker.incarnation} worker={worker} />
           </Allowed>
         </div>
         <Fault text={worker.fault ?? null} />
+        {(state === "gone" || state === "lost") && !worker.asOf ? <Return worker={worker} /> : null}
       </header>
       <div className="columns">
         {worker.places ? <Places places={worker.places} /> : <Reserved worker={worker} />}
@@ -115,7 +118,7 @@ function Reserved({ worker }: { readonly worker: WorkerDetailView }) {
       </dl>
       {worker.asOf ? null : <p>Used: {measuredText(worker.measured, used)}.</p>}
       <p className="dim">
-        {plural(worker.running, "task")} running, {count(worker.ahead)} sent ahead of a free slot.
+        {loadText(worker)}, {count(worker.ahead)} sent ahead of a free slot.
       </p>
     </Card>
   );
@@ -171,6 +174,18 @@ function Details({ worker }: { readonly worker: WorkerDetailView }) {
   );
 }
 
+function Return({ worker: { id, hostname, places } }: { readonly worker: WorkerDetailView }) {
+  if (places) return <p className="dim">{returnHint(id, true)}</p>;
+  return (
+    <p className="row">
+      <span className="dim">
+        To bring it back, run this on <Name text={hostname} />, with the options that it had:
+      </span>
+      <Command text={startCommand(id)} />
+    </p>
+  );
+}
+
 function Fault({ text }: { readonly text: string | null }) {
   if (text === null) return null;
   return (
@@ -185,93 +200,5 @@ function Since({ worker: { changed, reason } }: { readonly worker: WorkerDetailV
       for <For since={changed} />
       {reason === null ? "" : `: ${reason}`}
     </span>
-  );
-}
-
-type PendingAction = "none" | "drain" | "forget";
-
-/** Offers the actions that the worker's state allows. Irreversible ones need confirmation. */
-function Actions({ worker }: { readonly worker: WorkerDetailView }) {
-  const { id, state } = worker;
-  const [asks, setAsks] = useState<PendingAction>("none");
-  const [trouble, setTrouble] = useState<string>();
-  const queries = useQueryClient();
-  const navigate = useNavigate();
-  const close = () => setAsks("none");
-  const send = async (what: () => Promise<unknown>) => {
-    close();
-    setTrouble(undefined);
-    try {
-      await what();
-      for (const key of ["workers", "worker"]) {
-        void queries.invalidateQueries({ queryKey: [key] });
-      }
-    } catch (error) {
-      setTrouble(messageOf(error));
-    }
-  };
-  const forget = async () => {
-    await client.forgetWorker(id);
-    await navigate({ to: "/workers" });
-  };
-  return (
-    <span className="actions">
-      {trouble === undefined ? null : (
-        <span className="tone-bad" role="alert">
-          {trouble}
-        </span>
-      )}
-      {state === "active" || state === "suspect" ? (
-        <>
-          <button type="button" onClick={() => void send(() => client.cordonWorker(id))}>
-            Cordon
-          </button>
-          <button type="button" onClick={() => setAsks("drain")}>
-            Drain
-          </button>
-        </>
-      ) : null}
-      {state === "cordoned" || state === "draining" || state === "drained" ? (
-        <button
-          type="button"
-          onClick={() => void send(() => client.cordonWorker(id, { undo: true }))}
-        >
-          Uncordon
-        </button>
-      ) : null}
-      {state === "lost" || state === "gone" ? (
-        <button type="button" onClick={() => setAsks("forget")}>
-          Remove
-        </button>
-      ) : null}
-      <Dialog title={`Drain ${id}`} open={asks === "drain"} onClose={close}>
-        <p>
-          It accepts no new tasks. {plural(worker.running, "running task")} may take up to an hour
-          to finish, and then the worker exits.
-        </p>
-        <Choice verb="Drain" onLeave={close} onGo={() => void send(() => client.drainWorker(id))} />
-      </Dialog>
-      <Dialog title={`Remove ${id}`} open={asks === "forget"} onClose={close}>
-        <p>
-          It is {state}. It will be removed from all lists. If it reconnects, it joins as a new
-          worker.
-        </p>
-        <Choice verb="Remove" onLeave={close} onGo={() => void send(forget)} />
-      </Dialog>
-    </span>
-  );
-}
-
-function Choice(props: {
-  readonly verb: string;
-  readonly onLeave: () => void;
-  readonly onGo: () => void;
-}) {
-  return (
-    <DialogFooter onClose={props.onLeave}>
-      <button type="button" className="primary" onClick={props.onGo}>
-        {props.verb}
-      </button>
-    </DialogFooter>
   );
 }

@@ -4,6 +4,7 @@ import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
 import { countPlaces } from "../../../../src/protocol/apps/places.ts";
 import { measuredText } from "../../../../src/protocol/compute/use-text.ts";
+import { loadText, tasksRunning } from "../../../../src/protocol/states/worker-words.ts";
 import { amount, count, plural } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useWorkers } from "../../api/queries.ts";
@@ -63,10 +64,10 @@ export function Workers() {
 const gone = ({ state }: WorkerView): boolean => state === "gone";
 
 function summary(workers: readonly WorkerView[]): string {
+  if (workers.length === 0) return "none is running";
   const ill = workers.filter(({ state }) => state !== "active").length;
-  const running = workers.reduce((total, one) => total + one.running, 0);
   const words = ill === 0 ? "all active" : `${count(ill)} not active`;
-  return `${plural(workers.length, "worker")}, ${words}, ${plural(running, "task")} running`;
+  return `${plural(workers.length, "worker")}, ${words}, ${loadText(...workers)}`;
 }
 
 export function Meter({
@@ -93,7 +94,7 @@ const columns: readonly Column<WorkerView>[] = [
   {
     id: "id",
     head: "Worker",
-    width: "minmax(110px, 1.4fr)",
+    width: "minmax(80px, 1.4fr)",
     cell: ({ id }) => (
       <Link to="/workers/$worker" params={{ worker: id }}>
         <Name text={id} />
@@ -102,6 +103,7 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "cpu",
+    from: 460,
     head: "CPU reserved",
     width: "minmax(90px, 1fr)",
     cell: ({ used, amounts, places }) =>
@@ -132,6 +134,7 @@ const columns: readonly Column<WorkerView>[] = [
   },
   {
     id: "places",
+    from: 460,
     head: "Places",
     width: "90px",
     end: true,
@@ -145,7 +148,15 @@ const columns: readonly Column<WorkerView>[] = [
     head: "Running",
     width: "70px",
     end: true,
-    cell: ({ running }) => count(running),
+    cell: (worker) => count(tasksRunning(worker)),
+  },
+  {
+    id: "replicas",
+    from: 520,
+    head: "Replicas",
+    width: "70px",
+    end: true,
+    cell: ({ replicas = 0 }) => count(replicas),
   },
   {
     id: "failed",
@@ -199,6 +210,7 @@ function columnsFor(workers: readonly WorkerView[], isPast: boolean): Column<Wor
   const hidden = [
     // Only a running master knows the use, and the failures of the last hour.
     isPast ? ["failed", "used"] : [],
+    workers.some(({ replicas }) => replicas) ? [] : ["replicas"],
     workers.some(({ places }) => places) ? [] : ["places"],
     workers.some(({ places }) => !places) ? [] : ["cpu", "memory", "used", "ahead", "pool"],
   ].flat();

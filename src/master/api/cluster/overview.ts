@@ -3,6 +3,7 @@
 import { unended } from "../../../core/columns.ts";
 import { shownState } from "../../../core/workers/worker.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
+import { activeOn } from "../../../core/explain/running.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
@@ -21,7 +22,7 @@ import {
   clusterWork,
 } from "../../health/metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
-import { commandOf, waitingOf } from "../jobs/view.ts";
+import { aheadView, commandOf, waitingOf } from "../jobs/view.ts";
 import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
 import { placesInUse } from "../../../core/hosted/places.ts";
@@ -125,7 +126,7 @@ function workersOf(state: State): OverviewView["workers"] {
     used: (worker.used.get("cpu") ?? 0) / 1_000,
     total: (worker.total.get("cpu") ?? 0) / 1_000,
     ...(worker.hosted && { places: countPlaces(placesInUse(state, worker)) }),
-    running: worker.activeCount,
+    running: activeOn(state, worker).tasks,
   }));
   return { total: all.length, items };
 }
@@ -146,6 +147,7 @@ function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "fai
       tasks: job.tasks.count,
       counts: countsOf(job),
       ...waitingOf(job),
+      ...aheadView(state, job),
       ...(suspendedIn(job) > 0 && { suspended: { tasks: suspendedIn(job) } }),
       ...(parkedIn(job) > 0 && { parked: { tasks: parkedIn(job) } }),
       started: iso(job.startedWall),

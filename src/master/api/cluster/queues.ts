@@ -14,6 +14,7 @@ import { changeOnce } from "../resends/request-facts.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { workInQueue } from "../../../core/jobs/phases.ts";
 import { unusedQueueWarning } from "../jobs/unused-names.ts";
+import { aheadInQueue } from "../../../core/explain/running.ts";
 
 export async function handleQueues(
   { master, clock }: ApiContext,
@@ -102,6 +103,7 @@ function given(settings: {
 
 function queueView(state: State, queue: Queue): QueueView {
   const { paused, retryPause } = queue;
+  const [ahead, { asleep }] = [aheadInQueue(state, queue.name), queue];
   return {
     name: queue.name,
     paused: paused || retryPause !== null,
@@ -109,6 +111,8 @@ function queueView(state: State, queue: Queue): QueueView {
     ...queue.settings,
     waiting: queue.waiting,
     assigned: queue.assigned,
+    ...(ahead > 0 && { ahead }),
+    ...(asleep > 0 && { asleep }),
     jobs: queue.jobs,
     phases: workInQueue(state, queue.name),
   };

@@ -1,9 +1,10 @@
 // GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
 
-import { awakeOn } from "../../../core/accounting.ts";
+import { activeOn } from "../../../core/explain/running.ts";
 import { memoryUse } from "../../../core/footprint.ts";
 import { levelCapOf } from "../../../core/masters/feature-level.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
+import { shownState } from "../../../core/workers/worker.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { clientProtocol } from "../../../protocol/messages.ts";
@@ -75,6 +76,9 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
   const workers = regularWorkers(state);
   const held = heldTasks(state);
   const levelHold = levelCapOf(state);
+  const ahead = workers.reduce((sum, worker) => sum + worker.aheadCount, 0);
+  const asleep = sleepingTasks(state);
+  const cordoned = workers.filter((worker) => shownState(worker) === "cordoned").length;
   return {
     journal: { id: state.journalId, index: state.index, trimmed: Math.max(0, state.trimIndex - 1) },
     leader: leaderView(state),
@@ -84,6 +88,7 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
       active: countIn(workers, "active"),
       suspect: countIn(workers, "suspect"),
       draining: countIn(workers, "draining") + countIn(workers, "drained"),
+      ...(cordoned > 0 && { cordoned }),
       lost: countIn(workers, "lost"),
     },
     slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
@@ -91,6 +96,8 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
     jobs: jobCounts(state),
     tasks: countTasks(state),
     phases: clusterWork(state),
+    ...(ahead > 0 && { ahead }),
+    ...(asleep > 0 && { asleep }),
     ...(held && { asks: held }),
     ...(state.services.size > 0 && { services: serviceCounts(state) }),
     stateBytes: state.bytes,
@@ -178,7 +185,8 @@ export function healthVerdict(master: Master, state: State, time: number): strin
 export function healthy(state: State, time: number): string {
   const workers = regularWorkers(state).filter((worker) => worker.state === "active");
   const asleep = sleepingTasks(state);
-  const running = workers.reduce((sum, worker) => sum + tasksRunning(state, worker), 0);
+  // A worker that accepts no work may still be running some.
+  const running = regularWorkers(state).reduce((sum, one) => sum + activeOn(state, one).tasks, 0);
   const { tasks } = clusterWork(state);
   const waited = oldestWait(state, time);
   if (workers.length === 0) {
@@ -191,17 +199,6 @@ export function healthy(state: State, time: number): string {
   if (notReady !== "") parts.push(notReady);
   if (state.services.size > 0) parts.push(plural(state.services.size, "service"));
   return `Healthy: ${parts.join(", ")}.`;
-}
-
-/** Without replicas, and without tasks that sleep. */
-function tasksRunning(state: State, worker: Worker): number {
-  let running = 0;
-  for (const number of worker.active.keys()) {
-    const job = state.jobs.get(number);
-    if (job && !job.spec.serves)
-      running += awakeOn(worker, job) + (worker.overdue?.get(number)?.length ?? 0);
-  }
-  return running;
 }
 
 /** The number of services in each state that has any. */

@@ -2,8 +2,10 @@
 
 import { isAway, isDraining, shownState } from "../../../core/workers/worker.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
+import { activeOn } from "../../../core/explain/running.ts";
 import { placesInUse } from "../../../core/hosted/places.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
+import { servicesOn } from "../../../core/services/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { delay } from "../../../lib/abort.ts";
 import { iso } from "../../../lib/clock.ts";
@@ -105,8 +107,10 @@ export function workerDetail<View>(
   for (const { job, count } of tasksOn(state, found)) {
     byJob.set(job, (byJob.get(job) ?? 0) + count);
   }
+  const services = servicesOn(state, found);
   return {
     ...view(found),
+    ...(services.length > 0 && { services }),
     changed: iso(found.changedWall),
     reason: (isAway(found) ? found.lostReason : found.drainReason) || null,
     exits: found.drainExit,
@@ -206,6 +210,7 @@ async function numberOf(master: Master, id: string): Promise<number> {
 export function recordedWorker(state: State, worker: Worker): AnyItem<"workers"> {
   const { info } = worker;
   const places = placesInUse(state, worker).map(({ key: _key, ...shown }) => shown);
+  const { replicas, asleep } = activeOn(state, worker);
   return {
     id: info.id,
     number: worker.number,
@@ -226,5 +231,7 @@ export function recordedWorker(state: State, worker: Worker): AnyItem<"workers">
     assigned: worker.activeCount + worker.aheadCount,
     ahead: worker.aheadCount,
     running: worker.activeCount,
+    ...(replicas > 0 && { replicas }),
+    ...(asleep > 0 && { asleep }),
   };
 }

@@ -123,10 +123,14 @@ describe("the timeline in pages", () => {
     expect(next.json["nextCursor"]).toBeNull();
   });
 
-  test("tells how a worker was drained, fell silent, came back and was lost, and what people changed", async () => {
+  test("tells how a worker was drained, cordoned, fell silent, came back and was lost, and what people changed", async () => {
     await world.register("w1");
     await world.post("/v1/workers/w1/drain", { deadlineMs: 0, reason: "new disk" });
     await world.post("/v1/workers/w1/drain", { undo: true });
+    await world.post("/v1/workers/w1/cordon", { reason: "new driver" });
+    await world.post("/v1/workers/w1/drain", {});
+    await world.post("/v1/workers/w1/cordon", {});
+    await world.post("/v1/workers/w1/cordon", { undo: true });
     const [worker] = [1];
     const incarnation = "aaaaaaaaaaaaaaaa";
     const { loop } = world.master;
@@ -144,7 +148,12 @@ describe("the timeline in pages", () => {
       "worker.joined: Worker w1 has joined",
       "worker.draining: Worker w1 is draining: new disk",
       "worker.draining: Worker w1 is drained and has no tasks left",
-      "worker.back: Worker w1 is back and accepting work",
+      "worker.uncordoned: Worker w1 was uncordoned",
+      "worker.cordoned: Worker w1 was cordoned: new driver",
+      "worker.draining: Worker w1 is draining",
+      "worker.draining: Worker w1 is drained and has no tasks left",
+      "worker.cordoned: Worker w1 was cordoned",
+      "worker.uncordoned: Worker w1 was uncordoned",
       "worker.suspect: Worker w1 is not responding and receives no new work",
       "worker.back: Worker w1 is back and accepting work",
       "worker.lost: Worker w1 is lost: it was silent for 15 s",

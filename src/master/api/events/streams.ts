@@ -11,7 +11,7 @@ import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { BodyStream } from "../http/body-stream.ts";
-import { jobView, viewOfRow } from "../jobs/view.ts";
+import { aheadView, jobView, viewOfRow } from "../jobs/view.ts";
 import { changed, chunkOf, message, tickOf } from "./messages.ts";
 import { Changes, type ListTopic, type Subscriptions } from "./topics.ts";
 import { Viewer } from "./viewer.ts";
@@ -200,8 +200,10 @@ export class EventStreams {
 
   /** Includes retired jobs, because a follower is waiting to see them end. */
   async #jobs(numbers: readonly number[]): Promise<ReadonlyMap<number, Buffer>> {
-    const live = await readState(this.#master, ({ jobs }) =>
-      numbers.flatMap((number) => jobs.get(number) ?? []).map(jobView),
+    const live = await readState(this.#master, (state) =>
+      numbers
+        .flatMap((number) => state.jobs.get(number) ?? [])
+        .map((job) => Object.assign(jobView(job), aheadView(state, job))),
     );
     const views = new Map(live.map((view) => [view.number, view]));
     for (const number of numbers) {

@@ -78,10 +78,11 @@ export async function handleCancelJobs(
   const eligible = takesFailed ? [...unfinished, failed] : unfinished;
   let spared = 0;
   const narrow = async (jobs: readonly Match[]) => {
-    const rest = await withoutUndos(context, jobs);
+    const open = jobs.filter(({ isCancelledLate }) => !isCancelledLate);
+    const rest = await withoutUndos(context, open);
     // A selection's cancel is repeated until nothing is left, so these are no news.
     if (body.skipCleanup) return withoutStopping(context, actor, rest);
-    spared = jobs.length - rest.length;
+    spared = open.length - rest.length;
     return rest;
   };
   const selected = await fittingJobs(context, actor, body, { eligible, narrow }, thisTry);
@@ -90,8 +91,7 @@ export async function handleCancelJobs(
   const isPart = body.limit !== undefined && !body.dryRun;
   const left = takesFailed || isPart ? 0 : await countOwn(context, actor, body.filter, failed);
   const note = joined(selected.note, leftFailed(left), sparedUndos(spared));
-  if (body.dryRun)
-    return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), note, upTo, next };
+  if (body.dryRun) return { ...planned(await withTenants(context, fitting)), note, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
     await cancel(context, job, actor, body.reason).catch((error: unknown) => {
       // The job has ended, and has left the state or was deleted.
@@ -293,6 +293,18 @@ function leftAlone({ items: [first], total }: ListPage<JobView>): string | undef
   if (!first) return undefined;
   const which = total === 1 ? `${first.task} was` : `${first.task} and ${total - 1} more were`;
   return `${which} skipped, because only \`skein service\` can change service versions.`;
+}
+
+/** The items of a dry run. A filter may select the jobs of more tenants than its author thinks. */
+export function withTenants(
+  { master }: ApiContext,
+  jobs: readonly Pick<Match, "id" | "number" | "tenant">[],
+): Promise<BulkItem[]> {
+  return readState(master, (state) =>
+    jobs.map(({ id, number, tenant = state.jobs.peek(number)?.spec.tenant }) => {
+      return { id, ok: true, ...(tenant !== undefined && { tenant }) };
+    }),
+  );
 }
 
 export function planned(items: BulkItem[]): BulkView {

@@ -92,8 +92,11 @@ export type Match = Pick<JobView, "id" | "number" | "task" | "tasks" | "by" | "r
   readonly stage: JobPhase | JobState | undefined;
   /** It has ended, and is a child or a retry. The manual retry of a child belongs to its original's parent. */
   readonly mayHaveParent?: boolean;
-  /** Set only if it has ended. */
+  /** These are set only if it has ended. */
   readonly concurrencyKey?: string | undefined;
+  readonly tenant?: string | undefined;
+  /** It has failed, and was then cancelled. */
+  readonly isCancelledLate?: boolean;
 };
 
 export interface MatchRange {
@@ -148,7 +151,9 @@ export async function matchingJobs(
 export function matchOf(view: JobView): Match {
   const { id, number, task, tasks, by, retriedBy, retryOf, childOf, phase, state } = view;
   const mayHaveParent = Boolean(childOf ?? retryOf);
-  const ended = phase ? {} : { mayHaveParent, concurrencyKey: view.concurrencyKey };
+  const { concurrencyKey, tenant } = view;
+  const isCancelledLate = view.cancelledAfterFailure !== undefined;
+  const ended = phase ? {} : { mayHaveParent, concurrencyKey, tenant, isCancelledLate };
   return { id, number, task, tasks, by, retriedBy, ...ended, stage: phase ?? state };
 }
 

@@ -10,7 +10,7 @@ import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { requireInScope } from "./app-scope.ts";
-import { changeAll, fittingJobs, planned } from "./bulk.ts";
+import { changeAll, fittingJobs, planned, withTenants } from "./bulk.ts";
 import { liveStates } from "./list.ts";
 import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
@@ -37,7 +37,7 @@ export async function handleReleaseJobs(
   const { bearer, body } = call;
   const thisTry = new BulkTry(context, call);
   const { fitting, ...rest } = await select(context, call, thisTry);
-  if (body.dryRun) return { ...planned(fitting.map(({ id }) => ({ id, ok: true }))), ...rest };
+  if (body.dryRun) return { ...planned(await withTenants(context, fitting)), ...rest };
   const view = await thisTry.changeOnce(fitting, rest.next, (jobs) =>
     changeAll(jobs, atOnce, ({ number }) => release(context, number, bearer)),
   );

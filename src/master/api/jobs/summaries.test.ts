@@ -64,6 +64,22 @@ test("errors are grouped across jobs, and a group's filter lists its jobs", asyn
   expect((await errors("!state:failed")).groups).toEqual([]);
 });
 
+test("a failed job that is cancelled leaves its group, and no second cancel counts it", async () => {
+  const errors = async () =>
+    routes.jobErrors.answer.parse(await filtered("/v1/jobs:errors", "queue:mail"));
+  const filter = (await errors()).groups[0]?.filter ?? "";
+  expect(await listed(filter)).toHaveLength(2);
+  await world.post(`/v1/jobs/${jobs["b"]}/cancel`, {});
+  expect(await errors()).toMatchObject({
+    total: 2,
+    cancelled: 1,
+    groups: [{ count: 1 }, { count: 1 }],
+  });
+  expect(await listed(filter)).toEqual([jobs["a"]]);
+  const { json } = await world.post("/v1/jobs:cancel", { filter: "state:failed", dryRun: true });
+  expect(json["items"]).toEqual([jobs["c"], jobs["a"]].map((id) => ({ id, ok: true })));
+});
+
 test("a group shows its distinct messages, and a job with two kinds of error shares it with neither", async () => {
   const fail = async (...statuses: number[]) => {
     const job = await world.submit(statuses, {}, { labels: { bank: "a" } });

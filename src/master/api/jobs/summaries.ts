@@ -117,7 +117,7 @@ export async function handleJobErrors(
   const filter = await readFilter(context, query.filter);
   const { terms, states } = ofArchive(filter.terms, filter.states);
   if (!states.includes("failed")) return { groups: [], total: 0, looked: 0, partial: null };
-  const { groups, total, looked } = await context.searches.run(() =>
+  const { groups, total, looked, cancelled } = await context.searches.run(() =>
     archive.jobErrors(terms, lookMax),
   );
   const grouped = groups.reduce((sum, group) => sum + group.count, 0);
@@ -137,6 +137,7 @@ export async function handleJobErrors(
     })),
     total,
     looked,
+    ...(cancelled && { cancelled }),
     partial: partial.join(" ") || null,
   };
 }

@@ -2,6 +2,7 @@
 
 import { blockingLoss } from "../../../core/losses/exposure.ts";
 import { readyLimitOf } from "../../../core/explain/ready-limit.ts";
+import { aheadOf } from "../../../core/explain/running.ts";
 import { waitLeft } from "../../../core/explain/wait-left.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
 import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
@@ -33,7 +34,7 @@ export function jobView(job: Job): JobView {
 
 /** The view for lists. It adds what only the rest of the state can tell about a job that waits. */
 export function currentView(state: State, job: Job): JobView {
-  const view = jobView(job);
+  const view = Object.assign(jobView(job), aheadView(state, job));
   if (view.parked) view.parked = parkedView(job, state);
   if (view.phase === "blocked") {
     const paired = job.pairedWith.map((number) => state.jobs.peek(number));
@@ -56,6 +57,11 @@ export function currentView(state: State, job: Job): JobView {
     if (hosts.length > 0) view.stillRunningOn = hosts.map(({ info }) => info.id);
   }
   return view;
+}
+
+export function aheadView(state: State, job: Job): Pick<JobView, "ahead"> | undefined {
+  const ahead = aheadOf(state, job);
+  return ahead > 0 ? { ahead } : undefined;
 }
 
 export function waitingOf(job: Job): Pick<JobView, "asks" | "asleep"> | undefined {

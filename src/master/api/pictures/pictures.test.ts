@@ -155,7 +155,7 @@ describe("the overview", () => {
     expect(await verdict()).toBe("Healthy: no worker has joined yet.");
     await world.register("w1");
     await world.post("/v1/workers/w1/cordon");
-    expect(await verdict()).toBe("No worker is accepting work: w1 is draining or drained.");
+    expect(await verdict()).toBe("No worker is accepting work: w1 is cordoned.");
   });
 
   test("has what runs, however many jobs came after it", async () => {

@@ -194,3 +194,15 @@ test.each(["copied", "overdue"])(
     expect(stateAfter(end === "copied" ? 1_000 : 9_000)).toBe("drained");
   },
 );
+
+test("a blob that has turned up since the last walk is not reported as missing", () => {
+  const other = hashOf(1);
+  world.use([other]);
+  world.join("a", { has: [other] }).die();
+  world.pass(60_000);
+  expect(world.blobs.summary().missingHashes).toContain(other);
+  const before = world.blobs.summary().missing;
+  world.master.has.add(other);
+  const { missing, missingHashes } = world.blobs.summary();
+  expect([missing, missingHashes.includes(other)]).toEqual([before - 1, false]);
+});

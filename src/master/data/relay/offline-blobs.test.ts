@@ -28,7 +28,7 @@ async function stoppedWorker() {
     clock: { now: () => now },
     retentionClock: { wall: () => Date.now() + now },
     loop: { leads: true, peek: (see) => see(state) },
-    blobs: { isReady: true, isNeeded, worker: () => undefined, facts: noBlobs },
+    blobs: { isReady: true, isNeeded, worker: () => undefined, facts: noBlobs, foundOffline() {} },
   });
   const lookAfter = (ms: number) => {
     now += ms;

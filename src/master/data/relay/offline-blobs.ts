@@ -18,7 +18,10 @@ import { limits } from "../../../protocol/limits.ts";
 import type { RelayParts } from "./relay-parts.ts";
 
 export interface LeftoversOptions extends Pick<RelayParts, "loop" | "payloads"> {
-  readonly blobs: Pick<RelayParts["blobs"], "worker" | "isReady" | "isNeeded" | "facts">;
+  readonly blobs: Pick<
+    RelayParts["blobs"],
+    "worker" | "isReady" | "isNeeded" | "facts" | "foundOffline"
+  >;
   readonly clock: Pick<Clock, "now">;
   readonly retentionClock: Pick<Clock, "wall">;
   /** Undefined for a master without a data directory. */
@@ -86,7 +89,9 @@ export class OfflineBlobs {
     }
     for (const id of this.#folders.keys()) if (!dirs.has(id)) this.#folders.delete(id);
     for (const [id, dir] of dirs) {
-      if (!this.#folders.has(id)) this.#folders.set(id, await this.#list(dir));
+      if (this.#folders.has(id)) continue;
+      this.#folders.set(id, await this.#list(dir));
+      blobs.foundOffline();
     }
     for (const folder of this.#folders.values()) {
       const dueAt = Math.max(folder.since + limits.repairAfterMs, folder.tidiedAt + tidyMs);

@@ -1,5 +1,6 @@
 // Lists what changed around an incident. A report shows these as changes, never as the cause (X18).
 
+import { whom } from "../../../protocol/access/whom.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { listed, shortId } from "../../../protocol/text.ts";
@@ -19,6 +20,8 @@ const changeKinds = [
   "user.asked",
   "queue.changed",
   "worker.joined",
+  "worker.cordoned",
+  "worker.uncordoned",
   "worker.draining",
   "worker.gone",
   "master.joined",
@@ -97,7 +100,7 @@ function ofRows(rows: readonly TimelineRow[]): Change[] {
 }
 
 function ofCode({ wall, task, job, by, isCommand }: NewCode): Change {
-  const whose = by === "" || by === ownTokenName ? "" : ` from ${by}`;
+  const whose = by === "" || by === ownTokenName ? "" : ` from ${whom(by)}`;
   const what = isCommand ? "a new command" : "new code";
   return {
     wall,

@@ -1,7 +1,8 @@
 // Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
 
 import { count, listed, plural, shortId, took } from "../../../protocol/text.ts";
-import type { AttemptCounts, Failures, SpanFacts, Suspects } from "../../past/incident-facts.ts";
+import type { AttemptCounts, Failures, NamedJob } from "../../past/incident-facts.ts";
+import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { isOngoing, type Finding } from "./finding.ts";
 import { kindOf } from "./kinds.ts";
 
@@ -12,12 +13,14 @@ export const jobsNamed = 10;
 export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefined): string[] {
   const harm = [...findings.flatMap(withoutLeader), ...new Set(findings.flatMap(withoutStandby))];
   if (!facts) return harm;
-  const { lost, blamed, others, waitingMax } = facts;
+  const { lost, lostJobs, blamed, others, waitingMax } = facts;
   const attemptsLost = lost.reduce((sum, [, attempts]) => sum + attempts, 0);
   if (attemptsLost > 0) {
     const were = attemptsLost === 1 ? "was" : "were";
     const where = listed(lost.map(([worker]) => worker));
-    harm.push(`${plural(attemptsLost, "attempt")} ${were} lost on ${where} and had to restart.`);
+    const [whose, which] = jobsText(lostJobs.first, lostJobs.total);
+    const attempts = `${plural(attemptsLost, "attempt")} of ${whose}`;
+    harm.push(`${attempts} ${were} lost on ${where} and had to restart${which}.`);
   }
   const hasBlamed = blamed.attempts + blamed.tasks > 0;
   if (hasBlamed) harm.push(failuresText(blamed));
@@ -55,6 +58,12 @@ function withoutStandby(finding: Finding): string[] {
 function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
   const failed = attempts === 0 ? "" : `${plural(attempts, "attempt")} failed. `;
   if (tasks === 0) return `${failed}No task failed permanently.`;
+  const [whose, which] = jobsText(jobs, jobCount);
+  return `${failed}${plural(tasks, "task")} of ${whose} failed permanently${which}.`;
+}
+
+/** The words for the middle of a sentence, and for its end. */
+function jobsText(jobs: readonly NamedJob[], total: number): [whose: string, which: string] {
   const shown = jobs.slice(0, jobsNamed);
   const names = [...new Set(shown.map(({ task }) => task))]
     .map((task) => {
@@ -62,9 +71,8 @@ function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
       return `${ids.join(", ")} (${task})`;
     })
     .join("; ");
-  const whose = jobCount === 1 ? `job ${names}` : plural(jobCount, "job");
-  const most = jobCount === 1 ? "" : `${jobCount > shown.length ? ", including" : ":"} ${names}`;
-  return `${failed}${plural(tasks, "task")} of ${whose} failed permanently${most}.`;
+  if (total === 1) return [`job ${names}`, ""];
+  return [plural(total, "job"), `${total > shown.length ? ", including" : ":"} ${names}`];
 }
 
 /** A cluster that has finished its work is not slow, so only the time with a backlog counts. */

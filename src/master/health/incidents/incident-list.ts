@@ -36,7 +36,14 @@ const groups: readonly (readonly EventKind[])[] = [
   ["master.elected", "master.resigned", "master.joined", "master.left"],
   ["worker.lost"],
 ];
-const workerKinds = ["worker.joined", "worker.suspect", "worker.back", "worker.draining"] as const;
+const workerKinds = [
+  "worker.joined",
+  "worker.suspect",
+  "worker.back",
+  "worker.cordoned",
+  "worker.uncordoned",
+  "worker.draining",
+] as const;
 /** The history is asked about this many of the newest takeovers. */
 const takeoversRead = 100;
 

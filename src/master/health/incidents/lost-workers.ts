@@ -44,8 +44,9 @@ function isPlanned(row: TimelineRow, before: TimelineRow | undefined, restarts: 
   const { cause, tasks = 0 } = row.facts?.loss ?? {};
   // An application may exit without closing its worker.
   if (row.facts?.isHosted && tasks === 0) return true;
-  // People drain a machine in order to switch it off.
-  if (before?.kind === "worker.draining" && tasks === 0) return true;
+  // People drain or cordon a machine in order to switch it off.
+  const wasOut = before?.kind === "worker.draining" || before?.kind === "worker.cordoned";
+  if (wasOut && tasks === 0) return true;
   // A worker that was stopped while no master ran had nobody to say goodbye to.
   const restart = restarts.findLast((wall) => wall <= row.wall) ?? -Infinity;
   const hasJoinedSince = before?.kind === "worker.joined" && before.wall >= restart;

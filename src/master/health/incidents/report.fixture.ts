@@ -19,6 +19,7 @@ export async function reportOn(
   const lists = {
     backlog: { ms: 0, succeeded: 0 },
     lost: [],
+    lostJobs: { first: [], total: 0 },
     ends: [],
     newCode: [],
     newVersions: [],

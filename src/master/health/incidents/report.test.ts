@@ -198,3 +198,11 @@ test("a queue that was only created is no change, but one that came with setting
     "Queue film was created, was paused.",
   ]);
 });
+
+test("the report on a lost worker names and links the job whose tasks have moved", async () => {
+  const job = { id: "4f2a001100000000", task: "encode", wall: noon };
+  const facts = { lost: [["w1", 2] as const], lostJobs: { first: [job], total: 1 } };
+  const { harm, jobs } = await reportOn(new Story().at(100).lost("w1"), {}, facts);
+  expect(harm[0]).toBe("2 attempts of job 4f2a0011 (encode) were lost on w1 and had to restart.");
+  expect(jobs).toMatchObject([{ id: job.id }]);
+});

@@ -75,9 +75,7 @@ export function reportOf(sources: ReportSources): ReportView {
     findings: findings.map(findingView),
     todo: withoutRepeats(todo),
     harm: harmOf(findings, facts),
-    jobs: [facts?.blamed, facts?.others]
-      .flatMap((failures) => failures?.jobs.slice(0, jobsNamed) ?? [])
-      .map(({ id, wall }) => ({ id, created: isoTime(wall) })),
+    jobs: facts ? jobsIn(facts) : [],
     proof: proofOf(findings, comparisons(suspects, facts?.ends ?? [])),
     errors: [...((isBlamed ? facts.blamed : facts?.others)?.errors ?? [])],
     before: shown(before, findings),
@@ -87,6 +85,12 @@ export function reportOf(sources: ReportSources): ReportView {
     ),
     unknown: [...missing(sources), ...unknownsOf(findings, facts, now)],
   };
+}
+
+/** The jobs that the harm names. */
+function jobsIn({ blamed, others, lostJobs }: SpanFacts): NonNullable<ReportView["jobs"]> {
+  const all = [blamed.jobs, others.jobs, lostJobs.first].flatMap((one) => one.slice(0, jobsNamed));
+  return [...new Map(all.map(({ id, wall }) => [id, { id, created: isoTime(wall) }])).values()];
 }
 
 /** The counts show a worker's recovery sooner than its trouble does, if they reach up to the present. */

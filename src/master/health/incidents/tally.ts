@@ -15,10 +15,16 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { scanBlock, stateBit } from "../../storage/archive/block-scan.ts";
-import type { AttemptCounts, SpanFacts, SpanQuestion } from "../../past/incident-facts.ts";
+import type {
+  AttemptCounts,
+  NamedJob,
+  SpanFacts,
+  SpanQuestion,
+} from "../../past/incident-facts.ts";
 import type { Moment, Moments, Visitor } from "../../past/moments.ts";
 import { FailureCount, type Failure } from "./failure-count.ts";
 import { ChangeDetector } from "./change-detector.ts";
+import { jobsNamed } from "./harm.ts";
 
 /** The pairs of a task and a worker that are told apart. */
 const endsMax = 10_000;
@@ -61,6 +67,7 @@ class Tally implements Visitor {
   readonly #countMs: number;
   readonly #novelties = new ChangeDetector();
   readonly #lost = new Map<string, number>();
+  readonly #lostJobs = new Map<string, NamedJob>();
   readonly #blamed = new FailureCount();
   readonly #others = new FailureCount();
   readonly #ends = new Map<string, AttemptCounts>();
@@ -119,6 +126,10 @@ class Tally implements Visitor {
       paceBefore: succeeded >= paceMin && seconds >= 1 ? succeeded / seconds : null,
       backlog: { ...this.#backlog, ms: this.#backlog.ms + (cut ? 0 : this.#backlogMsUntil(until)) },
       lost: [...this.#lost],
+      lostJobs: {
+        first: [...this.#lostJobs.values()].slice(0, jobsNamed),
+        total: this.#lostJobs.size,
+      },
       blamed: this.#blamed.result(),
       others: this.#others.result(),
       ends: [...this.#ends.values()],
@@ -159,6 +170,7 @@ class Tally implements Visitor {
       this.#failed(job, worker, { code: effect.reason, error: effect.error, isLast: false });
     } else if (effect.reason === endReasons.workerLost.code && this.hasBegun) {
       this.#lost.set(worker, (this.#lost.get(worker) ?? 0) + 1);
+      this.#lostJobs.set(job.id, { id: job.id, task: job.spec.task, wall: job.createdWall });
     }
   }
 

@@ -151,11 +151,9 @@ test("a cluster without a worker is a warning while its tasks are only delayed",
 test("workers that all take nothing new, a paused queue and a full disk are no health", async () => {
   await world.register("w1");
   await world.post("/v1/workers/w1/cordon");
-  expect(await verdict()).toBe("No worker is accepting work: w1 is draining or drained.");
+  expect(await verdict()).toBe("No worker is accepting work: w1 is cordoned.");
   const job = await world.submit([1]);
-  expect(await verdict()).toBe(
-    "No worker is accepting work: w1 is draining or drained, and 1 task waits.",
-  );
+  expect(await verdict()).toBe("No worker is accepting work: w1 is cordoned, and 1 task waits.");
   expect((await why(job)).stuck).toBe(true);
   await world.post("/v1/workers/w1/drain", { deadlineMs: 0, exit: false, undo: true });
   await world.call("PATCH", "/v1/queues/default", { body: '{"paused":true}' });

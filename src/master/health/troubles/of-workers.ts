@@ -8,6 +8,7 @@ import { mayHoldData } from "../../../core/data/holders.ts";
 import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
+import { isDraining, shownState } from "../../../core/workers/worker.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
@@ -31,7 +32,7 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
   const idsOf = (...names: Worker["state"][]) =>
     workers.filter((worker) => names.includes(worker.state)).map(({ info }) => info.id);
   if (idsOf("active").length === 0) {
-    problems.push(...ofNone(state, idsOf("draining", "drained"), isScaled));
+    problems.push(...ofNone(state, workers.filter(isDraining), isScaled));
   }
   const silent = idsOf("suspect");
   if (silent.length > 0) {
@@ -42,9 +43,11 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
   const missed = workers.filter((one) => one.state === "lost" && !isRestarted(one, workers));
   if (missed.length > 0) {
     const lost = missed.map(({ info }) => info.id);
-    const text = `${beingWorkers(lost)} lost: unfinished tasks will restart elsewhere.`;
     const spare = missed.filter((one) => !one.hosted && !mayHoldData(state, one));
     const ids = spare.slice(0, 5).map(({ info }) => info.id);
+    // The command alone would contradict the advice to restart a worker, which its data may need.
+    const choice = ids.length === 0 ? "" : " Remove a worker only if you will not restart it.";
+    const text = `${beingWorkers(lost)} lost: unfinished tasks will restart elsewhere.${choice}`;
     const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
     problems.push(warn(text, hint, placeOf(lost)));
   }
@@ -83,8 +86,10 @@ function isRestarted({ hosted, info, lostTime }: Worker, workers: readonly Worke
   return hosted !== null && workers.some(isSuccessor);
 }
 
-/** Warns that no worker is active, which becomes `TaskDown` if it lasts. `resting` lists the draining and drained workers. */
-function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
+const idOf = ({ info }: Worker): string => info.id;
+
+/** Warns that no worker is active, which becomes `TaskDown` if it lasts. `resting` lists those that were cordoned or drained. */
+function ofNone(state: State, resting: readonly Worker[], isScaled: boolean): Problem[] {
   const { waiting } = inQueues(state);
   const { ready } = clusterWork(state).tasks;
   const later = waiting > 0 ? `, and ${plural(waiting, "task")} will need a worker` : "";
@@ -97,10 +102,12 @@ function ofNone(state: State, resting: readonly string[], isScaled: boolean): Pr
   const text = `No worker is active${wait}. ${todo}`;
   let problem = warn(text, command, "/workers");
   if (resting.length > 0) {
-    const are = resting.length === 1 ? "is" : "are";
-    const none = `No worker is accepting work: ${listed(resting)} ${are} draining or drained`;
-    const hint = `skein worker uncordon ${resting.slice(0, 5).join(" ")}`;
-    problem = warn(`${none}${wait}.`, hint, placeOf(resting));
+    const ids = resting.map(idOf);
+    const states = [...Map.groupBy(resting, shownState)].map(
+      ([word, some]) => `${listed(some.map(idOf))} ${some.length === 1 ? "is" : "are"} ${word}`,
+    );
+    const hint = `skein worker uncordon ${ids.slice(0, 5).join(" ")}`;
+    problem = warn(`No worker is accepting work: ${states.join(", ")}${wait}.`, hint, placeOf(ids));
   }
   // A cluster that has neither workers nor work is only idle.
   if (waiting === 0) return resting.length > 0 ? [problem] : [];

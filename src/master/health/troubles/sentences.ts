@@ -2,8 +2,7 @@
 // facts of their trouble, and in the past tense if the trouble is over.
 
 import { timeOfDay } from "../../../core/explain/silence.ts";
-import { whom } from "../../../protocol/access/whom.ts";
-import { ownTokenName } from "../../../protocol/model/cluster.ts";
+import { who } from "../../../protocol/access/whom.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
 
@@ -47,8 +46,7 @@ export function pausedQueueText(
   const { reason, wall, by } = facts;
   const why = reason && `: ${JSON.stringify(reason)}`;
   if (wall === undefined) return `Queue ${queue} ${isOver ? "was" : "is"} paused${why}.`;
-  const who = by === ownTokenName ? `T${whom(by).slice(1)}` : by;
-  const what = who ? `${who} paused queue ${queue}` : `Queue ${queue} was paused`;
+  const what = by ? `${who(by)} paused queue ${queue}` : `Queue ${queue} was paused`;
   return `${what} at ${timeOfDay(wall)}${why}.`;
 }
 

@@ -9,7 +9,7 @@ import type { JobFailure } from "../../../protocol/summary-views.ts";
 import { bitOf, stateBit } from "./block-scan.ts";
 import { describeError, type DescribedError } from "./error-kinds.ts";
 import type { EndRows } from "./pictures/ends.ts";
-import type { FailedJob, JobErrorGroup, JobPreview } from "./summary-reads.ts";
+import type { FailedJob, JobErrorGroup, JobErrors, JobPreview } from "./summary-reads.ts";
 
 export function previewOf({ bytes }: { readonly bytes: Uint8Array }, rows: EndRows): JobPreview {
   const failure = firstFailure(rows.blocks());
@@ -90,8 +90,24 @@ const sampleMax = 20;
 const examplesMax = 5;
 const kindsShownMax = 20;
 
+/** `newest` are the first of `total` failed jobs. Those that were then cancelled are only counted. */
+export function jobErrorsOf(
+  newest: readonly FailedJob[],
+  total: number,
+  rowsOf: (job: number) => EndRows,
+): JobErrors {
+  const jobs = newest.filter(({ isCancelled }) => !isCancelled);
+  const cancelled = newest.length - jobs.length;
+  return {
+    groups: errorGroupsOf(jobs, rowsOf),
+    looked: jobs.length,
+    total: total - cancelled,
+    ...(cancelled > 0 && { cancelled }),
+  };
+}
+
 /** `jobs` come newest first. */
-export function errorGroupsOf(
+function errorGroupsOf(
   jobs: readonly FailedJob[],
   rowsOf: (job: number) => EndRows,
 ): JobErrorGroup[] {

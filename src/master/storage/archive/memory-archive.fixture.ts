@@ -26,7 +26,7 @@ import {
   type CallerJob,
 } from "./archive.ts";
 import { bytesOfJob, decodeJob, encodeJob } from "./job-json.ts";
-import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
+import { firstFailure, jobErrorsOf, previewOf } from "./job-summaries.ts";
 import { MemoryFacts } from "./memory-facts.fixture.ts";
 import { MemoryOutcomes } from "./memory-outcomes.fixture.ts";
 import { amendRow, copied, markSuperseded, valueOf, type Job } from "./memory-rows.fixture.ts";
@@ -238,8 +238,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     return { items: rest.slice(0, limit), total: rows.length };
   }
 
-  #errorOf({ number }: JobRow): string | null {
-    return this.#jobs.get(number)?.error ?? null;
+  #errorOf(row: JobRow): string | null {
+    return isCancelledLate(row) ? null : (this.#jobs.get(row.number)?.error ?? null);
   }
 
   mayHave(): boolean {
@@ -283,13 +283,11 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   async jobErrors(terms: readonly Term[], limit: number): Promise<JobErrors> {
     const { items, total } = await this.jobs({ limit, order: "newest", terms, states: ["failed"] });
     const failed = items.map((row) => {
-      return { number: row.number, id: row.id, ended: row.ended ?? 0, error: this.#errorOf(row) };
+      const { number, id, ended } = row;
+      const isCancelled = isCancelledLate(row);
+      return { number, id, ended: ended ?? 0, error: this.#errorOf(row), isCancelled };
     });
-    return {
-      groups: errorGroupsOf(failed, (job) => this.#outcomes.ends(job)),
-      looked: items.length,
-      total,
-    };
+    return jobErrorsOf(failed, total, (job) => this.#outcomes.ends(job));
   }
 
   async queueActivity(query: ActivityQuery): Promise<QueueActivity[]> {
@@ -367,4 +365,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   async [Symbol.asyncDispose](): Promise<void> {
     this.commit();
   }
+}
+
+function isCancelledLate({ json }: JobRow): boolean {
+  return decodeJob(json).cancelledAfterFailure !== undefined;
 }

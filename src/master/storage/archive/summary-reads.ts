@@ -26,6 +26,8 @@ export interface FailedJob {
   readonly ended: number;
   /** The group of its errors. Null if the archive lacks that. */
   readonly error: string | null;
+  /** It was cancelled after it had failed. */
+  readonly isCancelled: boolean;
 }
 
 export interface JobErrorGroup {
@@ -43,4 +45,6 @@ export interface JobErrors {
   /** The number of failed jobs that were examined, and of all that match. */
   readonly looked: number;
   readonly total: number;
+  /** The jobs that are in neither number, because they were then cancelled. Absent if none was found. */
+  readonly cancelled?: number;
 }

@@ -15,7 +15,8 @@ const placeOf = ({ left, width }: Pick<Break, "left" | "width">) => ({
   width: share(width),
 });
 
-export function Axis({ scale }: { readonly scale: TimeScale }) {
+export function Axis(props: { readonly scale: TimeScale; readonly hasVersions: boolean }) {
+  const { scale, hasVersions } = props;
   const labelled = scale.breaks.filter(({ width }) => width >= labelShareMin);
   return (
     <div className="flow-line flow-axis">
@@ -30,6 +31,7 @@ export function Axis({ scale }: { readonly scale: TimeScale }) {
           </span>
         ))}
       </span>
+      {hasVersions ? <span className="flow-version-name">App version</span> : null}
     </div>
   );
 }

@@ -40,7 +40,7 @@ export function RowList(props: Props) {
   };
   return (
     <div className="flow">
-      <Axis scale={scale} />
+      <Axis scale={scale} hasVersions={rows.some(({ version }) => version)} />
       <div className="flow-rows" ref={scroller}>
         <ol aria-label="Steps" style={{ height: virtual.getTotalSize() }} onKeyDown={onKeyDown}>
           {virtual.getVirtualItems().map(({ index, start }) => {

@@ -28,7 +28,7 @@ import { ArchiveStore } from "./store.ts";
 import { JobLists } from "./job-lists.ts";
 import type { TaskReads } from "./task-reads.ts";
 import { PackReader, sizeOf } from "./wire.ts";
-import { errorGroupsOf, previewOf } from "../job-summaries.ts";
+import { jobErrorsOf, previewOf } from "../job-summaries.ts";
 import { sumOf } from "../summary-reads.ts";
 import type { IndexRange, PruneQuery, Pruned } from "../archive.ts";
 import { fewInOrder, inOrder } from "../pictures/ended-in-order.ts";
@@ -159,8 +159,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { lists, reads } = await withAllJobs();
     const query = { terms, limit: lookMax, order: "newest", states: ["failed"] } as const;
     const { items, total } = await lists.page(query, (numbers) => lists.errors(numbers));
-    const groups = errorGroupsOf(items, (job) => reads.failures(job));
-    return { groups, looked: items.length, total };
+    return jobErrorsOf(items, total, (job) => reads.failures(job));
   },
   async queueActivity(query) {
     const { lists, store } = await withAllJobs();

@@ -21,6 +21,9 @@ const traitPaths: Readonly<Record<string, string>> = {
   schedule: "$.scheduled.name",
 };
 
+/** A failed job that was then cancelled has left its error group, because no bulk retry takes it. */
+export const isCancelledLate = "(own ->> '$.cancelledAfterFailure' IS NOT NULL)";
+
 export class JobFilter {
   readonly parameters: Record<string, string | number> = {};
   /** The condition on `job_groups`. */
@@ -75,7 +78,7 @@ export class JobFilter {
     if (field === "replaced") return `text ->> ${groupFields.indexOf("retried")} IS NOT NULL`;
     if (groupFields.includes(field)) return `text ->> ${groupFields.indexOf(field)} ${among()}`;
     if (field in traitPaths) return `own ->> '${traitPaths[field]}' ${among()}`;
-    if (field === "error") return `error ${among()}`;
+    if (field === "error") return `(error ${among()} AND NOT ${isCancelledLate})`;
     if (field === anyLabel) return hasLabel(among());
     if (field === "search") return hasSearchWord(among());
     if (!field.startsWith(labelPrefix)) throw new TypeError(`no column for ${field}`);

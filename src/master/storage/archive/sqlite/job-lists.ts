@@ -10,7 +10,7 @@ import type { Term } from "../../../../protocol/filter.ts";
 import type { JobsQuery } from "../archive.ts";
 import type { FailedJob, JobCounts } from "../summary-reads.ts";
 import type { ArchiveConnection } from "./connection.ts";
-import { JobFilter } from "./job-filter.ts";
+import { isCancelledLate, JobFilter } from "./job-filter.ts";
 import { spanJobs, type JobHashes, type Span } from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
@@ -93,11 +93,13 @@ export class JobLists {
 
   /** The errors of these failed jobs, newest first. */
   errors(numbers: readonly number[]): FailedJob[] {
-    const rows = this.#query<[number, string, number, string | null]>(
-      "SELECT number, id, ended, error FROM job_rows " +
+    const rows = this.#query<[number, string, number, string | null, number]>(
+      `SELECT number, id, ended, error, ${isCancelledLate} FROM job_rows ` +
         "WHERE number IN (SELECT value FROM json_each($numbers)) ORDER BY number DESC",
     )({ $numbers: JSON.stringify(numbers) });
-    return rows.map(([number, id, ended, error]) => ({ number, id, ended, error }));
+    return rows.map(([number, id, ended, error, cancelled]) => {
+      return { number, id, ended, error, isCancelled: cancelled === 1 };
+    });
   }
 
   #ofGroups(filter: JobFilter): Counts {

@@ -162,7 +162,10 @@ export class JobTable implements JobsKnown {
 
   cancelledLate({ job, cancel }: JobCancelledLate): void {
     const row = this.#change(job);
-    if (row) row.own = withLateCancel(row.own, cancel);
+    if (!row) return;
+    row.own = withLateCancel(row.own, cancel);
+    // It leaves its error group.
+    this.hashes.changed(row);
   }
 
   /** Moves a job to the group that says whether it has been retried. */

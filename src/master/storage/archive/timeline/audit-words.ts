@@ -3,8 +3,7 @@
 import type { Asked } from "../../../../core/entry.ts";
 import type { DataNote } from "../../../../core/note.ts";
 import type { Token } from "../../../../core/state.ts";
-import { whom } from "../../../../protocol/access/whom.ts";
-import { ownTokenName } from "../../../../protocol/model/cluster.ts";
+import { who, whom } from "../../../../protocol/access/whom.ts";
 import { roleText } from "../../../../protocol/access/app-scope.ts";
 
 /** For each action, its words and the field of the row that names its object. */
@@ -35,7 +34,7 @@ export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) 
   const [did, field] = actions[what];
   // A task's row belongs to its job.
   return {
-    text: `${subject(by)} ${did} ${on}`,
+    text: `${who(by)} ${did} ${on}`,
     by,
     ...(field && { [field]: on.replace(/\/\d+$/, "") }),
   };
@@ -43,10 +42,10 @@ export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) 
 
 export function dataWords(note: DataNote) {
   const { by } = note;
-  const who = by && ` by ${whom(by)}`;
+  const byWhom = by && ` by ${whom(by)}`;
   if (note.about === "data.freed") {
     const text = `The stored inputs and results of job ${note.id} were freed`;
-    if (note.why === "asked") return { text: text + who, job: note.id, ...(by && { by }) };
+    if (note.why === "asked") return { text: text + byWhom, job: note.id, ...(by && { by }) };
     return {
       text: `${text}, because the workers' disks were full`,
       job: note.id,
@@ -61,7 +60,7 @@ export function dataWords(note: DataNote) {
     removed: `The name ${name} was removed`,
     expired: `The name ${name} has expired`,
   };
-  return { text: texts[note.what] + who + until, ...(by && { by }) };
+  return { text: texts[note.what] + byWhom + until, ...(by && { by }) };
 }
 
 export function tokenMadeWords(token: Token) {
@@ -75,21 +74,17 @@ function madeText(token: Token): string {
   }
   const until = untilWall === 0 ? "" : `, until ${dateOf(untilWall)}`;
   if (!invitation)
-    return `${subject(by)} created a token for ${name}: ${roleText({ role, ...token.scope })}${until}`;
+    return `${who(by)} created a token for ${name}: ${roleText({ role, ...token.scope })}${until}`;
   const uses = invitation.uses === 1 ? "1 use" : `${invitation.uses || "any number of"} uses`;
-  return `${subject(by)} ${invitation.named ? "invited" : "created"} ${name}: ${role}, ${uses}${until}`;
+  return `${who(by)} ${invitation.named ? "invited" : "created"} ${name}: ${role}, ${uses}${until}`;
 }
 
 export function tokenEndedWords(token: Token, by: string) {
   const { name, invitation } = token;
   const invited = invitation?.named ? `the invitation for ${name}` : name;
   const what = invitation ? invited : `the token for ${name}${placeOf(token)}`;
-  const did = token.ended?.why === "replaced" ? "A new token replaced" : `${subject(by)} revoked`;
+  const did = token.ended?.why === "replaced" ? "A new token replaced" : `${who(by)} revoked`;
   return { text: `${did} ${what}`, by, ...machineOf(token) };
-}
-
-function subject(by: string): string {
-  return by === ownTokenName ? "The cluster's own token" : by;
 }
 
 /** The machine that joins names its place, so the text must not reach a terminal as it is. */

@@ -39,11 +39,10 @@ export function noteWords(
       return ofWorker(note.worker, kind, "info", "is back and accepting work");
     case "worker.suspect":
       return ofWorker(note.worker, kind, "warn", "is not responding and receives no new work");
-    case "worker.draining": {
-      const why = note.reason === "" ? "" : `: ${note.reason}`;
-      const text = note.done ? "is drained and has no tasks left" : `is draining${why}`;
-      return ofWorker(note.worker, kind, "info", text);
-    }
+    case "worker.cordoned":
+    case "worker.uncordoned":
+    case "worker.draining":
+      return ofWorker(note.worker, kind, "info", drainText(note));
     case "worker.gone":
       return ofWorker(note.worker, kind, "info", `has left${held(note.tasks)}`);
     case "worker.lost": {
@@ -132,6 +131,15 @@ function ofWorker(worker: string, kind: EventKind, level: EventLevel, text: stri
 
 function ofMaster(master: string, kind: EventKind, level: EventLevel, text: string): TimelineEvent {
   return { ...nobody, kind, level, text: `Master ${master} ${text}`, master };
+}
+
+type DrainKind = "worker.cordoned" | "worker.uncordoned" | "worker.draining";
+
+function drainText(note: Extract<Note, { about: DrainKind }>): string {
+  if (note.about === "worker.uncordoned") return "was uncordoned";
+  const why = note.reason && `: ${note.reason}`;
+  if (note.about === "worker.cordoned") return `was cordoned${why}`;
+  return note.done ? "is drained and has no tasks left" : `is draining${why}`;
 }
 
 function held(tasks: number): string {
