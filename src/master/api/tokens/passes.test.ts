@@ -52,7 +52,12 @@ test("a pass may do what a submitter may, except change services, schedules and 
   const { pass } = await replicaOf(leader, "ana");
   const isForbidden = async (route: string, who: Holder) => {
     const [method = "", path = ""] = route.split(" ");
-    const answer = await leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), who);
+    // The right to declare tasks depends on the pass's job, which is checked after the body.
+    const body = path === "/v1/apps/:app/tasks" && { body: '{"tasks":[{"name":"fax"}]}' };
+    const answer = await leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), {
+      ...who,
+      ...body,
+    });
     return answer.status === 403;
   };
   const beyond = [
