@@ -148,7 +148,7 @@ export const concurrencySchema = z.strictObject({
   hold: z.boolean().optional(),
 });
 
-const keySourceSchema = z.strictObject({
+export const keySourceSchema = z.strictObject({
   from: z.string().min(1).max(100),
   prefix: z.string().min(1).max(100).optional(),
 });

@@ -4,7 +4,8 @@ import { randomUUID } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { stepKey } from "../../src/lib/step-key.ts";
-import { createProducer, type NamedJob, type Producer } from "../../src/producer/index.ts";
+import { createProducer } from "../../src/producer/index.ts";
+import type { Enqueued, NamedJob, Producer } from "../../src/producer/index.ts";
 import { skeinCurrent } from "../../src/protocol/data/slot-mark.ts";
 import { defineTask, type TaskContext } from "../../src/sdk/index.ts";
 import { startHosted } from "./hosted.ts";
@@ -20,6 +21,11 @@ let jobs: Producer;
 let cluster: Awaited<ReturnType<typeof startHosted>>;
 
 const mail = defineTask({ name: "mail", run: () => {} });
+const bill = defineTask({
+  name: "bill",
+  tenant: { from: "customer" },
+  run: ({ run }: { customer: string; run: number }) => run,
+});
 const keyed = defineTask({ name: "keyed", run: (_: null, ctx) => ctx.stepKey("pay") });
 const parent = defineTask({
   name: "parent",
@@ -32,7 +38,7 @@ const oldParent = { ...parent, name: "old-parent" };
 Reflect.deleteProperty(oldParent, skeinCurrent);
 
 beforeAll(async () => {
-  cluster = await startHosted([parent, oldParent, mail, keyed]);
+  cluster = await startHosted([parent, oldParent, mail, bill, keyed]);
   jobs = cluster.worker.jobs as Producer;
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -366,6 +372,43 @@ describe("an enqueue with an id", () => {
     };
     await mailsOf(twice(given));
     expect(codes).toEqual(["conflict", "conflict"]);
+  });
+
+  describe.each<[string, (customer: string, run: number) => Promise<Enqueued>]>([
+    ["an option", (tenant, run) => send({ run }, { id: queue, tenant })],
+    [
+      "in the input",
+      (customer, run) => jobs.enqueue("bill", { customer, run }, { id: queue, queue }),
+    ],
+  ])("whose tenant is %s", (_, sendFor) => {
+    const answersOf = async (customers: string[], { isRemoved = false } = {}) => {
+      const answers: unknown[] = [];
+      const given: Program = async (_ctx, run) => {
+        if (isRemoved && run === 2) await removeMails();
+        answers.push(await sendFor(customers[run - 1] ?? "", run).catch(({ code }) => code));
+        if (run < customers.length) fail();
+      };
+      await mailsOf(given);
+      return answers;
+    };
+
+    test("conflicts with the job that an earlier try has created for another tenant", async () => {
+      const [first, ...later] = await answersOf(["acme", "globex", "acme"]);
+      expect(first).toEqual({
+        id: queue,
+        jobId: expect.any(String),
+        created: true,
+        state: "waiting",
+      });
+      expect(later).toEqual(["conflict", first]);
+    });
+
+    test("gets a job of its own once that one is removed, and each tenant's is created once", async () => {
+      const answers = await answersOf(["acme", "globex", "acme", "globex"], { isRemoved: true });
+      const [first, second] = answers;
+      expect(second).not.toEqual(first);
+      expect(answers).toEqual([first, expect.objectContaining({ created: true }), first, second]);
+    });
   });
 
   test("conflicts with its own job if the try has cancelled that first", async () => {

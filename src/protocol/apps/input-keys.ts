@@ -67,6 +67,12 @@ export function keysOfInput(
   return keysOf(spec, readerOf(json, keyFieldsOf(spec.keysFrom), []), known);
 }
 
+/** Returns undefined if the input has no valid tenant. */
+export function tenantIn(tenant: KeySource, json: string): string | undefined {
+  const keys = keysOfInput({ task: "", keysFrom: { tenant } }, json);
+  return "message" in keys ? undefined : keys.tenant;
+}
+
 function readerOf(
   line: string,
   names: readonly string[],

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { callerPath, jobRef, labels, name } from "../fields.ts";
-import { jobSpecSchema, plainShape } from "../job-spec.ts";
+import { jobSpecSchema, keySourceSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates } from "../model.ts";
 import { durationOptions, recordOf, type OptionRow } from "../model/job-options.ts";
@@ -91,6 +91,9 @@ const enqueuedSchema = z.object({
   skipped: z.literal(true).optional(),
   /** The task of that earlier job, if it has a caller's id. `id` is then that id. */
   task: z.string().optional(),
+  tenantFrom: keySourceSchema.optional().meta({
+    description: "Only for a job with a `seed`: the field of its input that has its tenant.",
+  }),
 });
 export type EnqueuedView = z.infer<typeof enqueuedSchema>;
 

@@ -38,7 +38,7 @@ import { earlierOutcome } from "./earlier-job.ts";
 import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
-import { changing, isSameCall, judgeRepeats, type Repeat } from "./repeats.ts";
+import { changing, isSameCall, judgeRepeats, withTenantSource, type Repeat } from "./repeats.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
 
@@ -90,19 +90,23 @@ export async function handleEnqueue(
   // A member that repeats an id may be decided in a later round. The next request then waits for this one's end (I13).
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
+  const described = (answer: EnqueuedView, i: number) =>
+    withTenantSource(context, answer, members[i]);
   // If this try has created every job, no later round and no confirmation of the lead can change the response.
   const onDecided: Sender["onDecided"] = (items) => {
     if (items.length === members.length && items.every(isCreated) && !thisTry?.createdBefore)
-      call.respond?.({ items: [...items] });
+      call.respond?.({ items: items.map(described) });
   };
   const { traceparent } = request.headers;
   const sender = { actor, bytes, traceparent, thisTry, onQueued, onDecided };
   const term = await requireLead(context);
   master.loop.peek((state) => thisTry?.checkBody(state));
   const answers = await enqueueMembers(context, sender, members, term);
-  if (answers.every(isAccepted)) return { items: answers };
+  if (answers.every(isAccepted)) return { items: answers.map(described) };
   const problemOf = (error: SkeinError) => toProblem(blockedIfFull(master, request, error));
-  const items = answers.map((one) => (isAccepted(one) ? one : { problem: problemOf(one) }));
+  const items = answers.map((one, i) =>
+    isAccepted(one) ? described(one, i) : { problem: problemOf(one) },
+  );
   const errors = answers.filter((one) => one instanceof SkeinError);
   const status = statusOfRejections({ errors, items, isOwnClient: isFromOwnClient(request) });
   return new JsonText(JSON.stringify({ items }), status);

@@ -5,9 +5,8 @@ import { inputsOf } from "../../../core/parts.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { IdConflict, isTimeOf, type Difference } from "../../../protocol/apps/id-conflict.ts";
-import { keysOfInput } from "../../../protocol/apps/input-keys.ts";
+import { tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { KeySource } from "../../../protocol/model.ts";
 import { outboxName } from "../../../protocol/model/cluster.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
@@ -55,6 +54,19 @@ export function isSameCall(a: Member, b: Member): boolean {
   const isSameInput = Buffer.compare(a.input.part.bytes, b.input.part.bytes) === 0;
   const areSame = a.own?.tenant === b.own?.tenant && a.atWall === b.atWall;
   return isSameInput && areSame && a.keepsFirst === b.keepsFirst;
+}
+
+/** A worker answers a task's repeated try from its own records, so it must be able to tell the tenants apart too (I24). */
+export function withTenantSource(
+  { master }: ApiContext,
+  answer: EnqueuedView,
+  member: Member | SkeinError | undefined,
+): EnqueuedView {
+  if (!member || member instanceof SkeinError || member.cause === undefined) return answer;
+  if (member.own?.tenant !== undefined) return answer;
+  const defined = master.loop.peek(({ definitions }) => definitions.get(member.task)?.task);
+  const tenantFrom = defined?.keysFrom?.tenant;
+  return tenantFrom ? { ...answer, tenantFrom } : answer;
 }
 
 async function differenceOf(
@@ -110,11 +122,6 @@ async function isOfTenant(context: ApiContext, job: KnownJob, member: Member): P
   if (tenant !== undefined || !source) return asked === tenant;
   const stored = await jsonIn(context, (await lineOf(context, job)) ?? "");
   return asked === tenantIn(source, stored ?? "");
-}
-
-function tenantIn(tenant: KeySource, json: string): string | undefined {
-  const keys = keysOfInput({ task: "", keysFrom: { tenant } }, json);
-  return "message" in keys ? undefined : keys.tenant;
 }
 
 /**

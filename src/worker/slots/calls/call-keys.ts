@@ -21,8 +21,8 @@ export function digestOf(text: string): string {
  */
 export function identityOf(job: JobToEnqueue): string {
   const { task, input = null, id, tenant, queue, unique, concurrency } = job;
-  // Such an id stands for one job, whatever the input is.
-  if (id !== undefined && !job.reuseId) return JSON.stringify([task, id]);
+  // Such an id stands for one job of its tenant, whatever the input is.
+  if (id !== undefined && !job.reuseId) return JSON.stringify([task, id, tenant]);
   const owner = JSON.stringify([task, id, tenant, queue, unique, concurrency?.key]);
   return owner + sortedJson(input);
 }

@@ -9,12 +9,14 @@
 
 import { randomUUID } from "node:crypto";
 import { unlessAborted } from "../../../lib/abort.ts";
+import { tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { capture } from "../../../protocol/data/capture.ts";
 import { checkList, toPlain } from "../../../protocol/data/plain-json.ts";
 import { jobSeed, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { KeySource } from "../../../protocol/model.ts";
 import { outsideSteps, receiptsName } from "../../../protocol/model/steps.ts";
 import { effectName } from "../steps/effect-names.ts";
 import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
@@ -36,6 +38,10 @@ export interface ProducingAttempt extends EffectPorts {
   readonly delayEnd: Track;
 }
 
+/** If the job's tenant comes from its input, the leader says from which field. */
+type Answer = Enqueued & { readonly tenantFrom?: KeySource };
+type Receipt = Answer & { readonly tenant?: string | undefined };
+
 type Send = (jobs: readonly JobToEnqueue[]) => Promise<readonly Enqueued[]>;
 
 /** One try of a step, or the code outside steps. */
@@ -52,7 +58,7 @@ interface Member {
   readonly job: JobToEnqueue;
   /** It is the same for all members with one identity, and `key` is not. */
   readonly digest: string;
-  readonly key: string;
+  key: string;
   /** The jobs of earlier tries that the task has cancelled in order to enqueue them again. */
   replaced?: string[];
   answer?: Enqueued | undefined;
@@ -163,7 +169,7 @@ export class TaskProducer {
       if (name) this.#thrown.add(name);
       if (name) this.#attempt.failed(name, error);
       const failed = members.filter(({ answer }) => !answer);
-      if (isConflict(error))
+      if (isConflict(error) && !this.#attempt.seedsJobs)
         for (const one of failed) this.#attempt.receipts.add(scope.step, conflictKey(one), "");
       ofScope.giveBack(
         digests,
@@ -182,9 +188,10 @@ export class TaskProducer {
   async #answer(step: string, members: Member[], send: Send, signal: AbortSignal | undefined) {
     const { receipts, isRepeat } = this.#attempt;
     if (isRepeat) await unlessAborted(this.#readReceipts(), signal);
-    for (const one of this.#removals.isEmpty ? members : []) {
-      const answer = answerIn(receipts.find(one.key), one);
-      if (answer && receipts.find(conflictKey(one)) === undefined) one.answer = answer;
+    for (const one of members) {
+      const answer = this.#receiptFor(one);
+      if (answer && this.#removals.isEmpty && receipts.find(conflictKey(one)) === undefined)
+        one.answer = answer;
     }
     for (let open = members.filter(({ answer }) => !answer); open.length > 0;) {
       const sent = open;
@@ -204,6 +211,17 @@ export class TaskProducer {
       });
     }
     return members.flatMap(({ answer }) => answer ?? []);
+  }
+
+  /** If the receipt is for a job of another tenant, the member gets a key of its own, and so its job gets other step keys. */
+  #receiptFor(member: Member): Enqueued | undefined {
+    const receipt = receiptIn(this.#attempt.receipts.find(member.key), member);
+    if (!receipt) return undefined;
+    const { tenantFrom, tenant: recorded, ...answer } = receipt;
+    const tenant = tenantOf(member, tenantFrom);
+    if (tenant === recorded) return answer;
+    member.key = digestOf(JSON.stringify([member.key, tenant]));
+    return this.#receiptFor(member);
   }
 
   /** The key also seeds the job's step keys, so that it has the same ones if a restore has lost it (Q13). */
@@ -226,8 +244,9 @@ export class TaskProducer {
   }
 
   /** Takes the leader's answer. Returns true if it names a job that this attempt has cancelled to enqueue it again. */
-  #isReplaced(step: string, member: Member, found: Enqueued | Error | undefined): boolean {
-    if (!found || found instanceof Error) return false;
+  #isReplaced(step: string, member: Member, given: Answer | Error | undefined): boolean {
+    if (!given || given instanceof Error) return false;
+    const { tenantFrom, ...found } = given;
     const { job, replaced } = member;
     const isOwn = job.id === undefined && !found.skipped;
     // Under another key, a job whose id cannot be taken over gets its conflict.
@@ -241,7 +260,11 @@ export class TaskProducer {
     }
     // Only this enqueue can have created a job with its key.
     member.answer = isOwn ? { ...found, created: true } : found;
-    this.#attempt.receipts.add(step, member.key, receiptOf(member.answer, member));
+    // The key of any other job covers its whole input.
+    const hasOpenInput = job.id !== undefined && !job.reuseId;
+    const owner = hasOpenInput &&
+      tenantFrom && { tenantFrom, tenant: tenantOf(member, tenantFrom) };
+    this.#attempt.receipts.add(step, member.key, receiptOf({ ...member.answer, ...owner }, member));
     return false;
   }
 
@@ -318,8 +341,8 @@ function isConflict(error: unknown): boolean {
 }
 
 /**
- * Marks an id that has had a conflict. Its receipt must not answer a later try, whose list may begin with the job of
- * another tenant.
+ * Marks an id that has had a conflict. Without a seed, its receipt lacks a tenant that comes from the input, so it must
+ * not answer a later try, whose list may begin with the job of another tenant.
  */
 function conflictKey({ digest }: Member): string {
   return digestOf(`${digest} conflict`);
@@ -336,13 +359,17 @@ function skippedAnswer({ job, key }: Member): Enqueued {
   return { id: job.id ?? key, jobId: "", created: false, state: "waiting" };
 }
 
-/** The usual answer needs only the id that Skein has assigned. */
-function receiptOf(answer: Enqueued, { job, key }: Member): string {
-  const isUsual = answer.created && answer.state === "waiting" && answer.id === (job.id ?? key);
-  return isUsual ? answer.jobId : JSON.stringify(answer);
+function tenantOf({ job }: Member, source: KeySource | undefined): string | undefined {
+  return source && tenantIn(source, JSON.stringify(toPlain(job.input, "The input")));
 }
 
-function answerIn(receipt: string | undefined, { job, key }: Member): Enqueued | undefined {
+/** The usual answer needs only the id that Skein has assigned. */
+function receiptOf(answer: Receipt, { job, key }: Member): string {
+  const isUsual = answer.created && answer.state === "waiting" && answer.id === (job.id ?? key);
+  return isUsual && !answer.tenantFrom ? answer.jobId : JSON.stringify(answer);
+}
+
+function receiptIn(receipt: string | undefined, { job, key }: Member): Receipt | undefined {
   if (receipt === undefined) return undefined;
   if (receipt.startsWith("{")) return JSON.parse(receipt);
   return { id: job.id ?? key, jobId: receipt, created: true, state: "waiting" };
