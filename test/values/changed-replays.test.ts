@@ -86,6 +86,17 @@ test.each<[string, (call: Promise<unknown>) => Promise<unknown>]>([
   },
 );
 
+test("a replay that throws an invalid call's error before its first step is parked", async () => {
+  const job = await start(async (ctx, run) => {
+    if (run === 2) await cluster.worker.jobs.enqueue("echo", 1, { dealy: 0 } as object);
+    const paid = await ctx.step("pay", () => run);
+    return run === 1 ? fail() : paid;
+  });
+  await expect(job.result()).rejects.toMatchObject(parkedFor("Unknown option dealy"));
+  await cluster.skein.client.releaseJobs({ ids: [(await job.view()).id] });
+  expect(await job.result()).toBe(1);
+});
+
 describe("an invoke", () => {
   const long = Array.from({ length: 50_000 }, (_, id) => ({ id }));
   test.each<[string, unknown[], unknown[]]>([
