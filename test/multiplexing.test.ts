@@ -3,7 +3,8 @@
 import { hash } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { createClient, type Transport, type TransportRequest } from "../src/client/index.ts";
+import { createClient } from "../src/client/client.ts";
+import type { Transport, TransportRequest } from "../src/client/index.ts";
 import { SubmitGroups } from "../src/client/submit-groups.ts";
 import { Dialer } from "../src/lib/tls/dialer.ts";
 import { nodeTransport, type NodeTransport } from "../src/link/node-transport.ts";
