@@ -9,14 +9,14 @@ export const appMutants: readonly Mutant[] = [
     "src/core/apps/pins.ts",
     "if (rank <= (job.versionRank ?? 0)) return;",
     "if (true) return;",
-    6_000_016,
+    6_000_035,
   ),
   one(
     "retry: it returns to the same worker without waiting for another",
     "src/core/retries/avoidance.ts",
     "retry.readyTime + limits.retryElsewhereMs",
     "retry.readyTime",
-    6_000_004,
+    6_000_002,
   ),
   one(
     "enqueue: an id whose job has retired is taken for new",
