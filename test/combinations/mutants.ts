@@ -59,8 +59,8 @@ export const combinationMutants: readonly Mutant[] = [
   one(
     "a bulk cancel stops an undo",
     "src/master/api/jobs/bulk.ts",
-    "const rest = await withoutUndos(context, jobs);",
-    "const rest = jobs;",
+    "const rest = await withoutUndos(context, open);",
+    "const rest = open;",
     15,
   ),
   one(
