@@ -390,7 +390,9 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await errorsOn(page).waitFor();
     await table.getByRole("checkbox").nth(2).check();
     const before = await table.evaluate(middleRow);
-    const newest = (await submit("second", 220)).at(-1)?.id.slice(0, 8) ?? "";
+    const crowd = await submit("second", 220);
+    // Concurrent requests arrive in any order.
+    const newest = crowd.reduce((a, b) => (b.number > a.number ? b : a)).id.slice(0, 8);
     await page.getByRole("button", { name: "200+ new" }).waitFor();
     expect(await table.evaluate(middleRow)).toBe(before);
     await page.getByText("1 job selected").waitFor();
