@@ -1,4 +1,4 @@
-// The tasks of a table that is spread over SQLite files. package.json lists SQLite under "skein.external".
+// The tasks of a table that is spread over SQLite files.
 import { DatabaseSync } from "node:sqlite";
 import { rmSync } from "node:fs";
 import { defineTask, type StoredFile } from "skein";
