@@ -64,7 +64,7 @@ function inTasks(plain: (ctx: TaskContext) => void, full: (ctx: Required<TaskCon
     run: async (round: number, ctx) => {
       expectTypeOf(await ctx.waitFor("paid", day)).toEqualTypeOf<{ cents: number } | null>();
       expectTypeOf(await ctx.waitFor<Payment>("paid", day)).toEqualTypeOf<Payment | null>();
-      expectTypeOf(await ctx.stopWaiting("booked")).toEqualTypeOf<{ at: string } | null>();
+      expectTypeOf(await ctx.stopWaiting("booked")).toEqualTypeOf<{ at: Date } | null>();
       const approval = await ctx.waitFor(`approved:${round}`, day);
       expectTypeOf(approval).toEqualTypeOf<{ by: string } | null>();
       // @ts-expect-error The name is misspelled.
@@ -127,7 +127,7 @@ async function inProducers(skein: Skein, worker: hosted.HostedWorker) {
   await jobs.job("refund", "7").send("closed");
   expectTypeOf(await jobs.job("refund", "7").result()).toEqualTypeOf<number>();
   expectTypeOf(jobs.job("refund", "7").stream<string>()).toEqualTypeOf<TaskStream<string>>();
-  expectTypeOf(jobs.job("clock", "7").stream()).toEqualTypeOf<TaskStream<{ at: string }>>();
+  expectTypeOf(jobs.job("clock", "7").stream()).toEqualTypeOf<TaskStream<{ at: Date }>>();
 
   const undeclared = jobs.job("twice", "7") satisfies NamedJob<number>;
   await undeclared.send("any name", { any: "value" });

@@ -7,6 +7,11 @@ export class MessageReader<Message> {
   #rest = "";
   #fields: Partial<Record<string, string>> = {};
   #isAfterReturn = false;
+  readonly #parse: (json: string) => unknown;
+
+  constructor(parse: (json: string) => unknown = JSON.parse) {
+    this.#parse = parse;
+  }
 
   *push(chunk: Uint8Array): Generator<Message> {
     const text = this.#decoder.decode(chunk, { stream: true });
@@ -22,7 +27,7 @@ export class MessageReader<Message> {
         const { event, data, id } = this.#fields;
         this.#fields = {};
         // The master is trusted, and unknown kinds of events are passed through.
-        if (event && data) yield { event, data: JSON.parse(data), ...(id && { id }) } as Message;
+        if (event && data) yield { event, data: this.#parse(data), ...(id && { id }) } as Message;
       }
       const [, name, value] = /^(event|data|id): ?(.*)/s.exec(line) ?? [];
       const before = name === "data" && this.#fields[name];

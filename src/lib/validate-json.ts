@@ -31,5 +31,5 @@ function orOfUndefined<R extends Result>(
 export function dateAdvice(issues: readonly { readonly message: string }[]): string {
   const gotString = /\bdate\b.{1,6}(received|was|actual) (string|")/i;
   if (!issues.some(({ message }) => gotString.test(message))) return "";
-  return ". A Date arrives as a string, so the schema must convert it, as z.coerce.date() does";
+  return ". A date from plain JSON or from Skein 0.11.0 is a string, which z.coerce.date() accepts too";
 }

@@ -1,7 +1,6 @@
 // Reads the names, inputs, results, events and emitted values of tasks from the type of the module that exports them.
 
 import type { JobToEnqueue, NamedJob, NamedSendOptions } from "../client/named/types.ts";
-import type { PlainResult } from "../client/named/types.ts";
 import type { Task } from "../sdk/task.ts";
 
 /** Without the type of an app, every name and input is allowed. */
@@ -25,7 +24,26 @@ export type InputOf<App, Name extends TaskName<App>> =
   Tasks<App>[Name] extends Task<infer Input, unknown> ? Input : never;
 
 type ResultOf<App, Name extends TaskName<App>> =
-  Tasks<App>[Name] extends Task<never, infer Output> ? PlainResult<Output> : never;
+  Tasks<App>[Name] extends Task<never, infer Output> ? WithoutMethods<Output> : never;
+
+/** A producer cannot read a stored file, so it gets only its fields. */
+type WithoutMethods<T> = unknown extends T
+  ? T
+  : T extends Date | Error | ArrayBuffer | ArrayBufferView
+    ? T
+    : T extends ReadonlyMap<infer Key, infer Value>
+      ? Map<WithoutMethods<Key>, WithoutMethods<Value>>
+      : T extends ReadonlySet<infer Item>
+        ? Set<WithoutMethods<Item>>
+        : T extends readonly (infer Item)[]
+          ? "0" extends keyof T
+            ? { [Key in keyof T]: WithoutMethods<T[Key]> }
+            : WithoutMethods<Item>[]
+          : T extends (...values: never) => unknown
+            ? undefined
+            : T extends object
+              ? { [Key in keyof T]: WithoutMethods<T[Key]> }
+              : T;
 
 /** A task that takes no input needs none. */
 export type InputAnd<Input, Options> = undefined extends Input

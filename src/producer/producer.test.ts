@@ -135,18 +135,13 @@ describe("an input", () => {
   circle["self"] = circle;
 
   test.each([
-    [{ a: [1, new Map()] }, ".a[1] is an instance of Map"],
-    [{ n: 1n }, ".n is a bigint"],
-    [NaN, "it is NaN"],
-    [[undefined], "[0] is undefined"],
-    [{ at: new Date(NaN) }, ".at is an invalid date"],
-    [Buffer.of(1), "instance of Buffer"],
-    [new Error("x"), "instance of Error"],
+    [{ a: [1, /a/] }, ".a[1]: it is a RegExp"],
+    [[undefined], "[0]: it is undefined"],
+    [{ at: new Date(NaN) }, ".at: it is an invalid date"],
     [new AbortController(), "instance of AbortController"],
-    [{ f: () => 1 }, ".f is a function"],
-    [{ $skein: "Map", of: [] }, '"$skein"'],
+    [{ f: () => 1 }, ".f: it is a function"],
     [circle, "circular reference"],
-  ])("that JSON would change is refused with its place: %#", async (input, place) => {
+  ])("that cannot arrive is refused with its place: %#", async (input, place) => {
     const message = expect.stringContaining(place);
     expect(await ended(producer([accept]).enqueue("t", input))).toMatchObject({
       code: "bad_input",

@@ -54,9 +54,9 @@ async function uses(skein: Skein) {
   }>();
   expectTypeOf(await jobs.job("sweep", "7").result()).toEqualTypeOf<null>();
   expectTypeOf(await jobs.job("resize", "7").result()).toEqualTypeOf<{
-    sizes: [string, number][];
-    bytes: string;
-    at: string;
+    sizes: Map<string, number>;
+    bytes: bigint;
+    at: Date;
   }>();
 
   await createProducer().enqueue("anything", { at: "all" });

@@ -66,3 +66,8 @@ export const devicesSchema = z.record(
   z.string().max(128),
   z.array(z.string().max(128)).max(limits.devicesMax).readonly(),
 );
+
+export const taggedField = z.boolean().optional().meta({
+  description:
+    'If true, the value may contain tags other than files. Otherwise the key "$skein" is refused.',
+});

@@ -53,6 +53,8 @@ export interface NamedResult {
   readonly jobId: string;
   readonly state: JobState;
   readonly result?: unknown;
+  /** The JSON of a result that has tags or dates, which `result` would lose. */
+  readonly encoded?: string;
   readonly error?: TaskError;
   readonly parked?: ParkedNotice | undefined;
 }

@@ -244,7 +244,7 @@ export const taskSchema = lazyObject(() => ({
   inputText: z.string().optional(),
   /** In lists: the input as one short line, such as a file's path or `rate=0.1 seed=2`. */
   inputLabel: z.string().optional(),
-  /** In a list with `inputs`: the entire input as it was submitted. A page has at most 8 MiB of them. */
+  /** The input as it was submitted: in a list with `inputs`, up to 8 MiB per page, and for one task if it has a date. */
   inputJson: z.string().optional(),
   /** In a job's list: when the task's outcome was recorded. */
   ended: z.string().optional(),

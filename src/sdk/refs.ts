@@ -21,7 +21,10 @@ export interface OutputsRef<out Output> extends Ref<Output[]> {
 }
 
 /** `T` with references allowed at any depth. */
-export type WithRefs<T> = T | Ref<T> | RefsInside<T>;
+export type WithRefs<T> = T | RefTo<T> | RefsInside<T>;
+
+/** In generic code this stays deferred. The compiler would otherwise accept only the fields of a `Ref` in an object literal. */
+type RefTo<T> = [T] extends [unknown] ? Ref<T> : never;
 
 /** `Depth` counts arrays within arrays, which the compiler would expand forever in a recursive type. */
 type RefsInside<T, Depth extends 0[] = []> = T extends Opaque

@@ -243,14 +243,13 @@ describe("map", () => {
     });
   });
 
-  it("checks what travels: a Date is a string by then", async () => {
+  it("checks a Date as a Date, which a command then reads as a string", async () => {
     const { master, skein } = await connected();
     const command = { name: "t", argv: ["cat"] } as const;
-    const strict = defineCommand<Date>({ ...command, input: z.date() });
-    const refused = skein.map(strict, [new Date(0)]);
-    await expect(refused).rejects.toMatchObject({ code: "bad_input" });
     const text = defineCommand({ ...command, input: z.string() });
-    await skein.map(text as Task<unknown, unknown>, [new Date(0)]);
+    const refused = skein.map(text as Task<unknown, unknown>, [new Date(0)]);
+    await expect(refused).rejects.toMatchObject({ code: "bad_input" });
+    await skein.map(defineCommand<Date>({ ...command, input: z.date() }), [new Date(0)]);
     expect(job(master)?.lines).toEqual(['"1970-01-01T00:00:00.000Z"']);
   });
 

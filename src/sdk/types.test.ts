@@ -81,7 +81,7 @@ async function uses(skein: Skein) {
   // Results have the type that a JSON round trip gives them.
   expectTypeOf(await skein.run(silent, "a")).toEqualTypeOf<null>();
   const at = await skein.run(dated, 1);
-  expectTypeOf(at).toEqualTypeOf<{ at: string; note: string | undefined; all: number[] }>();
+  expectTypeOf(at).toEqualTypeOf<{ at: Date; note: string | undefined; all: number[] }>();
 
   const ls = defineCommand<string>({ name: "ls", argv: ["ls", "{}"] });
   expectTypeOf(await skein.run(ls, "/tmp")).toEqualTypeOf<CommandResult>();

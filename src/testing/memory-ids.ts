@@ -3,12 +3,15 @@
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { IdConflict, isTimeOf, type Difference } from "../protocol/apps/id-conflict.ts";
 import { parseDelay } from "../protocol/data/duration.ts";
+import { encodeValue } from "../protocol/data/encode.ts";
 import { isSameJson } from "../protocol/data/same-value.ts";
 
 /** A job as a producer has encoded it. */
 export interface Sent extends JobToEnqueue {
   readonly id: string;
   readonly seed?: string;
+  readonly tagged?: true;
+  readonly converted?: string;
 }
 
 interface Call {
@@ -34,7 +37,7 @@ function differenceOf(first: JobToEnqueue, job: Sent, call: Call): Difference | 
   const { seed, wall: createdWall } = calls.get(first) ?? call;
   if (job.tenant !== first.tenant) return "tenant";
   if (job.keepFirst || (seed !== undefined && seed === call.seed)) return undefined;
-  const [before, now] = [JSON.stringify(first.input ?? null), JSON.stringify(job.input ?? null)];
+  const [before, now] = [encodeValue(first.input ?? null), encodeValue(job.input ?? null)];
   if (!isSameJson(before, now)) return "input";
   const atWall = timeOf(job, call.wall);
   if (atWall === undefined) return undefined;

@@ -12,6 +12,8 @@ import { checkInputSize } from "../protocol/apps/input-size.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
 import type { Skein } from "../sdk/index.ts";
 import type { TaskProducer } from "../worker/slots/calls/task-producer.ts";
+import { decodeValue } from "../protocol/data/decode.ts";
+import { encodeValue } from "../protocol/data/encode.ts";
 import { conflictWith, type Sent } from "./memory-ids.ts";
 
 const inMemory = new WeakSet<Skein>();
@@ -20,17 +22,18 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
   const jobs = new NamedJobs(async ({ path, body = "" }) => {
     if (path !== "/v1/enqueue") throw noCluster("read or change a job");
     // `NamedJobs` wrote it, and gave each job an id.
-    const sent = JSON.parse(body) as { jobs: Sent[] };
-    for (const { input = null } of sent.jobs)
-      checkInputSize(Buffer.byteLength(JSON.stringify(input)));
-    const items = sent.jobs.map(({ callKey: _random, seed, ...job }) => {
-      const known = enqueued.findIndex(({ task, id }) => task === job.task && id === job.id);
-      const conflict = conflictWith(enqueued[known], job, seed);
-      if (conflict) return { problem: toProblem(conflict) };
-      const number = known < 0 ? enqueued.push(job) : known + 1;
-      const jobId = (number + 1).toString(16).padStart(16, "0");
-      return { id: job.id, jobId, created: known < 0, state: "waiting" };
-    });
+    const sent = decodeValue(body) as { jobs: Sent[] };
+    for (const { input = null } of sent.jobs) checkInputSize(Buffer.byteLength(encodeValue(input)));
+    const items = sent.jobs.map(
+      ({ callKey: _random, tagged: _tags, converted: _how, seed, ...job }) => {
+        const known = enqueued.findIndex(({ task, id }) => task === job.task && id === job.id);
+        const conflict = conflictWith(enqueued[known], job, seed);
+        if (conflict) return { problem: toProblem(conflict) };
+        const number = known < 0 ? enqueued.push(job) : known + 1;
+        const jobId = (number + 1).toString(16).padStart(16, "0");
+        return { id: job.id, jobId, created: known < 0, state: "waiting" };
+      },
+    );
     return { items };
   });
   const calls: NamedCalls = {

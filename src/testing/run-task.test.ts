@@ -72,7 +72,7 @@ test("even the first run gets the recorded copy of a value, small or large", asy
     const value = await ctx.step("a", () => given);
     return [Object.is(value, given), value, (await ctx.step("b", () => {})) === undefined];
   });
-  expect(result).toEqual([false, { ...given, at: given.at.toISOString() }, true]);
+  expect(result).toEqual([false, given, true]);
 });
 
 test("a finally around a wait runs only in the attempt that gets past it, and the signal aborts", async () => {
@@ -452,22 +452,14 @@ describe("time", () => {
 });
 
 describe("values", () => {
-  test("what an enqueue or a send would reject is accepted with a warning", async () => {
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
+  test("what a cluster would refuse is refused", async () => {
     const echo = defineTask({ name: "echo", run: (input: unknown) => input });
     await runTask(echo, { id: 7, note: undefined }, { events: { paid: [1], lost: undefined } });
-    expect(warn).not.toHaveBeenCalled();
-    const input = { tags: new Set(["a"]) };
-    const events = { paid: new Map(), scanned: "x".repeat(300_000) };
-    expect((await runTask(echo, input, { events })).result).toEqual(input);
-    await runTask(echo, "x".repeat(limits.enqueueInputBytesMax));
-    expect(warn.mock.calls.map(([text]) => text)).toEqual([
-      expect.stringMatching(/input of echo .* \.tags is an instance of Set.* enqueue/),
-      expect.stringMatching(/event paid .* instance of Map.* send/),
-      expect.stringMatching(/event scanned .* 256 KiB/),
-      expect.stringMatching(/input of echo .* 4.0 MiB/),
-    ]);
+    const url = new URL("https://shop.example/");
+    await expect(runTask(echo, { url })).rejects.toThrow(/input of echo .* at \.url/);
+    await expect(runTask(echo, 1, { events: { paid: url } })).rejects.toThrow(/event paid .* URL/);
+    const events = { scanned: "x".repeat(300_000) };
+    await expect(runTask(echo, 1, { events })).rejects.toThrow("256 KiB");
   });
 
   test("a schema that wants a Date is told to convert the string", async () => {

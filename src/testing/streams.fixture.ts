@@ -81,7 +81,7 @@ export const pages = defineTask({
 export const refused = defineTask({
   name: "refused",
   run: (_: null, ctx) =>
-    [undefined, { at: new Date(NaN) }, "é".repeat(2 ** 19), "é".repeat(2 ** 19 - 1)].map(
+    [undefined, { page: Promise.resolve() }, "é".repeat(2 ** 19), "é".repeat(2 ** 19 - 1)].map(
       (value) => {
         try {
           ctx.emit(value);

@@ -146,7 +146,7 @@ test("a submitted function gets clear errors, and can emit exactly 1 MiB", async
   const job = await skein.submit(refused, null);
   expect(await job.result()).toEqual([
     "bad_input: ctx.emit cannot send undefined.",
-    "bad_input: The value of ctx.emit is not plain JSON: .at is an invalid date.",
+    "bad_input: The value of ctx.emit cannot be serialized: at .page: it is a Promise. Await it.",
     "too_large: The value of ctx.emit has 1048578 bytes of JSON, but the limit is 1048576.",
     "sent",
   ]);

@@ -42,6 +42,9 @@ export function bareProbes(...wanted: Probe["call"][]): Probe[] {
   return wanted.flatMap((call) => keysOf(leaves).map((leaf) => ({ call, leaf, around: [] })));
 }
 
+/** The lossy values that an input or an event cannot have. The others are errors, which arrive as copies. */
+const changedLeaves = /^(symbol|function|response|invalidDate|httpErrorWithToJson|\w+Thenable)$/;
+
 /** "failed", or what the probe observes. */
 export function expected(probe: Probe): string {
   const awaited = awaitedFateOf(probe);
@@ -64,13 +67,14 @@ export function expected(probe: Probe): string {
     case "run":
     case "submit":
     case "map":
-    case "checkpoint":
-      return inField === "unusable" ? "refused" : inField;
-    case "emit":
     case "enqueue":
     case "enqueueMany":
     case "send":
-      return inField === "plain" ? inField : "refused";
+      return inField === "unusable" || changedLeaves.test(probe.leaf) ? "refused" : inField;
+    case "checkpoint":
+      return inField === "unusable" ? "refused" : inField;
+    case "emit":
+      return inField === "unusable" ? "refused" : "plain";
     case "throw":
     case "throwAfterStep":
     case "uncaughtStepError":

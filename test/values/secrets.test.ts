@@ -4,7 +4,7 @@ import { Stream } from "node:stream";
 import { expect, test } from "vitest";
 import { capture } from "../../src/protocol/data/capture.ts";
 import { encodeValue } from "../../src/protocol/data/encode.ts";
-import { toPlain } from "../../src/protocol/data/plain-json.ts";
+import { sentJson } from "../../src/protocol/data/sent-value.ts";
 import { taskLogAt } from "../../src/worker/slots/common/task-log.ts";
 import { StepErrors, thrownOfLine } from "../../src/worker/slots/steps/step-errors.ts";
 import { secret } from "./awkward.ts";
@@ -66,5 +66,5 @@ test("an HTTP response loses its request, and keeps what the server returned", (
   const response = Object.assign(new Stream(), { req: {}, toJSON: () => json });
   expect(stored(response).filter((text) => text.includes(secret))).toEqual([]);
   expect(JSON.parse(encodeValue(response))).toEqual({ ...json, req: "[redacted]" });
-  expect(() => toPlain(response, "The event")).toThrow("is an instance of Stream");
+  expect(() => sentJson(response, "The event")).toThrow("is an instance of Stream");
 });

@@ -2,6 +2,8 @@
 
 import type { Command } from "commander";
 import type { StreamEnd, StreamItem } from "../../client/index.ts";
+import { toPlain } from "../../protocol/data/decode.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
 import { shortId } from "../../protocol/text.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -43,7 +45,8 @@ export function defineStream(stream: Command, cli: Cli): void {
       const how = `${shortId(id)}/${task} ${state === "failed" ? "failed" : "was cancelled"}`;
       cli.say(error ? `${how}: ${describeTaskError(error, null)}` : `${how}.`);
     };
-    for await (const item of client.taskStream(id, task, { after: options.after, signal, onEnd })) {
+    for await (const sent of client.taskStream(id, task, { after: options.after, signal, onEnd })) {
+      const item: StreamItem = JSON.parse(toPlain(encodeValue(sent)));
       isEmpty = false;
       // The escapes are those of JSON, so a program parses the same value.
       const line = options.json ? visibleText(jsonLineOf(item)) : lineOf(item, cli);

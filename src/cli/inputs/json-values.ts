@@ -1,5 +1,5 @@
 // Reads JSON inputs: one value per line, or values of several lines each, as jq prints them. A command gets
-// each number as it is written. A function gets a number, or a bigint if a number cannot hold the digits.
+// each number as it is written. A function gets a number, or a bigint for an integer beyond 2^53.
 
 import { eachToken, isRounded, isWhole, JsonNumber } from "../../protocol/data/exact-json.ts";
 import { mayRound, parseWith } from "../../protocol/data/exact-json.ts";
@@ -96,7 +96,7 @@ export function readJson(
   return parseWith(text, (digits) => {
     const value = Number(digits);
     if (isCommand) return String(value) === digits ? value : new JsonNumber(digits);
-    if (isWhole(digits)) return isExactly(value, digits) ? value : BigInt(digits);
+    if (isWhole(digits)) return Number.isSafeInteger(value) ? value : BigInt(digits);
     if (!isRounded(digits)) return value;
     const shown = digits.length > 40 ? `${digits.slice(0, 40)}…` : digits;
     const hint = "To preserve its precision, put it in quotes.";
@@ -107,11 +107,6 @@ export function readJson(
     say(`${where()}: the number ${shown} is rounded to ${value}, and others may be too. ${hint}`);
     return value;
   });
-}
-
-/** 1234567890123456800 prints like a number that is 32 less. */
-function isExactly(value: number, digits: string): boolean {
-  return Number.isSafeInteger(value) || (String(value) === digits && `${BigInt(value)}` === digits);
 }
 
 /** Describes a JSON syntax error. It detects a trailing comma, where the parser blames the next token. */

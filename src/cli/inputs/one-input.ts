@@ -1,8 +1,8 @@
 // Reads a single input from an argument or from stdin.
 
 import { checkPlain } from "../../protocol/data/plain-json.ts";
-import { JsonText } from "../../client/named/plain-json.ts";
-import { stringifyExact } from "../../protocol/data/exact-json.ts";
+import { JsonText, stringifyExact } from "../../protocol/data/exact-json.ts";
+import { numberJson } from "../../protocol/data/spellings.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { decoded } from "./decoded.ts";
@@ -64,7 +64,7 @@ function isCommentedJson(text: string): boolean {
 
 /** Encodes an input as plain JSON, in which a 64-bit integer keeps its digits. `what` names it in the error. */
 export function exactJson(input: unknown, what: string): JsonText {
-  const text = stringifyExact(input);
+  const text = stringifyExact(input, numberJson);
   checkPlain(JSON.parse(text), what);
   return new JsonText(text);
 }

@@ -13,7 +13,11 @@ import { closable } from "../resume.ts";
 import type { StreamOptions, TaskStream } from "../task-stream.ts";
 import { WaitMultiplexer, type Waited } from "../wait-multiplexer.ts";
 import type { WaitOptions, WaitParticipant } from "../wait-multiplexer.ts";
-import { checkPlain, toPlain } from "../../protocol/data/plain-json.ts";
+import { decodeValue, toPlain } from "../../protocol/data/decode.ts";
+import { withField } from "../../protocol/data/exact-json.ts";
+import { checkPlain } from "../../protocol/data/plain-json.ts";
+import { sentJson, taggedField, withoutFiles } from "../../protocol/data/sent-value.ts";
+import { valueRules } from "../../protocol/data/values.ts";
 import { checkSegment, timeText } from "./plain-json.ts";
 import { resend, unanswered } from "./resend.ts";
 import { namedJobSignatures } from "./signatures.ts";
@@ -68,8 +72,16 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     .replace(":id", segment(id, "A job's id"));
   const read = <T>(request: NamedRequest, limit: Limit) =>
     resend<T>(line().send, request, limit, { id });
-  const change = <T>(method: string, to: string, json: object, options?: NamedCallOptions) => {
-    const [body, limit] = [JSON.stringify(json), limitOf(options)];
+  const change = <T>(
+    method: string,
+    to: string,
+    json: object | string,
+    options?: NamedCallOptions,
+  ) => {
+    const [body, limit] = [
+      typeof json === "string" ? json : JSON.stringify(json),
+      limitOf(options),
+    ];
     return line().track(withKey((key) => read<T>({ method, path: path + to, body, key }, limit)));
   };
   const view = (limit: Limit) => read<JobView>({ method: "GET", path: path + strong }, limit);
@@ -105,10 +117,14 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     },
     send: async (name, given, options) => {
       const to = `/events/${segment(name, "An event's name")}`;
-      const value = toPlain(given, `The value of event ${name}`);
       const { keepFirst } = options ?? {};
+      const what = `The value of event ${name}`;
+      const json = given === undefined ? undefined : sentJson(given, what, withoutFiles);
+      const body = json
+        ? withField({ keepFirst, ...taggedField(json) }, "value", json)
+        : { keepFirst };
       type Sent = { readonly outcome: Awaited<ReturnType<NamedJob["send"]>> };
-      return (await change<Sent>("POST", to, { value, keepFirst }, options)).outcome;
+      return (await change<Sent>("POST", to, body, options)).outcome;
     },
     delete: (options) => line().track(remove(options)),
   };
@@ -145,15 +161,15 @@ async function resultOf(
   const limit = line.limitOf(options);
   const poll = () => {
     const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
-    const query = `${strong}&plain=true&wait=${waitMs}`;
+    const query = `${strong}&plain=true&encoded=true&wait=${waitMs}`;
     const request = { method: "GET", path: `${path}/result${query}`, waitMs };
     return resend<NamedResult>(line.send, request, limit, job);
   };
   for (;;) {
     const known = await fromStream(line, job, end - performance.now(), limit);
-    const { jobId, state, result = null, error, parked } = known ?? (await poll());
+    const { jobId, state, result = null, encoded, error, parked } = known ?? (await poll());
     if (parked && isOutside(line)) throw parkedError(parked);
-    if (state === "succeeded") return result;
+    if (state === "succeeded") return encoded === undefined ? result : decodeResult(encoded);
     if (state === "failed" || state === "cancelled") {
       // The message of a cancellation already says what happened.
       const how = state === "failed" ? `failed: ${error?.name}` : "ended";
@@ -175,6 +191,10 @@ async function resultOf(
       hint: "The job is still active. Wait for its result again, or cancel it.",
     });
   }
+}
+
+function decodeResult(json: string): unknown {
+  return valueRules.areOld ? JSON.parse(toPlain(json)) : decodeValue(json);
 }
 
 /** A task keeps waiting for a parked job, because an error could fail it and start its undo (Q34). */

@@ -27,7 +27,7 @@ test("a wait for a result can be turned into a request that is answered at once"
     return { state: "succeeded" };
   });
   await jobs.job("t", "7").result();
-  const path = "/v1/tasks/t/jobs/7/result?strong=true&plain=true";
+  const path = "/v1/tasks/t/jobs/7/result?strong=true&plain=true&encoded=true";
   expect(paths).toEqual([`${path}&wait=20000`, `${path}&wait=0`]);
 });
 

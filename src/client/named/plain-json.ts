@@ -1,34 +1,34 @@
-// Validates a caller's arguments before anything is sent. Callers in every language send the same plain JSON, so
-// a value that JSON would destroy is rejected.
+// Validates a caller's arguments before anything is sent.
 
 import { checkKeepFirst } from "../../protocol/apps/keep-first.ts";
-import { checkPlain, toPlain } from "../../protocol/data/plain-json.ts";
+import { JsonText } from "../../protocol/data/exact-json.ts";
+import { checkPlain } from "../../protocol/data/plain-json.ts";
+import { namedInput, taggedField } from "../../protocol/data/sent-value.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { activeTraceparent } from "./active-trace.ts";
 import type { JobToEnqueue } from "./types.ts";
 
-/** An input that is already encoded, because JSON.stringify cannot write all digits of its numbers. */
-export class JsonText {
-  readonly text: string;
-
-  constructor(text: string) {
-    this.text = text;
-  }
+interface CheckedJob {
+  /** All but the input. */
+  readonly fields: { task: string; id: string | undefined; [field: string]: unknown };
+  readonly json: string;
 }
 
 /** The job as the master reads it, in the caller's trace. @throws SkeinError `invalid`, `bad_input` */
-export function checkedJob(
-  job: JobToEnqueue,
-  which = "",
-): { task: string; id: string | undefined; [field: string]: unknown } {
-  const { task, input: given, id, at, after, ...settings } = job;
+export function checkedJob(job: JobToEnqueue, which = ""): CheckedJob {
+  const { task, input, id, at, after, ...settings } = job;
   checkSegment(task, `A task's name${which}`);
   if (id !== undefined) checkSegment(id, `A job's id${which}`);
   checkKeepFirst(settings.keepFirst, id);
-  const input = toPlain(given, `The input of ${task}${which}`);
+  const { json, converted } =
+    input instanceof JsonText
+      ? { json: input.text, converted: undefined }
+      : namedInput(input, `The input of ${task}${which}`);
   checkPlain(settings, `An option of ${task}${which}`);
   const traceparent = settings.traceparent ?? activeTraceparent();
-  return { task, id, input, at: timeText(at), after: afterOf(after), ...settings, traceparent };
+  const { tagged } = taggedField(json);
+  // oxfmt-ignore
+  return { json, fields: { task, id, at: timeText(at), after: afterOf(after), ...settings, traceparent, tagged, converted } };
 }
 
 /** The route says `job` where the SDK says `id`. It rejects anything else that an untyped program passes. */

@@ -1,6 +1,7 @@
 // Builds the requests about a queue or a schedule.
 
 import { queryText, type Values } from "../paths.ts";
+import { stringifyExact } from "../../protocol/data/exact-json.ts";
 import { checkPlain } from "../../protocol/data/plain-json.ts";
 import type { SendNamed } from "./tries.ts";
 import { newKey } from "../retry.ts";
@@ -22,7 +23,7 @@ export function callsOf(send: SendNamed, subject: string) {
     },
     change: <T>(method: string, path: string, json?: object, options?: NamedCallOptions) => {
       checkPlain(json, `A setting of ${subject}`);
-      const request = { method, path, body: JSON.stringify(json), key: newKey() };
+      const request = { method, path, body: json && stringifyExact(json), key: newKey() };
       return send(request, subject, options) as Promise<T>;
     },
   };

@@ -9,7 +9,8 @@ import type {
 } from "../../protocol/schedules/schedule-routes.ts";
 import { producerPaths } from "../paths.ts";
 import { segment, unlessMissing } from "./named-job.ts";
-import { toPlain } from "../../protocol/data/plain-json.ts";
+import { JsonText } from "../../protocol/data/exact-json.ts";
+import { sentJson, withoutFiles } from "../../protocol/data/sent-value.ts";
 import { timeText } from "./plain-json.ts";
 import { callsOf, type Page } from "./requests.ts";
 import type { SendNamed } from "./tries.ts";
@@ -68,7 +69,7 @@ export function scheduleCalls(send: SendNamed) {
           'Pass { cron: "30 2 * * *" } or { every: "1h" }.',
         );
       }
-      const inputs = [toPlain(input, `The input of ${task}`)];
+      const inputs = new JsonText(`[${sentJson(input, `The input of ${task}`, withoutFiles)}]`);
       const json = { ...timingFields(timing), task, inputs, enqueueOptions };
       return change<ScheduleChangedView>("PUT", name, json, { callTimeout, signal });
     },

@@ -18,11 +18,11 @@ test("a statement binds all that the caller gave as text, with options as the ma
 test("a wrong schema, id or input is refused before it can abort a transaction", () => {
   expect(() => enqueueSql("order", 1, { schema: 'a".b' })).toThrow(/schema/);
   expect(() => enqueueSql("order", 1, { id: "" })).toThrow(/id cannot be/);
-  expect(() => enqueueSql("order", { at: new Map() })).toThrow(/not plain JSON/);
+  expect(() => enqueueSql("order", { at: /a/ })).toThrow(/is a RegExp/);
 });
 
-test("an input's toJSON is honored", () => {
-  expect(enqueueSql("order", { toJSON: () => ({ id: 7 }) }).values[1]).toBe('{"id":7}');
+test("an input is never converted, because the cluster could refuse it only after the commit", () => {
+  expect(() => enqueueSql("order", { toJSON: () => ({ id: 7 }) })).toThrow("toJSON() would change");
 });
 
 test("an input above the limit in bytes is refused for good, before it can abort a transaction", () => {

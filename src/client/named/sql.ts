@@ -1,6 +1,8 @@
 // Writes an enqueue as a call of the outbox's SQL function, in the forms that database libraries take.
 
 import { checkInputSize } from "../../protocol/apps/input-size.ts";
+import { unsendable } from "../../protocol/data/sent-value.ts";
+import { ChangedValue } from "../../protocol/data/values.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { checkedJob } from "./plain-json.ts";
 import type { SqlOptions, SqlStatement } from "./types.ts";
@@ -14,8 +16,11 @@ export function enqueueSql(task: string, input?: unknown, options: SqlOptions = 
       "Pass the value of skein_schema from the journal's URL.",
     );
   }
-  const { task: _task, input: plain, id, ...settings } = checkedJob({ ...given, task, input });
-  const json = JSON.stringify(plain ?? null);
+  const { json, fields } = checkedJob({ ...given, task, input });
+  const { task: _task, id, converted, ...settings } = fields;
+  // Only the cluster knows whether the task has a schema, and could refuse the row only after the commit.
+  if (typeof converted === "string")
+    throw unsendable(`The input of ${task}`, new ChangedValue(converted));
   // The function's own refusal would abort the caller's transaction.
   checkInputSize(new TextEncoder().encode(json).length);
   const values = [task, json, JSON.stringify(settings)];

@@ -55,6 +55,7 @@ import { factsSchema } from "../../protocol/compute/facts.ts";
 import { isStepName } from "../../protocol/apps/step-name.ts";
 import { followUpKinds } from "../../protocol/model/steps.ts";
 import { defaultVersion } from "../../lib/default-version.ts";
+import { withSchemas } from "../../protocol/apps/task-schemas.ts";
 
 interface WorkerIncarnation {
   readonly id: WorkerId;
@@ -336,7 +337,8 @@ function shortened(message: WorkerMessage): WorkerMessage {
     const manifest = parseManifest(message.manifest);
     const isUnversioned = manifest.version === defaultVersion(message.manifest.tasks);
     const info = isUnversioned ? { ...message.info, isUnversioned } : message.info;
-    return { ...message, info, manifest };
+    const tasks = withSchemas(manifest.tasks, message.schemas);
+    return { ...message, info, manifest: { ...manifest, tasks } };
   }
   if (message.kind === "goodbye")
     return { ...message, reason: truncateText(message.reason, textMax) };

@@ -29,6 +29,7 @@ export const manifestTaskSchema = jobSpecSchema
       .array(z.enum(["queue", "priority"]))
       .max(2)
       .optional(),
+    hasSchema: z.literal(true).optional(),
   });
 
 const placeLimits = z

@@ -1,8 +1,7 @@
-// Finds the first part of a request's body that `JSON.stringify` would destroy. `toPlain` is too strict for
-// `skein/client`, whose callers may write tags themselves.
+// Finds the first part of a request's body that `JSON.stringify` would destroy. The callers of `skein/client` write
+// tags themselves.
 
-import { hasToJson, stepTo, typeOf, warnOfGetters } from "../data/values.ts";
-import { isLiteral } from "./signature.ts";
+import { gettersOf, hasToJson, stepTo, typeOf } from "../data/values.ts";
 
 /** A deeper value is probably circular, which `JSON.stringify` reports. */
 const depthMax = 200;
@@ -33,7 +32,9 @@ function changeIn(value: unknown, depth: number): Change | undefined {
     }
     return undefined;
   }
-  if (!isLiteral(value)) warnOfGetters(value, value);
+  const [getter] = gettersOf(Reflect.getPrototypeOf(value)).filter((name) => !/^[_$]/.test(name));
+  if (getter)
+    return { what: "a getter, which is lost. Send a plain object.", path: stepTo(getter) };
   for (const key of Object.keys(value)) {
     const part: unknown = Reflect.get(value, key);
     const change = part === undefined ? part : changeIn(part, depth + 1);

@@ -120,7 +120,7 @@ test("the getters of a copy can read private fields", () => {
     }
   }
   expect(capture(new Options()).queue).toBe("mail");
-  expect(encodeValue(capture(new Options()))).toBe('{"priority":1}');
+  expect(encodeValue(capture(new Options()))).toBe(encodeValue(new Options()));
 });
 
 test("a cycle is reported at the same place in a copy", () => {

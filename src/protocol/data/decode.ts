@@ -1,9 +1,10 @@
 // Reads JSON with tags (values.ts): as real values for programs and tasks, or as plain JSON for commands and
-// the CLI. Text without tags costs two searches more than JSON.parse.
+// the CLI. Text without tags costs three searches more than JSON.parse.
 
 import { fromBase64 } from "./binary.ts";
 import { isRounded, isWhole, mayRound, parseExact } from "./exact-json.ts";
 import { fitsStack, replaceNumbers, stringifyExact } from "./exact-json.ts";
+import { hasDates, replaceDates, withoutSpellings } from "./spellings.ts";
 import {
   BadValue,
   binaryTypes,
@@ -12,6 +13,8 @@ import {
   mayHaveTags,
   parseTags,
   stepTo,
+  unsentMark,
+  valueRules,
 } from "./values.ts";
 import type { FileRef } from "./values.ts";
 
@@ -25,19 +28,44 @@ interface Reading {
   readonly isPlain: boolean;
 }
 
+export interface DecodeOptions {
+  /** An input or an event may come from another language, so every integer beyond 2^53 is a bigint in it. */
+  readonly isInput?: boolean;
+}
+
 /**
- * Parses JSON text and restores its tags. A long whole number, as other languages write an id, becomes a bigint.
+ * Parses JSON text and restores its tags and dates. An integer that a number would round becomes a bigint.
  *
  * @throws SyntaxError, or BadValue with the place
  */
-export function decodeValue(text: string, makeFile: MakeFile): unknown {
-  // 2 ** 53 has 16 digits, and begins with 9.
-  const json = /(?:^|[^\d."])(?:9|\d\d)\d{15}/.test(text) ? replaceNumbers(text, bigIntTag) : text;
-  return mayHaveTags(json) ? decodeParsed(parseTags(json), makeFile) : JSON.parse(json);
+export function decodeValue(text: string, makeFile = asFields, options?: DecodeOptions): unknown {
+  const asBigInt = options?.isInput ? unsafeIntegerTag : bigIntTag;
+  let json = hasLongDigits(text) ? replaceNumbers(text, asBigInt) : text;
+  if (!valueRules.areOld) json = replaceDates(json, (date) => `{"$skein":"Date","of":"${date}"}`);
+  if (!mayHaveTags(json)) return JSON.parse(json);
+  if (json.includes('"Unsent"')) json = json.replace(hiddenUnsent, '{"$$skein":$2,$1:');
+  return read(parseTags(json), { makeFile, isPlain: false });
+}
+
+const hiddenUnsent = /\{("[^"\\]*"):(\{"\$skein":"Unsent","of":\[[^\]{]*\]\}),\1:/g;
+
+/** 2 ** 53 has 16 digits, and begins with 9. */
+export function hasLongDigits(json: string): boolean {
+  return /(?:^|[^\d."])(?:9|\d\d)\d{15}/.test(json);
+}
+
+/** Whether the text has a type that JSON.parse would not restore. */
+export function hasTypes(json: string): boolean {
+  return mayHaveTags(json) || hasDates(json);
 }
 
 function bigIntTag(digits: string): string | undefined {
-  return isRounded(digits) && isWhole(digits) ? `{"$skein":"BigInt","of":"${digits}"}` : undefined;
+  return isRounded(digits) ? unsafeIntegerTag(digits) : undefined;
+}
+
+function unsafeIntegerTag(digits: string): string | undefined {
+  const isUnsafe = isWhole(digits) && !Number.isSafeInteger(Number(digits));
+  return isUnsafe ? `{"$skein":"BigInt","of":"${digits}"}` : undefined;
 }
 
 /**
@@ -52,19 +80,15 @@ export function parseForView(json: string): unknown {
   return JSON.parse(mayRound(json) ? replaceNumbers(json, shown) : json);
 }
 
-/** Like `decodeValue`, for JSON that is parsed already. It changes `parsed`. */
-export function decodeParsed(parsed: unknown, makeFile: MakeFile): unknown {
-  return read(parsed, { makeFile, isPlain: false });
-}
-
 /**
  * Turns JSON text with tags into JSON text without them. A Map or a Set becomes an array. A bigint, NaN and
- * bytes become text. A file becomes its fields, unless `makeFile` says otherwise. Text without tags, and text
- * that is not JSON, is returned as it is.
+ * bytes become text. A file becomes its fields, unless `makeFile` says otherwise. Text without tags and spellings, and
+ * text that is not JSON, is returned as it is.
  *
  * @throws BadValue if `makeFile` is given and the name of a file would leave its folder
  */
-export function toPlain(json: string, makeFile?: MakeFile): string {
+export function toPlain(text: string, makeFile?: MakeFile): string {
+  const json = withoutSpellings(text);
   if (!mayHaveTags(json)) return json;
   let parsed: unknown;
   try {
@@ -160,6 +184,15 @@ function read(parsed: unknown, reading: Reading): unknown {
 /** Returns what the object stands for, or a `Container` if its parts must be read first. */
 function readObject(value: Fields, reading: Reading): unknown {
   if (Array.isArray(value)) return new Container(value);
+  const hidden = value.$skein;
+  if (isFields(hidden) && hidden.$skein === "Unsent" && isNames(hidden.of)) {
+    delete value.$skein;
+    addUnsent(
+      value,
+      hidden.of,
+      "without its getters. Copy those that you need into a plain object",
+    );
+  }
   const keys = Object.keys(value);
   const restored = keys[0] === "$skein" ? readTag(value, keys.length, reading) : noTag;
   if (restored !== noTag) return restored;
@@ -202,6 +235,7 @@ function readFile(tag: Fields, { makeFile }: Reading): unknown {
 
 function readText(type: string, text: string, { isPlain }: Reading): unknown {
   if (binaryTypes.has(type)) return isPlain ? text : fromBase64(type, text);
+  if (type === "Date") return isPlain ? text : new Date(text);
   if (type === "BigInt" && /^-?\d+$/.test(text)) return isPlain ? text : BigInt(text);
   if (type === "Number" && /^(?:NaN|-?Infinity)$/.test(text)) return isPlain ? text : Number(text);
   return noTag;
@@ -211,8 +245,9 @@ function readList(type: string, items: unknown[], reading: Reading): unknown {
   if (type === "Set") {
     return new Container(items, undefined, () => (reading.isPlain ? items : new Set(items)));
   }
-  if (type === "Unsent" && items.every((item) => typeof item === "string")) {
-    return reading.isPlain ? {} : unsent(items);
+  if (type === "Unsent" && isNames(items)) {
+    const how = "as empty, because it has no public fields. Send its data instead";
+    return reading.isPlain ? {} : addUnsent({}, items, how);
   }
   if (!items.every(isPair)) return noTag;
   const isObject = type === "Object" && items.every(([key]) => typeof key === "string");
@@ -221,16 +256,25 @@ function readList(type: string, items: unknown[], reading: Reading): unknown {
   return new Container(items, undefined, () => (reading.isPlain ? items : new Map(items)));
 }
 
-/** It prints and compares as `{}`, but each member that its class had throws. */
-function unsent([name, ...members]: readonly string[]): object {
+/** The object prints and compares as before, but each member that it has lost throws. */
+function addUnsent(object: object, names: readonly string[], how: string): object {
+  const [name, ...members] = names;
   const get = () => {
-    throw new TypeError(
-      `This ${name} was serialized as empty, because it has no public fields. Send its data instead.`,
-    );
+    throw new TypeError(`This ${name} was serialized ${how}.`);
   };
-  // Promises and JSON look for these in every value.
-  const own = members.filter((member) => member !== "then" && member !== "toJSON");
-  return Object.defineProperties({}, Object.fromEntries(own.map((member) => [member, { get }])));
+  for (const member of members) {
+    // Promises and JSON look for these in every value.
+    if (member === "then" || member === "toJSON" || Object.hasOwn(object, member)) continue;
+    const set = (value: unknown) => Object.defineProperty(object, member, { ...field, value });
+    Object.defineProperty(object, member, { get, set, configurable: true });
+  }
+  return Object.defineProperty(object, unsentMark, { value: names });
+}
+
+const field = { enumerable: true, writable: true };
+
+function isNames(items: unknown): items is string[] {
+  return Array.isArray(items) && items.every((item) => typeof item === "string");
 }
 
 function isPair(item: unknown): item is [unknown, unknown] {

@@ -1,19 +1,22 @@
 // Writes a value as JSON with tags (values.ts), and refuses a value that JSON would silently lose.
 //
-// One loss is allowed. A field may hold an object without public data, such as an AbortSignal, which the
-// other side often never reads. The sender is warned, and the object that arrives throws when it is used.
+// An input must arrive as it is, so anything else is refused there (Y6). A result belongs to finished work, so it is
+// converted as `Json<T>` says. What it loses beyond that, such as a getter or the state of an AbortSignal, throws when it is used.
 //
 // Most values need no tags. A quick walk finds that out, and JSON.stringify does the rest. A replacer would
 // make every value several times slower, and JSON.stringify would search base64 for characters to escape.
 
 import { isBuffer, toBase64 } from "./binary.ts";
-import { JsonNumber } from "./exact-json.ts";
+import { JsonText } from "./exact-json.ts";
 import { redactError, redactResponse, type TextMask } from "./redact.ts";
+import { dateJson, isLongNumber, numberJson } from "./spellings.ts";
 import {
   BadValue,
   binaryTypes,
+  ChangedValue,
   fileMark,
   fileJson,
+  gettersOf,
   hasToJson,
   ignoreFailure,
   isError,
@@ -21,13 +24,14 @@ import {
   isMarked,
   isNodeStream,
   isTooLong,
+  publicMembersOf,
   referenceMark,
   stepTo,
   tooDeep,
   typeOf,
+  unsentMark,
   valueDepthMax,
-  warnOfGetters,
-  warnOnce,
+  valueRules,
 } from "./values.ts";
 import type { FileRef } from "./values.ts";
 
@@ -38,8 +42,8 @@ export interface EncodeOptions {
   readonly onReference?: (job: string, task: number | undefined, reference: object) => number;
   /** Returns the mask for an error inside the value. Other data is never masked. */
   readonly errorMask?: () => TextMask;
-  /** Warns about a function inside the value, which the receiver does not get. */
-  readonly warnsOfFunctions?: boolean;
+  /** Set for an input or an event. With "converted", a schema checks it, so `toJSON` is honored and a class may be lost. */
+  readonly input?: "exact" | "converted" | undefined;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -50,9 +54,10 @@ const depthMax = 32;
 /** @throws BadValue with the place, or an error for which `isTooLong` is true */
 export function encodeValue(value: unknown, options?: EncodeOptions): string {
   // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
-  if (Number.isFinite(value)) return String(value);
-  const isQuick = isPlain(value, options?.warnsOfFunctions);
-  const json = isQuick ? stringify(value) : new Writer(options).write(value);
+  if (Number.isSafeInteger(value)) return String(value);
+  const own = valueRules.areOld ? { ...options, input: undefined } : options;
+  const isQuick = isPlain(value, own?.input !== undefined);
+  const json = isQuick ? stringify(value) : new Writer(own).write(value);
   if (json !== undefined) return json;
   const isCode = typeof value === "function" || typeof value === "symbol";
   throw new BadValue(isCode ? `it is a ${typeof value}` : "it is undefined");
@@ -61,48 +66,49 @@ export function encodeValue(value: unknown, options?: EncodeOptions): string {
 /** TypeScript's declaration omits that undefined, functions and symbols yield undefined. */
 const stringify: (value: unknown) => string | undefined = JSON.stringify;
 
-/**
- * Whether JSON.stringify writes the value as `encodeValue` does. In doubt it says no. With `findsFunctions`, it
- * also says no to a function.
- */
-export function isPlain(value: unknown, findsFunctions = false, depth = 0): boolean {
-  if (typeof value === "object")
-    return value === null || isPlainInside(value, findsFunctions, depth + 1);
-  if (typeof value === "function") return !findsFunctions;
-  return typeof value === "number" ? Number.isFinite(value) : typeof value !== "bigint";
+/** Whether JSON.stringify writes the value as `encodeValue` does. In doubt it says no. */
+function isPlain(value: unknown, isInput = false, depth = 0): boolean {
+  if (typeof value === "object") return value === null || isPlainInside(value, isInput, depth + 1);
+  if (typeof value === "function" || typeof value === "symbol") return !isInput;
+  if (typeof value !== "number") return typeof value !== "bigint";
+  return Number.isFinite(value) && (!isLongNumber(value) || valueRules.areOld);
 }
 
-function isPlainInside(value: object, findsFunctions: boolean, depth: number): boolean {
+function isPlainInside(value: object, isInput: boolean, depth: number): boolean {
   if (depth > depthMax) return false;
   // A replay is refused if it compares the `constructor` of a step's error, so errors are ruled out first.
   if ("stack" in value && value instanceof Error) return false;
-  if (hasToJson(value)) return value.constructor === Date;
+  if (hasToJson(value)) return false;
   if (Array.isArray(value)) {
-    for (let i = 0; i < value.length; i++)
-      if (!isPlain(value[i], findsFunctions, depth)) return false;
+    for (let i = 0; i < value.length; i++) {
+      const item: unknown = value[i];
+      if (item === undefined ? isInput : !isPlain(item, isInput, depth)) return false;
+    }
     return true;
   }
-  if (value.constructor !== Object && !isRecord(value)) return false;
+  if (value.constructor === Object ? unsentMark in value : !isRecord(value, isInput)) return false;
   let isEmpty = true;
   for (const key in value) {
-    if (key === "$skein" || !isPlain((value as Fields)[key], findsFunctions, depth)) return false;
+    if (key === "$skein" || !isPlain((value as Fields)[key], isInput, depth)) return false;
     isEmpty = false;
   }
   return !isEmpty || Object.getPrototypeOf(value) === Object.prototype;
 }
 
-/** The class that passed `isRecord` last. Long arrays usually hold objects of one class. */
-let recordClass: unknown = Object;
+/** The classes that passed `isRecord` last. Long arrays usually hold objects of one class. */
+const recordClasses: Record<"input" | "result", unknown> = { input: Object, result: Object };
 
-/** Whether an object of a class is written as its fields. */
-function isRecord(value: object): boolean {
-  if (value.constructor === recordClass) return true;
+/** Whether an object of a class is written as its fields, and nothing else. */
+function isRecord(value: object, isInput: boolean): boolean {
+  const use = isInput ? "input" : "result";
+  if (value.constructor === recordClasses[use]) return true;
   // The promise of an async getter is seen only here.
   ignoreFailure(value);
   if (fileMark in value || value instanceof Error || isNodeStream(value)) return false;
-  if (typeOf(value) !== "Object") return false;
-  warnOfGetters(value, value);
-  recordClass = value.constructor;
+  if (typeOf(value) !== "Object" || value instanceof JsonText) return false;
+  if ((isInput ? publicMembersOf : gettersOf)(Reflect.getPrototypeOf(value)).length > 0)
+    return false;
+  recordClasses[use] = value.constructor;
   return true;
 }
 
@@ -120,7 +126,7 @@ interface Container {
 }
 
 class Writer {
-  readonly #options: EncodeOptions;
+  #options: EncodeOptions;
   /** The objects that contain the current one. */
   readonly #outer = new Set<unknown>();
   /** The name of the innermost field that contains the current value. */
@@ -157,12 +163,13 @@ class Writer {
     key: string | number,
     step: typeof stepTo,
   ): Container | string | undefined {
-    if (!(given instanceof Error) && given instanceof JsonNumber) return given.text;
-    const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
-    const value = converts ? converted(given, String(key), this.#options) : given;
-    if (this.#options.warnsOfFunctions && this.#outer.size > 0) warnOfFunction(value);
+    if (!(given instanceof Error) && given instanceof JsonText) return given.text;
+    const value = hasToJson(given) ? this.#converted(given, String(key)) : given;
+    if (this.#options.input && (typeof value === "function" || typeof value === "symbol"))
+      throw new BadValue(`it is a ${typeof value}`);
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
-    if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
+    if (typeof value === "number")
+      return Number.isFinite(value) ? numberJson(value) : tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
     // Most `toJSON` methods return a new object each time, which hides a cycle. Some stop it themselves, so allow a few rounds.
     const identity = this.#outer.size < depthMax ? value : given;
@@ -173,10 +180,24 @@ class Writer {
     return { identity, parts, key, step };
   }
 
+  #converted(value: { toJSON(key: string): unknown }, key: string): unknown {
+    const { input, errorMask } = this.#options;
+    if (isBuffer(value) || isMarked(value)) return value;
+    // A subclass may write itself with a time zone. In a result, `Json<T>` calls it a Date.
+    if (isDate(value) && !valueRules.areOld && !(input && hasOwnJson(value))) return value;
+    if (input === "exact")
+      throw new ChangedValue(`it is ${described(value)}, which its toJSON() would change`);
+    if (isError(value)) return redactError(value, key, errorMask?.());
+    const json = value.toJSON(key);
+    // Day.js, Luxon and Moment follow Date in both respects.
+    if (input && json === null && Number.isNaN(value.valueOf?.())) throw invalidDate();
+    return typeof value === "object" && isHttpResponse(value) ? redactResponse(json) : json;
+  }
+
   /** Near the limit, every level must be counted. */
   #isPlain(value: unknown): boolean {
     const hasRoom = this.#outer.size + depthMax <= valueDepthMax;
-    return hasRoom && isPlain(value, this.#options.warnsOfFunctions);
+    return hasRoom && isPlain(value, this.#options.input !== undefined);
   }
 
   #part(value: unknown, key: string | number, step = stepTo): Container | string | undefined {
@@ -187,17 +208,25 @@ class Writer {
     }
   }
 
+  /** A field that is left out still reads as undefined, but an item becomes null. */
+  #item(value: unknown, index: number, step = stepTo): Container | string {
+    const item = this.#part(value, index, step);
+    if (item !== undefined || !this.#options.input) return item ?? "null";
+    throw new BadValue("it is undefined, which would become null").under(step(index));
+  }
+
   #object(value: object): Parts | string | undefined {
     // The marks and the names of the built-in types stand for the casts below.
     if (fileMark in value) return this.#file(value as unknown as FileRef);
     if (referenceMark in value) return this.#reference(value as unknown as { job: string });
     const type = isBuffer(value) ? "Buffer" : typeOf(value);
+    if (type === "Date") return this.#date(value as Date);
     if (binaryTypes.has(type)) return tag(type, `"${toBase64(value as ArrayBuffer)}"`);
     if (type === "Map") return tagged(type, this.#pairs(value as Map<unknown, unknown>));
     if (type === "Set") return tagged(type, this.#list([...(value as Set<unknown>)]));
     if (isError(value)) {
       const fields = redactError(value, "", this.#options.errorMask?.());
-      return tagged("Error", this.#fields(Object(fields)));
+      return tagged("Error", this.#errorFields(Object(fields)));
     }
     const unboxed: unknown = boxedTypes.has(type) ? value.valueOf() : value;
     if (typeof unboxed !== "object") return this.write(unboxed);
@@ -206,25 +235,42 @@ class Writer {
     if (loss !== undefined) throw new BadValue(loss);
     const isEmpty = type === "RegExp" || Object.keys(value).length === 0;
     const members = isEmpty ? membersOf(value) : [];
-    return members.length > 0 ? this.#unsent(value, type, members) : this.#fields(value as Fields);
+    if (members.length > 0) return this.#unsent(value, type, members);
+    const unsent = this.#lostMembers(value);
+    return unsent && isEmpty ? unsent : this.#fields(value as Fields, unsent);
+  }
+
+  #date(date: Date): string {
+    if (this.#options.input && Number.isNaN(Number(date))) throw invalidDate();
+    return dateJson(date);
   }
 
   #unsent(value: object, type: string, members: readonly PropertyKey[]): string {
     const name = type === "Object" ? value.constructor?.name || type : type;
-    const loss =
+    if (this.#field !== undefined && !this.#options.input)
+      return unsentTag([name, ...members.filter((key) => typeof key === "string")]);
+    throw new BadValue(
       type === "RegExp"
         ? "it is a RegExp. Send its source and flags"
-        : `it is an instance of ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
-    if (this.#field === undefined) throw new BadValue(loss);
-    warnOnce(
-      "SKEIN_UNSENT",
-      name,
-      () => `The field ${JSON.stringify(this.#field)} is serialized as empty: ${loss}.`,
+        : `it is an instance of ${name}, which has no public fields. Send its data`,
     );
-    return tag(
-      "Unsent",
-      JSON.stringify([name, ...members.filter((key) => typeof key === "string")]),
-    );
+  }
+
+  /** Getters are not called, because they may be slow or have effects. The compiler still takes them for fields. */
+  #lostMembers(value: object): string | undefined {
+    const { input } = this.#options;
+    const prototype = Reflect.getPrototypeOf(value);
+    const lost = publicMembersOf(prototype).filter((name) => !isField(value, name));
+    if (input === "exact" && lost.length > 0) {
+      const names = lost.slice(0, 3).join(", ");
+      throw new ChangedValue(`it is ${described(value)}, which would lose its members (${names})`);
+    }
+    if (input || valueRules.areOld) return undefined;
+    if (unsentMark in value) return unsentTag(value[unsentMark]);
+    const getters = lost.filter((name) => gettersOf(prototype).includes(name));
+    return getters.length > 0
+      ? unsentTag([String(value.constructor?.name), ...getters])
+      : undefined;
   }
 
   #file(file: FileRef): string {
@@ -245,7 +291,7 @@ class Writer {
   *#list(items: readonly unknown[]): Parts {
     let json = "";
     for (let i = 0; i < items.length; i++) {
-      const item = this.#part(items[i], i) ?? "null";
+      const item = this.#item(items[i], i);
       json += `${i > 0 ? "," : ""}${typeof item === "string" ? item : yield item}`;
     }
     return `[${json}]`;
@@ -256,15 +302,24 @@ class Writer {
     if (this.#isPlain(pairs)) return JSON.stringify(pairs);
     let json = "";
     for (const [i, [key, value]] of pairs.entries()) {
-      const first = this.#part(key, i, () => `.keys()[${i}]`) ?? "null";
+      const first = this.#item(key, i, () => `.keys()[${i}]`);
       const name = typeof first === "string" ? first : yield first;
-      const second = this.#part(value, i, () => `.get(${name})`) ?? "null";
+      const second = this.#item(value, i, () => `.get(${name})`);
       json += `${i > 0 ? "," : ""}[${name},${typeof second === "string" ? second : yield second}]`;
     }
     return `[${json}]`;
   }
 
-  *#fields(fields: Fields): Parts {
+  /** An error always arrives as a copy, so its fields are converted even in an input. */
+  *#errorFields(fields: Fields): Parts {
+    const outer = this.#options;
+    this.#options = { ...outer, input: undefined };
+    const json = yield* this.#fields(fields);
+    this.#options = outer;
+    return json;
+  }
+
+  *#fields(fields: Fields, unsent?: string): Parts {
     const escapes = Object.hasOwn(fields, "$skein");
     const outerField = this.#field;
     let json = "";
@@ -274,6 +329,7 @@ class Writer {
       if (field === undefined) continue;
       const part = typeof field === "string" ? field : yield field;
       if (json !== "") json += ",";
+      else if (unsent && !escapes) json = `${JSON.stringify(key)}:${unsent},`;
       json += escapes ? `[${JSON.stringify(key)},${part}]` : `${JSON.stringify(key)}:${part}`;
     }
     this.#field = outerField;
@@ -283,28 +339,30 @@ class Writer {
 
 const boxedTypes = new Set(["Number", "String", "Boolean", "BigInt"]);
 
-function converted(
-  value: { toJSON(key: string): unknown },
-  key: string,
-  options: EncodeOptions,
-): unknown {
-  if (isError(value)) return redactError(value, key, options.errorMask?.());
-  const json = value.toJSON(key);
-  if (typeOf(value) === "Object" && typeOf(json) === "Object") warnOfGetters(value, Object(json));
-  if (typeof value !== "object" || !isHttpResponse(value)) return json;
-  warnOnce(
-    "SKEIN_UNSENT",
-    "an HTTP response",
-    () =>
-      "An HTTP response is serialized without its request, which may hold credentials. Pass only the fields that you need.",
-  );
-  return redactResponse(json);
+function isField(value: object, name: string): boolean {
+  return Object.prototype.propertyIsEnumerable.call(value, name);
 }
 
-function warnOfFunction(value: unknown): void {
-  if (typeof value !== "function") return;
-  const text = "An input contains a function, which is lost. Send plain data.";
-  warnOnce("SKEIN_UNSENT", "a function", () => text);
+function isDate(value: unknown): value is Date {
+  return typeOf(value) === "Date";
+}
+
+function hasOwnJson(date: Date): boolean {
+  if (date.constructor === Date && !Object.hasOwn(date, "toJSON")) return false;
+  return date.toJSON() !== new Date(date.getTime()).toJSON();
+}
+
+function invalidDate(): BadValue {
+  return new BadValue("it is an invalid date");
+}
+
+function described(value: object): string {
+  const name = value.constructor?.name;
+  return name && name !== "Object" ? `an instance of ${name}` : "an object";
+}
+
+function unsentTag(names: unknown): string {
+  return tag("Unsent", JSON.stringify(names));
 }
 
 function tag(type: string, json: string): string {

@@ -1,14 +1,17 @@
 // Reads and writes JSON without rounding its numbers. JSON.parse turns 1234567890123456789 into
 // 1234567890123456800, and a reviver, which sees the digits, overflows the stack on deep values and loses the order of keys.
 
-/** A number that is written with the digits it was read with. */
-export class JsonNumber {
+/** A value that is encoded already. */
+export class JsonText {
   readonly text: string;
 
   constructor(text: string) {
     this.text = text;
   }
+}
 
+/** A number that is written with the digits it was read with. */
+export class JsonNumber extends JsonText {
   /** Only `stringifyExact` and `encodeValue` can write the digits. */
   toJSON(): number {
     return Number(this.text);
@@ -54,7 +57,11 @@ export function parseExact(json: string): unknown {
 }
 
 /** Like JSON.parse, but `readNumber` reads the numbers, and objects keep the order of their keys. */
-export function parseWith(json: string, readNumber: ReadNumber): unknown {
+export function parseWith(
+  json: string,
+  readNumber: ReadNumber,
+  readOther: (text: string) => unknown = JSON.parse,
+): unknown {
   // This throws the usual errors, so the loop sees only valid JSON.
   JSON.parse(json);
   const outer: unknown[][] = [];
@@ -69,7 +76,7 @@ export function parseWith(json: string, readNumber: ReadNumber): unknown {
       items = outer.pop() ?? [];
       items.push(value);
     } else {
-      items.push(isNumber(token) ? readNumber(token) : JSON.parse(token));
+      items.push(isNumber(token) ? readNumber(token) : readOther(token));
     }
   });
   return items[0];
@@ -77,7 +84,10 @@ export function parseWith(json: string, readNumber: ReadNumber): unknown {
 
 function pairsOf(items: readonly unknown[]): [string, unknown][] {
   const pairs: [string, unknown][] = [];
-  for (let i = 0; i < items.length; i += 2) pairs.push([String(items[i]), items[i + 1]]);
+  for (let i = 0; i < items.length; i += 2) {
+    const key = items[i];
+    pairs.push([String(key instanceof JsonText ? JSON.parse(key.text) : key), items[i + 1]]);
+  }
   return pairs;
 }
 
@@ -96,33 +106,47 @@ const indexMax = "4294967294";
 const piecesPerChunk = 4_096;
 
 /** Like JSON.stringify for what `parseExact` and `parseWith` return, at any depth. */
-export function stringifyExact(value: unknown): string {
+export function stringifyExact(value: unknown, writeNumber: WriteNumber = JSON.stringify): string {
   let json = "";
   const pieces: string[] = [];
-  const open: Iterator<string | object, undefined>[] = [[textOrContainer(value)].values()];
+  const open: Iterator<string | object, undefined>[] = [
+    [textOrContainer(value, writeNumber)].values(),
+  ];
   for (let inner = open.at(-1); inner; inner = open.at(-1)) {
     const next = inner.next().value;
     if (next === undefined) open.pop();
-    else if (typeof next !== "string") open.push(piecesOf(next));
+    else if (typeof next !== "string") open.push(piecesOf(next, writeNumber));
     else if (pieces.push(next) === piecesPerChunk) json += pieces.splice(0).join("");
   }
   return json + pieces.join("");
 }
 
-function textOrContainer(value: unknown): string | object {
+type WriteNumber = (value: number) => string;
+
+function textOrContainer(value: unknown, writeNumber: WriteNumber): string | object {
+  if (typeof value === "number") return writeNumber(value);
   if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null";
-  return value instanceof JsonNumber ? value.text : value;
+  return value instanceof JsonText ? value.text : value;
 }
 
-function* piecesOf(container: object): Generator<string | object, undefined> {
+/** The JSON of an object that has further fields, and one whose value is encoded already. */
+export function withField(fields: object, name: string, json: string): string {
+  const others = JSON.stringify(fields).slice(0, -1);
+  return `${others}${others === "{" ? "" : ","}"${name}":${json}}`;
+}
+
+function* piecesOf(
+  container: object,
+  writeNumber: WriteNumber,
+): Generator<string | object, undefined> {
   const isList = Array.isArray(container);
   let comma = "";
   yield isList ? "[" : "{";
   for (const [key, part] of isList ? container.entries() : Object.entries(container)) {
     if (!isList && part === undefined) continue;
     yield isList ? comma : `${comma}${JSON.stringify(key)}:`;
-    yield textOrContainer(part);
+    yield textOrContainer(part, writeNumber);
     comma = ",";
   }
   yield isList ? "]" : "}";

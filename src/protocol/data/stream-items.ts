@@ -3,7 +3,7 @@
 import { SkeinError, type ErrorCode } from "../errors.ts";
 import { limits } from "../limits.ts";
 import type { EndState, TaskError } from "../model.ts";
-import { toPlain } from "./plain-json.ts";
+import { sentJson, withoutFiles } from "./sent-value.ts";
 
 /** What `job.stream()` yields. Pass its `cursor` as `after` to resume behind it. */
 export type StreamItem<Value = unknown> =
@@ -29,13 +29,15 @@ export interface StreamEnd {
 // Every runtime has this, but this layer is compiled without its type.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 
+const asResult = { ...withoutFiles, input: undefined };
+
 /** Returns the JSON of an argument of `ctx.emit`. @throws SkeinError `bad_input`, `too_large` */
 export function emittedJson(value: unknown): string {
   if (value === undefined) {
     const hint = "Pass a JSON value, such as a string, an object or null.";
     throw refusal("bad_input", "ctx.emit cannot send undefined.", hint);
   }
-  const json = JSON.stringify(toPlain(value, "The value of ctx.emit"));
+  const json = sentJson(value, "The value of ctx.emit", asResult);
   // A UTF-16 unit takes at most three bytes.
   if (json.length * 3 <= limits.emitBytesMax) return json;
   const bytes = new TextEncoder().encode(json).length;

@@ -1,11 +1,12 @@
 import { Readable } from "node:stream";
 import { runInNewContext } from "node:vm";
 import * as fc from "fast-check";
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { filesIn } from "../lines.ts";
 import { decodeValue, shownInput, toPlain } from "./decode.ts";
 import { encodeValue } from "./encode.ts";
 import { BadValue, binaryTypes, fileMark, fileTag, referenceMark, type FileRef } from "./values.ts";
+import { withoutSpellings } from "./spellings.ts";
 
 class TestFile {
   readonly [fileMark] = true;
@@ -70,7 +71,7 @@ describe("a value", () => {
     class Empty {}
     const shared = { toJSON: (key: string) => ({ key }) };
     const odd = [
-      [new Date(0), new Date(NaN), new URL("http://localhost/"), new Point(), new Empty()],
+      [new URL("http://localhost/"), new Point(), new Empty()],
       [undefined, () => 1, Symbol("s"), -0, Object(1), Object("a"), Object.create(null)],
       { a: undefined, b: shared, c: shared, d: { toJSON: () => undefined }, toJSON: 1 },
       Object.assign(new Map([[1, 2]]), { toJSON: () => "own" }),
@@ -78,7 +79,7 @@ describe("a value", () => {
     ];
     const holds = fc.property<[unknown]>(fc.jsonValue(), (value) => {
       const json = JSON.stringify(value);
-      expect(encodeValue(value)).toBe(json);
+      expect(withoutSpellings(encodeValue(value))).toBe(json);
       expect(toPlain(encodeValue([value, 1n]))).toBe(`[${json},"1"]`);
     });
     await fc.assert(holds, { ...settings, examples: odd.map((value) => [value]) });
@@ -143,17 +144,11 @@ describe("what would be lost", () => {
     expect(() => encodeValue(value)).toThrow(message);
   });
 
-  it("may be in a field: the sender is warned once, and the empty object throws when it is used", () => {
+  it("may be in a field of a result, where the empty object throws when it is used", () => {
     class Wallet extends Secret {}
-    const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
     const { signal } = new AbortController();
     const value = { name: "a", signal, rules: [/x/], wallet: new Wallet(), other: new Wallet() };
     const json = encodeValue(value);
-    const warnings = warn.mock.calls.map(([text]) => String(text));
-    warn.mockRestore();
-    expect(warnings.filter((text) => text.includes("Wallet"))).toEqual([
-      expect.stringContaining('The field "wallet" is serialized as empty'),
-    ]);
     const arrived = decodeValue(json, (file) => file) as typeof value;
     expect(arrived).toEqual(JSON.parse(JSON.stringify(value)));
     expect(toPlain(json)).toBe(JSON.stringify(value));

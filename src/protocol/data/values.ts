@@ -10,6 +10,8 @@
 //     {"$skein":"Object","of":[[key,value]]} an object that has a key `$skein` itself
 //     {"$skein":0}                           the output of another job, in a reference line only
 //
+// A Date has no tag, but a spelling of its own (spellings.ts).
+//
 // Tags stand where their values stand, so a result can be inserted into an input without parsing it (K2).
 // An "Object" lists pairs, so that the encoder never writes a user's key `$skein` as a key. Code that finds
 // files and references therefore needs no context, and neither do workers that know no tags.
@@ -20,6 +22,10 @@
 // a mode is written as a first "encoding", which their JSON.parse replaces with the second:
 //
 //     {"$skein":"File","hash":"…","size":1,"encoding":"mode 755","encoding":"bytes","name":"tool"}
+//
+// The getters that an instance has lost are hidden from other parsers in the same way, under its first key:
+//
+//     {"id":{"$skein":"Unsent","of":["Order","total"]},"id":7}
 
 import { hashPattern, type PayloadHash } from "../ids.ts";
 
@@ -39,6 +45,15 @@ export const usualFileMode = 0o644;
 export const fileMark: unique symbol = Symbol.for("skein.file");
 /** Marks a reference to the output of a job, which has the fields of an `OutputRef`. */
 export const referenceMark: unique symbol = Symbol.for("skein.reference");
+
+/** Marks a decoded object that has lost members. It holds the contents of their Unsent tag. */
+export const unsentMark: unique symbol = Symbol.for("skein.unsent");
+
+/**
+ * Whether this copy of the codec serves code of 0.11.0 or older, for which a date is a string and any input is converted.
+ * Only the slot of an old bundle sets it.
+ */
+export const valueRules = { areOld: false };
 
 export const binaryTypes = /* @__PURE__ */ listBinaryTypes();
 
@@ -91,31 +106,20 @@ export function gettersOf(prototype: object | null): readonly string[] {
   return names;
 }
 
-const checkedClasses = new WeakSet<object>();
+const knownMembers = new WeakMap<object, readonly string[]>();
 
-/** Getters are not called, because they may be slow or have effects. The compiler still takes them for fields. */
-export function warnOfGetters(value: object, written: object): void {
-  const type = value.constructor;
-  if (typeof type !== "function" || checkedClasses.has(type)) return;
-  const fields = Object.keys(written);
-  // An object without fields has its own warning.
-  if (fields.length === 0) return;
-  checkedClasses.add(type);
-  // A `toJSON` omits the getters of its own class on purpose, but cannot know those of a subclass.
-  const omitted = hasToJson(value) ? gettersOf(ownerOfToJson(type.prototype)) : [];
-  // Libraries mark their internals with these prefixes.
-  const lost = gettersOf(type.prototype).filter(
-    (name) => !fields.includes(name) && !omitted.includes(name) && !/^[_$]/.test(name),
+/** The methods and getters of a class and of its superclasses. Libraries mark their internals with `_` or `$`. */
+export function publicMembersOf(prototype: object | null): readonly string[] {
+  const above = prototype && Reflect.getPrototypeOf(prototype);
+  if (!prototype || !above) return [];
+  const known = knownMembers.get(prototype);
+  if (known) return known;
+  const own = Object.getOwnPropertyNames(prototype).filter(
+    (name) => name !== "constructor" && !/^[_$]/.test(name),
   );
-  if (lost.length === 0) return;
-  const text = `An instance of ${type.name} is serialized without its getters (${lost.join(", ")}). Copy those that you need into a plain object.`;
-  warnOnce("SKEIN_UNSENT", text, () => text);
-}
-
-/** The prototype that defines `toJSON`, or the given one if `toJSON` is a field of the instance. */
-function ownerOfToJson(prototype: object): object {
-  const isInherited = hasToJson(prototype) && !Object.hasOwn(prototype, "toJSON");
-  return isInherited ? ownerOfToJson(Object.getPrototypeOf(prototype)) : prototype;
+  const names = [...own, ...publicMembersOf(above)];
+  knownMembers.set(prototype, names);
+  return names;
 }
 
 /** Whether the value is a stored file or a reference. */
@@ -162,18 +166,11 @@ export class BadValue extends Error {
   }
 }
 
+/** Says that only a task's schema could tell whether this value may arrive in another form. */
+export class ChangedValue extends BadValue {}
+
 // This layer is compiled without the types of any runtime.
 declare const console: { warn(text: string): void };
-const warnedSubjects = new Set<string>();
-/** A program may generate classes without end. */
-const warningsMax = 100;
-
-/** Reports that a value does not arrive as it was. In a slot, the warning goes to the attempt's log. */
-export function warnOnce(code: string, subject: string, text: () => string): void {
-  if (warnedSubjects.has(subject) || warnedSubjects.size >= warningsMax) return;
-  warnedSubjects.add(subject);
-  emitWarning(code, text());
-}
 
 export function emitWarning(code: string, text: string): void {
   try {

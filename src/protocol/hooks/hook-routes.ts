@@ -63,6 +63,8 @@ const workSchema = lazyObject(() => ({
   events: z.array(z.unknown() as z.ZodType<HookEvent>),
   /** For a task: the stored payload that is the input of the job in the event. */
   storedInput: z.string().optional(),
+  /** For a task: the text of that input, if the event shows a date in it as a string. */
+  inputJson: z.string().optional(),
   /** For a webhook. `url` is null if the hook has been removed, or no longer is a webhook. */
   webhook: z
     .object({

@@ -15,6 +15,8 @@ export interface ManifestTask extends Pick<JobSpec, PolicyField> {
   readonly name: string;
   /** The fields that the definition explicitly sets to their defaults. A child does not inherit these from its parent. */
   readonly statedDefaults?: readonly ("queue" | "priority")[] | undefined;
+  /** The task has an input schema, so a caller may convert its input (Y6). */
+  readonly hasSchema?: true | undefined;
 }
 
 /** What a caller has set for a named job. The rest comes from the task's definition, field by field. */

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
-import { callerPath, jobRef, labels, name } from "../fields.ts";
+import { callerPath, jobRef, labels, name, taggedField } from "../fields.ts";
 import { jobSpecSchema, keySourceSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates } from "../model.ts";
@@ -78,6 +78,11 @@ export const enqueuedJobSchema = z
       description:
         "Set by workers, and never used for other work. A job with the same task, id and seed has the same step keys.",
     }),
+    tagged: taggedField,
+    converted: z.string().optional().meta({
+      description:
+        "Set by the SDK if it has converted the input, and says where. The job is refused unless its task has an input schema.",
+    }),
     task: name,
   });
 
@@ -124,11 +129,16 @@ const resultQuery = z.object({
     description:
       "Returns a Map or Set as an array, and a bigint or bytes as a string, without type tags.",
   }),
+  encoded: z.literal("true").optional().meta({
+    description:
+      "Returns a result that has tags or dates as JSON text in `encoded`, in place of `result`.",
+  }),
 });
 const resultSchema = z.object({
   jobId: z.string(),
   state: z.enum(jobStates),
   result: z.unknown().optional(),
+  encoded: z.string().optional(),
   error: z.unknown().optional(),
   parked: z.object({ job: z.string(), message: z.string(), hint: z.string() }).optional().meta({
     description:

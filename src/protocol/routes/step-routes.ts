@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
-import { jobRef, milliseconds } from "../fields.ts";
+import { jobRef, milliseconds, taggedField } from "../fields.ts";
 import { limits } from "../limits.ts";
 import { eventOutcomes, stepTypes, valueAskTypes } from "../model/steps.ts";
 import type { Route } from "../route.ts";
@@ -87,6 +87,7 @@ const event = {
     description:
       "If the job has this event with another value, the outcome is `duplicate` instead of the error `conflict`.",
   }),
+  tagged: taggedField,
 };
 const sentSchema = z.object({ outcome: z.enum(eventOutcomes) });
 

@@ -2,9 +2,8 @@
 
 import type { TransportResponse } from "../../client/index.ts";
 import { abortReason, onAbort } from "../../client/wait.ts";
-import { asError } from "../../lib/as-error.ts";
 import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
-import { encodeValue } from "../../protocol/data/encode.ts";
+import { inputRuleOf, sentJson } from "../../protocol/data/sent-value.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
@@ -36,7 +35,10 @@ export async function callFunction(gateways: GatewayCalls, call: FunctionCall): 
   const { task, input, options, makeFile } = call;
   const name = nameOf(task);
   const isRepeatable = typeof task !== "string" && (task.policy.retry?.attempts ?? 1) > 1;
-  const json = await callWithJson(gateways, { name, isRepeatable }, jsonOf(input), options);
+  const rule = inputRuleOf(typeof task === "string" ? {} : task);
+  // JSON has no undefined, so a function without an input gets null, as in a job.
+  const body = sentJson(input ?? null, "The input", { input: rule });
+  const json = await callWithJson(gateways, { name, isRepeatable }, body, options);
   return json === "" ? undefined : decodeValue(json, makeFile);
 }
 
@@ -82,19 +84,6 @@ function nameOf(task: FunctionCall["task"]): string {
       hint: "Use skein.run() for a command that exits, and skein.fetch() for one that serves HTTP.",
     },
   );
-}
-
-function jsonOf(input: unknown): string {
-  try {
-    // JSON has no undefined, so a function without an input gets null, as in a job.
-    return encodeValue(input ?? null);
-  } catch (cause) {
-    const [why] = asError(cause).message.split("\n");
-    throw new SkeinError("bad_input", `The input cannot be serialized: ${why}.`, {
-      cause,
-      hint: "An input can contain JSON values, Maps, Sets, bigints, typed arrays and errors.",
-    });
-  }
 }
 
 export interface CallLimit {

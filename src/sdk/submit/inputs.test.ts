@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, it } from "vitest";
 import { z } from "zod";
 import { StoredFile, type FileAccess } from "../../files/stored-file.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
@@ -65,21 +65,17 @@ it("a user's own key differs from a reference, and the next input has no referen
   );
 });
 
-it("warns once about a function in an input, but not about what toJSON() converts", async () => {
-  const warnings: unknown[] = [];
-  const spy = vi
-    .spyOn(process, "emitWarning")
-    .mockImplementation((text) => void warnings.push(text));
-  onTestFinished(() => spy.mockRestore());
-  const lossy = { id: 1, done() {} };
-  const converted = { at: [new Date(0)], url: new URL("https://shop.example/") };
-  const kept = { ids: new Set([1n]), row: { toJSON: () => ({ id: 1 }) }, bytes: Buffer.from("a") };
+it("a date is a string while a master of 0.11.0 may have to find the child by its input", async () => {
+  const [part] = await partsOf([[new Date(0)]], { sendsDatesAsText: true });
+  expect(part?.body.toString()).toBe('["1970-01-01T00:00:00.000Z"]\n');
+});
 
-  await partsOf([lossy], { kind: "command" });
-  await partsOf([converted, kept]);
-  expect(warnings).toEqual([]);
-
-  const [part] = await partsOf([lossy, lossy]);
-  expect(part?.body.toString()).toBe('{"id":1}\n{"id":1}\n');
-  expect(warnings).toEqual(["An input contains a function, which is lost. Send plain data."]);
+it("an input is converted only for a command or a schema", async () => {
+  const input = { url: new URL("https://shop.example/") };
+  const linesOf = async (...given: Parameters<typeof partsOf>) =>
+    (await partsOf(...given))[0]?.body.toString();
+  const line = '{"url":"https://shop.example/"}\n';
+  await expect(partsOf([1, input])).rejects.toThrow("Input 1 cannot be serialized: at .url");
+  expect(await linesOf([input], { input: z.object({ url: z.url() }) })).toBe(line);
+  expect(await linesOf([{ ...input, done() {} }], { kind: "command" })).toBe(line);
 });

@@ -1,7 +1,6 @@
 // Validates and serializes inputs, and packs them into parts of NDJSON.
 //
-// - The schema checks the input after a round trip, just as the slot will, so a Date is a string by
-//   then. An input with references is checked only in the slot, where their values are known.
+// - The schema checks the input after a round trip, just as the slot will. An input with references is checked only in the slot, where their values are known.
 // - A line above `inlineBytesMax` becomes a stored payload and is replaced by a reference line.
 // - A part never exceeds `partBytesMax`.
 
@@ -9,6 +8,8 @@ import { createHash } from "node:crypto";
 import { dateAdvice, validateJson } from "../../lib/validate-json.ts";
 import { decodeValue, toPlain, type MakeFile } from "../../protocol/data/decode.ts";
 import { encodeValue, type EncodeOptions } from "../../protocol/data/encode.ts";
+import { inputRuleOf, unsendable } from "../../protocol/data/sent-value.ts";
+import { withDatesAsText } from "../../protocol/data/spellings.ts";
 import { storedLine } from "../values/stored-line.ts";
 import { fileTag, isTooLong, mayHaveTags, referenceMark } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -19,6 +20,7 @@ import { mayBePartial } from "../refs.ts";
 import type { Task } from "../task.ts";
 import { issuePointer } from "../standard-schema.ts";
 import type { SchemaIssue, SchemaResult, StandardSchemaV1 } from "../standard-schema.ts";
+import type { Parent } from "./parent.ts";
 import { warnOnce } from "../warn-once.ts";
 import { type Ambiguity, ambiguousPlaceholders } from "./ambiguous-placeholders.ts";
 
@@ -54,6 +56,7 @@ const payloadsPerPartMax = 100;
 export class PartBuilder {
   readonly #schema: StandardSchemaV1 | undefined;
   readonly #isCommand: boolean;
+  readonly #sendsDatesAsText: boolean;
   readonly #ambiguities: readonly Ambiguity[];
   /** The jobs whose outputs the inputs reference. */
   readonly jobs = new Set<string>();
@@ -78,7 +81,7 @@ export class PartBuilder {
 
   /** `makeFile` makes the files that the schema sees. */
   constructor(
-    { input, kind, command }: Pick<Task<never, unknown>, "input" | "kind" | "command">,
+    { input, kind, command, sendsDatesAsText }: InputRules & Pick<Parent, "sendsDatesAsText">,
     makeFile: MakeFile,
     wholeId: WholeId = async (job) => job,
     checkOutputs: CheckOutputs = async () => {},
@@ -87,10 +90,12 @@ export class PartBuilder {
     this.#makeFile = makeFile;
     this.#wholeId = wholeId;
     this.#schema = input;
+    this.#sendsDatesAsText = sendsDatesAsText === true;
     this.#isCommand = kind === "command";
     this.#ambiguities = command?.fill ? ambiguousPlaceholders(command.argv) : [];
     this.#encoding = {
-      warnsOfFunctions: !this.#isCommand,
+      // A command reads plain JSON, so its input is converted like a result.
+      input: this.#isCommand ? undefined : inputRuleOf({ input }),
       onReference: (job, task, reference) => {
         if (mayBePartial(reference)) this.#unchecked.push(job);
         return this.#refs.push(task === undefined ? { job } : { job, task }) - 1;
@@ -156,7 +161,8 @@ export class PartBuilder {
     if (this.#refs.length > 0) this.#refs = [];
     if (this.#ambiguities.length > 0) this.#warnOfAmbiguities(input);
     try {
-      return encodeValue(input, this.#encoding);
+      const json = encodeValue(input, this.#encoding);
+      return this.#sendsDatesAsText ? withDatesAsText(json) : json;
     } catch (error) {
       throw unwritable(error, index);
     }
@@ -238,11 +244,7 @@ export class PartBuilder {
 
 function unwritable(cause: unknown, index: number): SkeinError {
   if (isTooLong(cause)) return tooLarge(index, `more than ${limits.payloadBytesMax}`);
-  const why = cause instanceof Error ? (cause.message.split("\n")[0] ?? "") : String(cause);
-  return new SkeinError("bad_input", `Input ${index} cannot be serialized: ${why}.`, {
-    cause,
-    hint: "An input can contain JSON values, Maps, Sets, bigints, typed arrays, errors and stored files.",
-  });
+  return unsendable(`Input ${index}`, cause);
 }
 
 /** A command reads plain JSON. Only files and escapes are left for its worker to convert. */

@@ -15,6 +15,8 @@ export interface Parent {
   /** Replaces the connections that the attempts of this process share. */
   readonly transport?: Transport | undefined;
   readonly traceparent: string | undefined;
+  /** Set while a master of 0.11.0 may lead. That finds a child by the bytes of its input, which a date's spelling would change. */
+  readonly sendsDatesAsText?: boolean | undefined;
   /** Aborted, with `attempt_over`, when the attempt ends or is aborted. */
   readonly over: AbortSignal;
   /** Aborted when the task has returned, and only its unanswered submits delay its success. */

@@ -2,6 +2,7 @@
 
 import { expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
+import { createProducer } from "../../producer/index.ts";
 import { defineTask } from "../index.ts";
 import type { CommandResult, Json, Ref, Sendable, Skein, StoredFile, Task } from "../index.ts";
 
@@ -41,7 +42,8 @@ async function valuesThatSurvive(skein: Skein, rich: Rich, count: Ref<bigint>) {
   // @ts-expect-error another typed array
   await skein.run(same, { ...rich, samples: new Float64Array() });
 
-  expectTypeOf<Json<Map<string, Set<Date>>>>().toEqualTypeOf<Map<string, Set<string>>>();
+  expectTypeOf<Json<Map<string, Set<Date>>>>().toEqualTypeOf<Map<string, Set<Date>>>();
+  expectTypeOf<Json<{ link: URL }>>().toEqualTypeOf<{ link: string }>();
   expectTypeOf<Json<TypeError>>().toExtend<Error>();
   expectTypeOf<Json<Point>>().toEqualTypeOf<{ x: number; norm: undefined }>();
   expectTypeOf<Json<{ page: Promise<string> }>["page"]>().toBeNever();
@@ -50,25 +52,31 @@ async function valuesThatSurvive(skein: Skein, rich: Rich, count: Ref<bigint>) {
 async function valuesThatDoNot(skein: Skein, point: Point) {
   interface Input {
     at?: Date;
-    days?: Map<string, Date[]>;
+    links?: Map<string, URL[]>;
     pair?: [number, RegExp];
     point?: Point;
     done?: () => void;
-    either?: Date | string;
+    either?: URL | string;
   }
   const task = defineTask({ name: "t", run: (input: Input, ctx) => [input.at, ctx.task] });
-  await skein.run(task, { at: new Date(), point, done: () => {} });
-  await skein.run(task, { either: new Date() } satisfies Sendable<Input>);
+  const url = new URL("https://shop.example/");
+  await skein.run(task, { at: new Date(), either: url.href } satisfies Sendable<Input>);
   // @ts-expect-error the task would get text
-  await skein.run(task, { at: new Date() } satisfies Sendable<Input>);
+  await skein.run(task, { either: url });
   // @ts-expect-error the task would get text
-  await skein.run(task, { days: new Map([["a", [new Date()]]]) } satisfies Sendable<Input>);
+  await skein.run(task, { links: new Map([["a", [url]]]) });
   // @ts-expect-error a RegExp would be empty
-  await skein.run(task, { pair: [1, /a/] } satisfies Sendable<Input>);
+  await skein.run(task, { pair: [1, /a/] });
   // @ts-expect-error the method would be missing
-  await skein.map(task, [{ point } satisfies Sendable<Input>]);
+  await skein.map(task, [{ point }]);
   // @ts-expect-error the function would be missing
-  await skein.submit(task, { done: () => {} } satisfies Sendable<Input>);
+  await skein.submit(task, { done: () => {} });
+  // @ts-expect-error the task would get text
+  await createProducer<{ task: typeof task }>().enqueue("t", { either: url });
+  // @ts-expect-error the child would get text
+  defineTask({ name: "p", run: (_: null, ctx) => ctx.invoke("t", task, { either: url }) });
+  const restoring = z.preprocess((given: URL) => String(given), z.url());
+  await skein.run(defineTask({ name: "t", input: restoring, run: (href) => href }), url);
 
   await skein.run(defineTask({ name: "t", run: ({ x }: { x: number }) => x }), point);
   const coerced = defineTask({ name: "t", input: z.coerce.date(), run: (at) => at.getTime() });
@@ -108,6 +116,6 @@ async function programsOfTheFirstVersion<Item>(skein: Skein, item: Item) {
   await skein.run(defineTask({ name: "t", run: (_input: Sum) => 1 }), ["+", 1, ["+", 2, 3]]);
 }
 
-it("the compiler accepts what a task declares, and Sendable only what survives the way", () => {
+it("the compiler accepts only an input that survives the way", () => {
   expect([valuesThatSurvive, valuesThatDoNot, programsOfTheFirstVersion]).toHaveLength(3);
 });

@@ -39,6 +39,7 @@ import { WorkerAttempts } from "./attempts.ts";
 import type { DevicePool } from "./devices.ts";
 import { WorkerDrain } from "./worker-drain.ts";
 import { ProgressHints } from "./progress.ts";
+import { registeredApp } from "../../protocol/apps/task-schemas.ts";
 
 export interface AgentPorts {
   readonly clock: Clock;
@@ -265,7 +266,7 @@ export class Agent {
       reportsActivity: true,
       ...(this.#processesMax && { processesMax: this.#processesMax }),
       ...(data && { data }),
-      ...(this.#ports.app && { manifest: this.#ports.app.manifest }),
+      ...(this.#ports.app && registeredApp(this.#ports.app.manifest)),
       ...(this.#leaving.own ? { leaving: this.#leaving.own } : {}),
     };
   }

@@ -100,8 +100,12 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   const perSlot = takesDefault ? appPerSlot : own;
   const needs = perSlot === undefined ? fields.needs : sharedNeeds(shared);
   const statedDefaults = statedDefaultsOf(policy);
-  const undo = task.hasUndo || undefined;
-  return { ...fields, needs, ...defined({ scratch, gang, perSlot, statedDefaults, undo }) };
+  const [undo, hasSchema] = [task.hasUndo || undefined, task.hasSchema || undefined];
+  return {
+    ...fields,
+    needs,
+    ...defined({ scratch, gang, perSlot, statedDefaults, undo, hasSchema }),
+  };
 }
 
 function canShare(task: Parameters<typeof sharedNeeds>[0]): boolean {

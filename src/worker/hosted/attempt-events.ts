@@ -12,6 +12,8 @@ import type { Listeners } from "./listeners.ts";
 import type { RunnerWatcher } from "./hosted-runner.ts";
 import type { FinalOutcome } from "./thread-wire.ts";
 import type { JobEvent } from "./types.ts";
+import { asInput } from "../../protocol/data/codec.ts";
+import { decodeValue } from "../../protocol/data/decode.ts";
 
 interface Ended {
   readonly event: JobEvent;
@@ -112,7 +114,7 @@ export class AttemptEvents implements RunnerWatcher {
 
   #eventOf(attempt: RunnerAttempt): JobEvent {
     const { job, name, callerId, queue = "" } = attempt.job;
-    const { input } = this.#running.get(attempt) ?? { input: plainInput(attempt.input) };
+    const { input } = this.#running.get(attempt) ?? { input: unvalidatedInput(attempt.input) };
     return { id: callerId || job, jobId: job, task: name, queue, attempt: attempt.attempt, input };
   }
 }
@@ -127,9 +129,9 @@ function keyOf(job: string, task: number, attempt: number): string {
 }
 
 /** The input of an attempt whose function was not called, perhaps because of that input. */
-function plainInput(json: string): unknown {
+function unvalidatedInput(json: string): unknown {
   try {
-    return JSON.parse(json);
+    return decodeValue(json, undefined, asInput);
   } catch {
     return json;
   }

@@ -38,7 +38,12 @@ function describeWith(task: AnyTask, check: typeof checkHostable): ManifestTask 
   checkName("task", name);
   if (spec.queue !== undefined) checkName("queue", spec.queue);
   const statedDefaults = statedDefaultsOf(policy);
-  const described = { name, ...spec, ...defined({ needs: needsOf(spec), statedDefaults, undo }) };
+  const hasSchema = task.input ? true : undefined;
+  const described = {
+    name,
+    ...spec,
+    ...defined({ needs: needsOf(spec), statedDefaults, undo, hasSchema }),
+  };
   // The leader parses the manifest with its schema, which fills in the missing fields.
   // The copy can be posted to the thread even if a setting is a proxy, or is changed later.
   return JSON.parse(JSON.stringify(described)) as ManifestTask;

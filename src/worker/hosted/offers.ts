@@ -12,6 +12,7 @@ import { unprefixedKeysFault } from "../apps/unprefixed-keys.ts";
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import { checkName, describeTask } from "./describe-task.ts";
 import type { Offer } from "./thread-wire.ts";
+import { withoutSchemas } from "../../protocol/apps/task-schemas.ts";
 
 type Change =
   | { readonly kind: "handler"; readonly task: TaskDefinition; readonly described: ManifestTask }
@@ -188,7 +189,11 @@ export class Offers {
     const limitsOf = (kind: "queue" | "task") =>
       Object.fromEntries(all.flatMap((one) => (one.kind === kind ? [[one.name, one.limit]] : [])));
     return {
-      manifest: { app: this.#app, version: this.#version ?? defaultVersion(tasks), tasks },
+      manifest: {
+        app: this.#app,
+        version: this.#version ?? defaultVersion(withoutSchemas(tasks)),
+        tasks,
+      },
       places: { queues: limitsOf("queue"), tasks: limitsOf("task") },
     };
   }

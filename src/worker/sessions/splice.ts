@@ -1,6 +1,8 @@
 // Puts the results of other jobs into an input that refers to them (protocol/lines.ts). They have come with the
 // order, or were fetched (payloads/inputs.ts). Results are spliced in as bytes, and only the slot parses them.
 
+import { JsonText } from "../../protocol/data/exact-json.ts";
+import { mustKeepSpelling, parseSpelled } from "../../protocol/data/spellings.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { ReferenceLine } from "../../protocol/lines.ts";
@@ -50,6 +52,8 @@ export function spliced(
   const write = (item: unknown): void => {
     if (typeof item !== "object" || item === null) {
       text += JSON.stringify(item) ?? "null";
+    } else if (item instanceof JsonText) {
+      text += item.text;
     } else if (Array.isArray(item)) {
       text += "[";
       item.forEach((element, i) => {
@@ -88,7 +92,8 @@ export function joined(values: readonly Uint8Array[]): Uint8Array {
 
 export function referenceIn(line: Uint8Array): ReferenceLine {
   try {
-    return JSON.parse(utf8.decode(line.subarray(1))) as ReferenceLine;
+    const json = utf8.decode(line.subarray(1));
+    return (mustKeepSpelling(json) ? parseSpelled(json) : JSON.parse(json)) as ReferenceLine;
   } catch (error) {
     throw new TypeError("a reference is not JSON", { cause: error });
   }

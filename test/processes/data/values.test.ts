@@ -46,6 +46,14 @@ describe.each(["new", "old"])("on the %s worker", (age) => {
     expect(await skein.run(look, value, on(age))).toStrictEqual({ value, saw });
   });
 
+  test("dates keep their type, also in a result that the next task gets, and are strings for a command", async () => {
+    const value = [new Date(0), new Date(0).toJSON(), 2 ** 60];
+    const first = await skein.submit(look, value, on(age));
+    expect(await skein.run(look, first.output, on(age))).toMatchObject({ value: { value } });
+    const { stdout } = await skein.run(cat, value, on(age));
+    expect(stdout).toBe(`${JSON.stringify(value)}\n`);
+  });
+
   test("a large result reaches the program and the next task", async () => {
     const job = await skein.map(samples, [30_000], on(age));
     const [result] = await job.results();
@@ -86,6 +94,14 @@ describe.each(["new", "old"])("on the %s worker", (age) => {
     const { stdout } = await skein.run(cat, [new Map([[1n, Buffer.from("a")]])], on(age));
     expect(stdout).toBe('[[["1","YQ=="]]]\n');
   });
+});
+
+test("a date beside a reference keeps its type, and one in a result reaches a command as a string", async () => {
+  const at = new Date(0);
+  const { output } = await skein.submit(look, at);
+  const { value } = await skein.run(look, [at, output], on("new"));
+  expect(value).toMatchObject([at, { value: at }]);
+  expect((await skein.run(cat, output, on("new"))).stdout).toContain(JSON.stringify(at));
 });
 
 test("a command reads the results of other jobs, and a user's own key, as plain JSON", async () => {

@@ -3,7 +3,7 @@
 import { useMemo, useState } from "react";
 import type { Client, JobView } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
-import { parseExact, stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
+import { JsonText, stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
 import { fromProblem, type Problem } from "../../../../src/protocol/errors.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
@@ -67,7 +67,7 @@ function SameInputForm({ job }: { readonly job: JobView }) {
   const { data, error } = useTask(job.id, 0);
   if (error && !data) return <Trouble error={error} what="The job’s input" />;
   if (!data) return <Loading what="the job’s input" />;
-  const copy = { input: copiedInput(data.input), options: copiedOptions(job) };
+  const copy = { input: copiedInput(data.input, data.inputJson), options: copiedOptions(job) };
   return <EnqueueForm tasks={[job.task]} copy={copy} />;
 }
 
@@ -198,7 +198,7 @@ async function enqueue(wanted: Wanted, options: CopiedOptions | undefined): Prom
 async function jobFor(wanted: Wanted, options: CopiedOptions | undefined): Promise<EnqueuedView> {
   const { task, id, isOwnId, json } = wanted;
   // The outcome shows the input that an existing job keeps, which says more than a conflict.
-  const member = { task, id, input: parseExact(json), ...options, keepFirst: true };
+  const member = { task, id, input: new JsonText(json), ...options, keepFirst: true };
   // The client's own method would round a long integer. The response is trusted, as it is there.
   const { items } = (await client.request({
     method: "POST",

@@ -38,12 +38,13 @@ export type CopiedInput =
   /** `why` continues the words "because it". */
   | { readonly kind: "omitted"; readonly why: string };
 
-export function copiedInput(input: unknown): CopiedInput {
+/** The master adds `inputJson` if the view has turned a date into a string. */
+export function copiedInput(input: unknown, inputJson?: string): CopiedInput {
   if (input === undefined) return omitted("is no longer available");
   const json = JSON.stringify(input);
   if (json.startsWith(hookInputStart)) return omitted("refers to the event of a hook");
   if (isStoredApart(input)) return omitted("is stored separately");
-  const text = textOfView(input);
+  const text = inputJson ?? textOfView(input);
   if (mayHaveTags(text))
     return omitted("contains a value that JSON lacks, such as a Map or a file");
   // A view shows such a number as a string, so the page cannot tell which of the two the job has.

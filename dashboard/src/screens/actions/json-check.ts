@@ -2,7 +2,8 @@
 // name no place. It would also round numbers and drop repeated keys in silence.
 
 import { isRounded, isWhole } from "../../../../src/protocol/data/exact-json.ts";
-import { parseExact, stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
+import { stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
+import { parseSpelled } from "../../../../src/protocol/data/spellings.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { count, sizeText } from "../../../../src/protocol/text.ts";
 
@@ -24,7 +25,7 @@ export function checkJson(typed: string, bytesMax: number): CheckedJson {
     if (!(error instanceof SyntaxError)) throw error;
     return { kind: "invalid", problem: `${placeOf(scan)}: ${error.message}`, at: scan.at };
   }
-  const json = stringifyExact(parseExact(text));
+  const json = stringifyExact(parseSpelled(text));
   const bytes = new TextEncoder().encode(json).length;
   if (bytes > bytesMax) {
     const problem = `The value has ${count(bytes)} bytes, which exceeds the limit of ${sizeText(bytesMax)}. Send an id instead, and load the data in the task.`;
@@ -59,9 +60,10 @@ function scanValue(scan: Scan, depth: number): void {
 }
 
 function checkNumber(scan: Scan, digits: string): void {
-  if (!isRounded(digits)) return;
-  if (isWhole(digits)) scan.bigInteger ??= digits;
-  else throw new SyntaxError(`${cut(digits)} would be rounded. Put it in double quotes.`);
+  if (isWhole(digits))
+    scan.bigInteger ??= Number.isSafeInteger(Number(digits)) ? undefined : digits;
+  else if (isRounded(digits))
+    throw new SyntaxError(`${cut(digits)} would be rounded. Put it in double quotes.`);
 }
 
 function scanMembers(scan: Scan, depth: number): void {

@@ -28,6 +28,7 @@ import {
   type Seen,
   type TroubleSeen,
 } from "../records/hook-input.ts";
+import { hasSpellings } from "../../../protocol/data/spellings.ts";
 
 type EndedJob = JobHookEvent["job"];
 
@@ -69,9 +70,13 @@ async function workOfTask(archive: Archive, hook: string, occurrence: Seen): Pro
   if ("trouble" in occurrence) return { events: [troubleEvent(hook, occurrence)] };
   const found = await findEnded(archive, occurrence);
   const lines = found && (await archive.inputs(found.number, found.task, 1));
-  const { storedInput, ...input } = inputIn(lines?.count ? lines.bytes : undefined);
+  const { storedInput, inputJson, ...input } = inputIn(lines?.count ? lines.bytes : undefined);
   const event = jobEvent(hook, occurrence, { ...found?.facts, ...input });
-  return { events: [event], ...(storedInput !== undefined && { storedInput }) };
+  return {
+    events: [event],
+    ...(storedInput !== undefined && { storedInput }),
+    ...(inputJson && { inputJson }),
+  };
 }
 
 /** What leaves the cluster has no input, no labels and no stack. */
@@ -107,10 +112,13 @@ const storedLine = z.object({ stored: z.object({ hash, size: z.number() }) });
 
 function inputIn(
   line: Uint8Array | undefined,
-): Pick<EndedJob, "input" | "omitted"> & { storedInput?: string } {
+): Pick<EndedJob, "input" | "omitted"> & { storedInput?: string; inputJson?: string } {
   if (!line) return { omitted: "gone" };
   try {
-    if (!isReferenceLine(line)) return { input: parseForView(Buffer.from(line).toString()) };
+    if (!isReferenceLine(line)) {
+      const json = Buffer.from(line).toString();
+      return { input: parseForView(json), ...(hasSpellings(json) && { inputJson: json }) };
+    }
     const { stored } = storedLine.parse(parseJson(line.subarray(1)));
     const isTooLarge = stored.size > limits.hookInputBytesMax;
     return isTooLarge ? { omitted: "too_large" } : { storedInput: stored.hash };

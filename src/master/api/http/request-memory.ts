@@ -6,7 +6,7 @@
 // - Small requests are not counted, so large ones cannot block steps and ordinary enqueues. The limit on connections
 //   bounds them.
 
-import { mayRound } from "../../../protocol/data/exact-json.ts";
+import { mustKeepSpelling } from "../../../protocol/data/spellings.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { sizeText } from "../../../protocol/text.ts";
@@ -46,7 +46,7 @@ export class MemoryClaim {
   }
 
   /** Call this before the JSON is parsed. @throws SkeinError `too_large`, `overloaded` */
-  holdJson(json: string, isParsedTwice = mayRound): void {
+  holdJson(json: string, isParsedTwice = mustKeepSpelling): void {
     if (json.length * parseCostPerCharMax <= uncountedBytesMax) return;
     const bytes = checkParseCost(this.#all.budget, json, isParsedTwice);
     if (bytes <= uncountedBytesMax) return;
@@ -87,7 +87,7 @@ export function fitsHeap({ parsedBytesMax }: Budget, json: string): boolean {
 export function checkParseCost(
   { parsedBytesMax }: Budget,
   json: string,
-  isParsedTwice = mayRound,
+  isParsedTwice = mustKeepSpelling,
 ): number {
   const bytes = heapFor(json, isParsedTwice);
   if (bytes <= parsedBytesMax) return bytes;
@@ -96,7 +96,7 @@ export function checkParseCost(
   throw new SkeinError("too_large", message, { hint, final: true });
 }
 
-/** JSON with long numbers is parsed a second time, to keep their digits. */
+/** JSON with long numbers or dates is parsed a second time, to keep their spelling. */
 function heapFor(json: string, isParsedTwice: (json: string) => boolean): number {
   return parseCost(json) * (isParsedTwice(json) ? 2 : 1);
 }

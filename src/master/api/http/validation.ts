@@ -2,7 +2,9 @@
 
 import { z } from "zod";
 import { asError } from "../../../lib/as-error.ts";
-import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { hasTagKey } from "../../../protocol/data/sent-value.ts";
+import { mustKeepSpelling, parseSpelled } from "../../../protocol/data/spellings.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { MemoryClaim } from "./request-memory.ts";
@@ -178,16 +180,26 @@ export function isDeeper(value: unknown, levels: number): boolean {
   return false;
 }
 
-/** The JSON of a field of a checked body, whose parsed `value` may have lost digits of its numbers. */
+/** The JSON of a field of a checked body, whose parsed `value` may have lost digits or dates. */
 export function exactField(bytes: Uint8Array, name: string, value: unknown): string {
   const text = utf8.decode(bytes);
-  const body = mayRound(text) ? parseExact(text) : undefined;
+  const body = mustKeepSpelling(text) ? parseSpelled(text) : undefined;
   return isObject(body) && name in body ? stringifyExact(body[name]) : JSON.stringify(value);
 }
 
-/** For plain JSON from a caller. A slot would take a tag for a file or a date. @throws SkeinError `invalid` */
-export function refuseTags(json: string, what: string): void {
-  if (!/[{,]"\$skein":/.test(json)) return;
-  const message = `${what} contains the reserved key "$skein".`;
-  throw new SkeinError("invalid", message, { hint: "Rename it." });
+/**
+ * A slot would take a caller's own key for a tag. Even with `isTagged`, a value may not have a file or a reference,
+ * because nothing would check or keep those.
+ *
+ * @throws SkeinError `invalid`
+ */
+export function refuseTags(json: string, what: string, isTagged = false): void {
+  if (!hasTagKey(json)) return;
+  if (!isTagged) {
+    const message = `${what} contains the reserved key "$skein".`;
+    throw new SkeinError("invalid", message, { hint: "Rename it." });
+  }
+  if (!/[{,]"\$skein":(?:"File"|[^"])/.test(json)) return;
+  const message = `${what} contains a stored file or a reference.`;
+  throw new SkeinError("invalid", message, { hint: "Keep the file, and send its name." });
 }

@@ -6,6 +6,7 @@ import type { State } from "../../../core/state.ts";
 import { environmentHash, isHiddenLabel, type JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import type { SubmitBody } from "./submit-body.ts";
+import { identifyingBytes } from "./identifying-bytes.ts";
 
 /** A submit by name has only what its caller gave, so a deploy that changes the task's definition changes no child. */
 type Given = GivenOptions & Pick<JobSpec, "task" | "code">;
@@ -87,7 +88,10 @@ export function workOf(state: State, { head, lines }: SubmitBody): string {
     const isUnset = !value || (Array.isArray(value) && value.length === 0);
     return isUnset ? [] : [[name, value]];
   });
-  const text = Buffer.concat([Buffer.from(`${JSON.stringify([fields, key, open])}\n`), lines]);
+  const text = Buffer.concat([
+    Buffer.from(`${JSON.stringify([fields, key, open])}\n`),
+    identifyingBytes(lines),
+  ]);
   return hash("sha256", withFirstRuns(state, own.after, text)).slice(0, workChars);
 }
 

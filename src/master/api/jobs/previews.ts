@@ -3,6 +3,7 @@
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import { shownInput, toPlain } from "../../../protocol/data/decode.ts";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
+import { withoutSpellings } from "../../../protocol/data/spellings.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
@@ -42,7 +43,9 @@ export function previewOf(line: Uint8Array): string | undefined {
   if (isReferenceLine(line)) return undefined;
   // A character has at most four bytes. A truncated character is dropped.
   const start = Buffer.from(line.subarray(0, 4 * previewCharsMax)).toString("utf8");
-  const text = mayHaveTags(start) ? shownInput(Buffer.from(line).toString()) : start;
+  const text = mayHaveTags(start)
+    ? shownInput(Buffer.from(line).toString())
+    : withoutSpellings(start);
   return text === "null" ? undefined : text.slice(0, previewCharsMax).replace(/\uFFFD$/, "");
 }
 

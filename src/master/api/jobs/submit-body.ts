@@ -3,7 +3,8 @@
 
 import { z } from "zod";
 import type { Parent } from "../../../core/flows/flow.ts";
-import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { mustKeepSpelling, parseSpelled } from "../../../protocol/data/spellings.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import {
   jobSpecSchema,
@@ -130,13 +131,13 @@ function fromJson(bytes: Uint8Array, claim: MemoryClaim | undefined) {
   return { head: rest, lines: Buffer.from(inputLines(inputs, bytes)) };
 }
 
-/** Writes the `inputs` of a body as lines. They are read again from its bytes if parsing may have rounded them. */
+/** Writes the `inputs` of a body as lines. They are read again from its bytes if parsing may have changed them. */
 export function inputLines(inputs: readonly unknown[], body: Uint8Array): string {
   const text = new TextDecoder().decode(body);
-  if (inputs.length === 0 || !mayRound(text)) {
+  if (inputs.length === 0 || !mustKeepSpelling(text)) {
     return inputs.map((input) => `${JSON.stringify(input)}\n`).join("");
   }
-  const exact = parseExact(text) as { readonly inputs: readonly unknown[] }; // the same body
+  const exact = parseSpelled(text) as { readonly inputs: readonly unknown[] }; // the same body
   return exact.inputs.map((input) => `${stringifyExact(input)}\n`).join("");
 }
 

@@ -44,6 +44,7 @@ import { submitResume, type AcceptedJob } from "./resuming/submit-resume.ts";
 import { workOf } from "./child-identity.ts";
 import { resolveHead } from "./named-head.ts";
 import { requireNewInScope } from "./app-scope.ts";
+import { identifyingBytes } from "./identifying-bytes.ts";
 
 /** A submit that came alone or in a group. */
 export interface Submission extends SubmitBody {
@@ -278,9 +279,9 @@ function parentOf(
 /** What a repeat must have in common with the first submit (K8). It may come from another folder. */
 function contentOf({ head, lines, bytes }: Submission): Uint8Array {
   const { spec, open, payloads, outlive } = head;
-  if (!spec.environment?.layers.some(({ local }) => local)) return bytes;
+  if (!spec.environment?.layers.some(({ local }) => local)) return identifyingBytes(bytes);
   const text = JSON.stringify([withoutLocal(spec), open, payloads, outlive]);
-  return Buffer.concat([Buffer.from(text), lines]);
+  return Buffer.concat([Buffer.from(text), identifyingBytes(lines)]);
 }
 
 const nothingAfter = { after: [], archived: new Map<string, string>() };

@@ -17,7 +17,8 @@ export type Found =
       readonly kind: "value";
       readonly offset: number;
       readonly step: string;
-      readonly value: unknown;
+      /** As the slot wrote it, on one line. */
+      readonly json: string;
     }
   | { readonly kind: "gap"; readonly offset: number; readonly message: string };
 
@@ -178,12 +179,10 @@ export class AttemptValues {
     if (at === text.length - 1)
       return this.#gap(offset, `its log has reached the limit of ${sizeText(limits.logBytesMax)}`);
     try {
-      return {
-        kind: "value",
-        offset,
-        step: text.slice(0, at),
-        value: JSON.parse(text.slice(at + 1)),
-      };
+      const json = text.slice(at + 1);
+      JSON.parse(json);
+      // Valid JSON has line breaks only between its tokens.
+      return { kind: "value", offset, step: text.slice(0, at), json: json.replace(/[\r\n]/g, " ") };
     } catch {
       return this.#gap(offset, "its log has a damaged record");
     }

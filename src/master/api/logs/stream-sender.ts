@@ -9,6 +9,7 @@
 //   for every step that runs: before its first value in an attempt, or else at the attempt's end.
 
 import { onInterval } from "../../../lib/deadline.ts";
+import { withField } from "../../../protocol/data/exact-json.ts";
 import type { StreamItem } from "../../../protocol/data/stream-items.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BodyStream } from "../http/body-stream.ts";
@@ -63,7 +64,9 @@ export class StreamSender implements Disposable {
       if (unfinished.length === 0) this.#at = this.#startOf(from);
       else this.#at = { ...this.#at, offset: Infinity };
     }
-    await this.#write(eventText("end", cursorText(this.#at) + finalSuffix, this.#known?.end));
+    await this.#write(
+      eventText("end", cursorText(this.#at) + finalSuffix, JSON.stringify(this.#known?.end)),
+    );
   }
 
   /** Waits for the first attempt with at least this number. Returns undefined if the task has ended without one. */
@@ -148,7 +151,8 @@ export class StreamSender implements Disposable {
     this.#at = { ...(found.kind === "value" ? withStep(this.#at, found.step) : this.#at), offset };
     const cursor = cursorText(this.#at);
     if (found.kind === "gap") return this.#item({ kind: "gap", cursor, message: found.message });
-    return this.#item({ kind: "value", cursor, step: found.step || null, value: found.value });
+    const item = { kind: "value", cursor, step: found.step || null };
+    return eventText(item.kind, cursor, withField(item, "value", found.json));
   }
 
   /** Returns those of the steps that a later attempt runs again. The code outside steps always does. */
@@ -179,7 +183,7 @@ export class StreamSender implements Disposable {
   }
 
   #item(item: StreamItem): string {
-    return eventText(item.kind, item.cursor, item);
+    return eventText(item.kind, item.cursor, JSON.stringify(item));
   }
 
   /** An async function would keep the text on the heap for as long as the reader takes. */
@@ -204,7 +208,7 @@ export class StreamSender implements Disposable {
     // Only the leader is sure to be connected to every worker.
     if (!this.#context.master.loop.leads) body.stop();
     if (body.over || body.waiting > 0 || this.#isWriting) return;
-    body.push(Buffer.from(eventText("tick", cursorText(this.#at), {})));
+    body.push(Buffer.from(eventText("tick", cursorText(this.#at), "{}")));
   }
 
   [Symbol.dispose](): void {
@@ -213,6 +217,6 @@ export class StreamSender implements Disposable {
   }
 }
 
-function eventText(name: string, id: string, data: unknown): string {
-  return `id: ${id}\nevent: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
+function eventText(name: string, id: string, json: string): string {
+  return `id: ${id}\nevent: ${name}\ndata: ${json}\n\n`;
 }

@@ -3,6 +3,8 @@
 
 import type { Definition } from "../../../core/apps/app.ts";
 import { namedSpec } from "../../../core/apps/named-spec.ts";
+import { unsendable } from "../../../protocol/data/sent-value.ts";
+import { ChangedValue } from "../../../protocol/data/values.ts";
 import type { SkeinError } from "../../../protocol/errors.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
@@ -15,11 +17,13 @@ const known = new WeakMap<GivenOptions, WeakMap<Definition, JobSpec>>();
 /** The member's spec without its own options. */
 export function commonSpecOf(
   { loop }: Pick<Master, "loop">,
-  { task, policy }: Pick<Member, "task" | "policy">,
+  { task, policy, converted }: Pick<Member, "task" | "policy" | "converted">,
   by: string,
 ): JobSpec | SkeinError {
   return loop.peek((state) => {
     const definition = state.definitions.get(task);
+    if (converted !== undefined && definition && !definition.task.hasSchema)
+      return unsendable(`The input of ${task}`, new ChangedValue(converted));
     const ofPolicy = known.get(policy) ?? new WeakMap<Definition, JobSpec>();
     const last = definition && ofPolicy.get(definition);
     if (last?.by === by) return last;

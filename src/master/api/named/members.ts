@@ -11,8 +11,9 @@ import { checkKeepFirst } from "../../../protocol/apps/keep-first.ts";
 import { checkNames } from "../../../protocol/calls/check-call.ts";
 import { enqueuedJobSchema } from "../../../protocol/routes/enqueue-routes.ts";
 import { givenSchema } from "../../../protocol/apps/given-options.ts";
-import { isRounded, isWhole, JsonNumber } from "../../../protocol/data/exact-json.ts";
+import { isWhole, JsonNumber } from "../../../protocol/data/exact-json.ts";
 import { parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { mustKeepSpelling, parseSpelled } from "../../../protocol/data/spellings.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { namePattern } from "../../../protocol/ids.ts";
@@ -43,6 +44,8 @@ export interface Member {
   readonly callKey: string | undefined;
   readonly keepsFirst: boolean;
   readonly input: MemberInput;
+  /** Says which part of the input the SDK has converted, if any. */
+  readonly converted?: string | undefined;
   readonly atWall: number | undefined;
   /** Whether `atWall` comes from a delay, which counts from `calledWall`. */
   readonly isDelay: boolean;
@@ -113,16 +116,16 @@ export function readMembers(
 
 interface Parsed<Value = unknown> {
   readonly given: Value;
-  /** The same with all digits of its numbers. */
+  /** The same with its dates, and all digits of its numbers. */
   readonly exact: Value;
 }
 
 /** A member keeps only bytes, so it needs no claim that outlasts the parsing. */
 function parseTwice(json: string, memory: RequestMemory): Parsed {
-  const isLossy = losesDigits(json);
+  const isLossy = mustKeepSpelling(json);
   checkRoomToParse(memory, json, isLossy);
   const given = parseText(json);
-  return { given, exact: isLossy ? parseExact(json) : given };
+  return { given, exact: isLossy ? parseSpelled(json) : given };
 }
 
 /** No later member may overtake one that only has to wait for memory. */
@@ -142,16 +145,16 @@ export function readRow(
     return invalid("The options must be an object without task, id or input.", hint);
   }
   try {
-    const exact = losesDigits(row.options) ? (parseExact(row.options) as Fields) : options; // the same object
+    const exact = mustKeepSpelling(row.options) ? (parseExact(row.options) as Fields) : options; // the same object
     const given = withSqlValues(options, exact, reading.wall);
-    const isLossy = losesDigits(`[${row.input}`);
+    const isLossy = mustKeepSpelling(row.input);
     checkRoomToParse(memory, row.input, isLossy);
     const member = { ...given, task: row.task, id: row.id, input: JSON.parse(row.input) };
     // PostgreSQL takes JSON that is too deep for the exact parser.
     const isPlain = !isLossy || isDeeper(member, limits.nestingMax + 1);
     return readMember(
       member,
-      isPlain ? member : { ...member, input: parseExact(row.input) },
+      isPlain ? member : { ...member, input: parseSpelled(row.input) },
       reading,
     );
   } catch (error) {
@@ -167,18 +170,6 @@ function withoutMembers(body: unknown): unknown {
   return { ...body, jobs: body["jobs"].slice(0, limits.enqueueJobsMax + 1).map(() => null) };
 }
 
-/** A number that may have too many digits, with the character before it. */
-const longNumbers = /[:,[]\s*-?\d(?:[\d.]{15,}(?:[eE][-+]?\d+)?|[\d.]{0,14}[eE][-+]?\d{3,})/g;
-
-/** `mayRound` would also take many a UUID for a number, and the exact parser is slow. */
-function losesDigits(json: string): boolean {
-  longNumbers.lastIndex = 0;
-  // `matchAll` would compile the pattern again.
-  for (let found; (found = longNumbers.exec(json));)
-    if (isRounded(found[0].slice(1).trim())) return true;
-  return false;
-}
-
 interface Reading {
   readonly wall: number;
   /** The checked policies of this request, by their JSON. */
@@ -187,7 +178,7 @@ interface Reading {
   readonly isLong?: boolean;
 }
 
-/** `exact` is the same member with all digits of its numbers. */
+/** `exact` is the same member with its dates, and all digits of its numbers. */
 function readMember(member: unknown, exact: unknown, { wall, policies, isLong }: Reading): Member {
   if (!isObject(member) || !isObject(exact)) {
     throw invalid("A job must be an object.", 'For example: {"task": "order", "input": 7}.');
@@ -210,7 +201,7 @@ function readMember(member: unknown, exact: unknown, { wall, policies, isLong }:
     if (scope === "kind") (policy ??= {})[name] = member[name];
     else if (scope === "job") (own ??= {})[name] = member[name];
   }
-  const { task, traceparent } = member;
+  const { task, traceparent, converted } = member;
   if (typeof task !== "string" || !namePattern.test(task)) {
     const hint = "Use the name passed to defineTask: up to 128 letters, digits and _ . : @ # -.";
     throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
@@ -224,7 +215,8 @@ function readMember(member: unknown, exact: unknown, { wall, policies, isLong }:
     reusesId,
     callKey,
     keepsFirst: "keepFirst" in member && keepsFirst(id, member),
-    input: inputOf(exact["input"] ?? null, exact !== member),
+    input: inputOf(exact["input"] ?? null, exact !== member, member["tagged"] === true),
+    converted: typeof converted === "string" ? converted.slice(0, 400) : undefined,
     atWall: timeOf(member, wall),
     isDelay: (member["delay"] ?? null) !== null,
     calledWall: wall,
@@ -279,9 +271,9 @@ function idOf(id: unknown): string | undefined {
 const noPayloads: readonly string[] = [];
 
 /** Most inputs are journaled with their jobs, because a payload costs fsyncs and a round of copies of its own. */
-function inputOf(input: unknown, isExact: boolean): MemberInput {
+function inputOf(input: unknown, isExact: boolean, isTagged: boolean): MemberInput {
   const line = `${isExact ? stringifyExact(input) : JSON.stringify(input)}\n`;
-  refuseTags(line, "The input");
+  refuseTags(line, "The input", isTagged);
   const bytes = Buffer.from(line);
   if (bytes.length - 1 <= limits.enqueueInlineBytesMax)
     return { part: partOf(bytes, noPayloads), large: undefined };

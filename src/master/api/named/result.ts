@@ -7,8 +7,8 @@ import type { Refusal } from "../../../core/refusal.ts";
 import { checkEndlessWait } from "../../../core/settling/endless-waits.ts";
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
-import { toPlain } from "../../../protocol/data/decode.ts";
-import { fitsStack } from "../../../protocol/data/exact-json.ts";
+import { hasLongDigits, hasTypes, toPlain } from "../../../protocol/data/decode.ts";
+import { fitsStack, withField } from "../../../protocol/data/exact-json.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { checkParseCost } from "../http/request-memory.ts";
 import { unusableResult } from "../../../protocol/data/unusable.ts";
@@ -158,7 +158,7 @@ function waitOf(
 
 async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | undefined> {
   try {
-    const json = await resultJson(master, job, { plain: "true" });
+    const json = await resultJson(master, job, { plain: "true", encoded: "too" });
     // Parsing keeps a result with line breaks or invalid JSON from corrupting the other lines.
     return fitsStack(json) ? ((JSON.parse(json) as NamedResult) ?? undefined) : undefined;
   } catch {
@@ -189,7 +189,7 @@ function ifNoneHasEnded(
 async function resultJson(
   master: Master,
   { id: jobId, number, state }: FoundJob,
-  { plain }: Call<"namedResult">["query"],
+  { plain, encoded }: { plain?: "true" | undefined; encoded?: "true" | "too" | undefined },
   read?: (stored: StoredPayload) => Promise<Buffer>,
 ): Promise<string> {
   if (!isEndState(state))
@@ -206,8 +206,12 @@ async function resultJson(
   const value = stored ? await read?.(stored) : Buffer.from(outcome.value);
   if (!value) return "null";
   const written = value.length === 0 ? "null" : value.toString();
+  const isEncoded = encoded !== undefined && (hasTypes(written) || hasLongDigits(written));
+  const known = { jobId, state, ...(isEncoded && { encoded: written }) };
+  // An SDK of 0.11.0 cannot ask for the plain form on the stream of waits, so that has both.
+  if (isEncoded && encoded === "true") return JSON.stringify(known);
   if (plain && mayHaveTags(written)) checkParseCost(master.memory, written);
-  return `{"jobId":"${jobId}","state":"${state}","result":${plain ? toPlain(written) : written}}`;
+  return withField(known, "result", plain ? toPlain(written) : written);
 }
 
 async function readStored(

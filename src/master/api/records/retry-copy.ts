@@ -65,7 +65,7 @@ export async function packedCopy(
 
 function payloadsOf(record: StepRecord): string[] {
   const { value } = record;
-  // An event is plain JSON, whose text may only look like a file.
+  // An event has no files.
   const files = hasStepValue(record) ? filesIn(Buffer.from(value)) : [];
   // The leader checked this reference when it recorded it.
   const own = value.startsWith("@")

@@ -137,7 +137,7 @@ function linesOf({ inputs, lines }: Body, bytes: Uint8Array) {
     .split("\n")
     .map((json) => {
       if (Buffer.byteLength(json) <= limits.inlineBytesMax) return json;
-      refuseTags(json, "The input");
+      refuseTags(json, "The input", true);
       const input = toLargeInput(Buffer.from(json));
       large.push(input);
       return input.reference;

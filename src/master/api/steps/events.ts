@@ -1,8 +1,6 @@
 // The routes that send an event to a job, by its id or by its task and caller's id.
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { sizeText } from "../../../protocol/text.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { rangesText } from "../../storage/store-error.ts";
@@ -16,6 +14,7 @@ import { findNamedJob } from "../named/find.ts";
 import { pinOf } from "../named/pin.ts";
 import { isSameWithin, jsonIn } from "../named/stored-json.ts";
 import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
+import { checkEventSize } from "../../../protocol/apps/event-size.ts";
 
 export async function handleSendEvent(
   context: ApiContext,
@@ -27,7 +26,7 @@ export async function handleSendEvent(
   const found = await findNamedJob(context, call, "send an event");
   const pin = "job" in params ? undefined : pinOf(call);
   const task = "task" in body ? body.task : undefined;
-  const value = jsonOf(call.bytes, body.value);
+  const value = jsonOf(call.bytes, body);
   checkReserve(master);
   const request = { kind: "sendEvent", job: found, task, name, value, pin, actor } as const;
   const { outcome, job } = await propose(master, request, value.length + 512);
@@ -93,19 +92,17 @@ async function checkComplete(
   throw new SkeinError("archive_gone", message, { hint });
 }
 
-function jsonOf(body: Uint8Array, value: unknown = true): string {
+function jsonOf(
+  body: Uint8Array,
+  { value = true, tagged }: { readonly value?: unknown; readonly tagged?: boolean | undefined },
+): string {
   if (value === null) {
     throw new SkeinError("invalid", "An event's value cannot be null.", {
       hint: "ctx.waitFor returns null on timeout. If you omit the value, it defaults to true.",
     });
   }
   const json = exactField(body, "value", value);
-  refuseTags(json, "The event");
-  const bytes = Buffer.byteLength(json);
-  if (bytes <= limits.jobEventBytesMax) return json;
-  const message = `The event is ${bytes} bytes as JSON, which exceeds the limit of ${sizeText(limits.jobEventBytesMax)}.`;
-  throw new SkeinError("too_large", message, {
-    hint: "Send an id instead, and load the data in a step.",
-    final: true,
-  });
+  refuseTags(json, "The event", tagged);
+  checkEventSize(Buffer.byteLength(json));
+  return json;
 }

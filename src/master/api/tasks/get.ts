@@ -33,6 +33,7 @@ import { taskCommandOf } from "./command-line.ts";
 import { memberAttempt } from "./members.ts";
 import { endedTaskView, isRunning, liveTaskView, logFile, noSuchTask, ranOf } from "./view.ts";
 import { withVersions } from "./versions.ts";
+import { hasSpellings } from "../../../protocol/data/spellings.ts";
 
 type AttemptView = TaskDetailView["attempts"][number];
 
@@ -51,7 +52,7 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
   if (!isObject(view.input) || !("stored" in view.input)) return view;
   const json = await readLargeInput(context.master, await seeJob(context, job, jobView, viewOfRow));
   const isShown = json && fitsHeap(context.master.memory, json.toString());
-  return isShown ? { ...view, input: parsed(json) } : view;
+  return isShown ? { ...view, input: parsed(json), ...spelledInput(json) } : view;
 }
 
 export async function readTask(
@@ -105,7 +106,7 @@ export async function readTask(
       origin: { job: origin.job, task: origin.task, at: new Date(origin.wall).toISOString() },
     }),
     ...(reusedFrom && { reusedFrom }),
-    ...(lines.count > 0 && { input: inputOf(lines.bytes) }),
+    ...(lines.count > 0 && { input: inputOf(lines.bytes), ...spelledInput(lines.bytes) }),
     ...(outcome && endOf(outcome)),
   };
 }
@@ -192,6 +193,12 @@ function lastView(
 export function inputOf(line: Uint8Array): unknown {
   const end = line.at(-1) === 10 ? line.length - 1 : line.length;
   return parsed(line.subarray(isReferenceLine(line) ? 1 : 0, end));
+}
+
+/** The view of an input shows a date as a string, so a copy of the job needs the text. */
+function spelledInput(line: Uint8Array): Pick<TaskDetailView, "inputJson"> {
+  const json = Buffer.from(line).toString().trimEnd();
+  return !isReferenceLine(line) && hasSpellings(json) ? { inputJson: json } : {};
 }
 
 function endOf(outcome: RecordedOutcome): Pick<TaskDetailView, "result" | "unusable" | "error"> {

@@ -5,8 +5,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isInstance } from "../../../lib/untrusted.ts";
 import { validateJson } from "../../../lib/validate-json.ts";
-import { warnOfUnsafeIntegers } from "../../../protocol/calls/unsafe-integers.ts";
-import { codecMark } from "../../../protocol/data/codec.ts";
+import { asInput, codecMark } from "../../../protocol/data/codec.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -98,8 +97,7 @@ export class FunctionCalls {
     let input: unknown;
     try {
       const codec = task[codecMark];
-      input = codec ? codec.decode(text, this.#access.files.makeFile) : JSON.parse(text);
-      warnOfUnsafeIntegers(`The input of ${task.name}`, text);
+      input = codec ? codec.decode(text, this.#access.files.makeFile, asInput) : JSON.parse(text);
     } catch (error) {
       throw new SkeinError(
         "bad_input",

@@ -4,6 +4,8 @@
 // retry may see a shorter list. Jobs are stored under these keys, so their derivation must not change in later versions.
 
 import { hash } from "node:crypto";
+import { fitsStack } from "../../../protocol/data/exact-json.ts";
+import { namedInput } from "../../../protocol/data/sent-value.ts";
 import type { JobToEnqueue } from "./slot-sdk.ts";
 
 /** The same length as a random id. */
@@ -17,14 +19,18 @@ export function digestOf(text: string): string {
 
 /**
  * Only the options that say whose work a job is are part of its identity. The others, such as a time, a priority or a
- * label with the attempt's number, may vary between tries. The input must be plain JSON.
+ * label with the attempt's number, may vary between tries. A date counts as its text, as it did in 0.11.0.
+ *
+ * @throws SkeinError `bad_input`, in which `what` names the input
  */
-export function identityOf(job: JobToEnqueue): string {
-  const { task, input = null, id, tenant, queue, unique, concurrency } = job;
+export function identityOf(job: JobToEnqueue, what = "The input"): string {
+  const { task, id, tenant, queue, unique, concurrency } = job;
+  const { json } = namedInput(job.input, what);
   // Such an id stands for one job of its tenant, whatever the input is.
   if (id !== undefined && !job.reuseId) return JSON.stringify([task, id, tenant]);
   const owner = JSON.stringify([task, id, tenant, queue, unique, concurrency?.key]);
-  return owner + sortedJson(input);
+  // The master refuses a deeper input.
+  return owner + (fitsStack(json) ? sortedJson(JSON.parse(json)) : json);
 }
 
 /** A database or an API may return the fields of an object in any order. */

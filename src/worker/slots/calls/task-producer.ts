@@ -12,7 +12,7 @@ import { unlessAborted } from "../../../lib/abort.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { capture } from "../../../protocol/data/capture.ts";
-import { checkList, toPlain } from "../../../protocol/data/plain-json.ts";
+import { checkList } from "../../../protocol/data/plain-json.ts";
 import { jobSeed, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -149,7 +149,7 @@ export class TaskProducer {
     const ofScope = this.#keysOf(scope);
     const digests = jobs.map((job, i) => {
       const what = `The input of ${job.task}${jobs.length > 1 ? ` (job ${i})` : ""}`;
-      return ofScope.digestOf(identityOf({ ...job, input: toPlain(job.input, what) }));
+      return ofScope.digestOf(identityOf(job, what));
     });
     const keys = ofScope.take(jobs, digests);
     const name = scope.step === outsideSteps ? nameOfCall(jobs, keys) : undefined;

@@ -9,6 +9,7 @@ import { offerJudge, type InvalidCall } from "../../../protocol/calls/invalid-ca
 import type { Verdict } from "../../../protocol/calls/invalid-call.ts";
 import { setBufferFields } from "../../../protocol/data/binary.ts";
 import { sendNamed, skeinCurrent } from "../../../protocol/data/slot-mark.ts";
+import { valueRules } from "../../../protocol/data/values.ts";
 import { begunIn, type StepRecord } from "../../../protocol/model/steps.ts";
 import { eitherName, withOlderNames } from "../../../protocol/policy/older-names.ts";
 import {
@@ -59,12 +60,18 @@ export function undoneFor(task: object, undone: object, records: readonly StepRe
 /** What `connect(options)` returns. */
 export function connectionFor(options: object, skein: unknown): unknown {
   if (!isOld(options)) return skein;
-  noteOldCode();
+  noteDefinition(options);
   return withOldCalls(Object(skein));
 }
 
+/** An app may share its codec with the slot, so one old task from a library must not change the values of the others. */
+let hasCurrentCode = false;
+
 export function noteDefinition(task: object): void {
   if (isOld(task)) noteOldCode();
+  else hasCurrentCode = true;
+  // The slot encodes the inputs of a bundle's calls.
+  valueRules.areOld = !hasCurrentCode;
 }
 
 let judgesOutsideAttempts = false;

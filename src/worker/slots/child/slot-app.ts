@@ -116,6 +116,7 @@ function describe(
         policy: task.policy,
         hasRun: "run" in task && !!task.run,
         hasUndo: !!task.undo,
+        hasSchema: !!task.input,
       })),
     commands: all.filter(({ kind }) => kind === "command").map(({ name }) => name),
     names: Object.keys(exported),

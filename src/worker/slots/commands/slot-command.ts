@@ -11,6 +11,7 @@ import { mergeVariables, variableIn } from "../../../lib/platform/variables.ts";
 import { commandArguments } from "../../../protocol/data/command-input.ts";
 import { isFullTail, outputTailBytes } from "../../../protocol/data/command-result.ts";
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
+import { withoutSpellings } from "../../../protocol/data/spellings.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
@@ -95,7 +96,7 @@ export class CommandPerformer implements AttemptPerformer {
       return this.#cannotWrite(error);
     }
     if (mayHaveFiles) void this.#startWithFiles(attempt, folder);
-    else this.#start(attempt, folder, input);
+    else this.#start(attempt, folder, withoutSpellings(input));
   }
 
   /** The time that the files take does not count as run time. */

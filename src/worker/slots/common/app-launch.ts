@@ -86,6 +86,7 @@ export interface ExportedTask {
   readonly policy: unknown;
   readonly hasRun: boolean;
   readonly hasUndo?: boolean;
+  readonly hasSchema?: boolean;
 }
 
 export const functionText = "[function]";

@@ -1,6 +1,8 @@
 // Fetches the real input of a hook's job. What the job was given only names an occurrence (C9).
 
 import { parseForView } from "../../../protocol/data/decode.ts";
+import { JsonText, stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { hasSpellings } from "../../../protocol/data/spellings.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHookEvent } from "../../../protocol/hooks/hook-event.ts";
 import type { HookWorkView } from "../../../protocol/hooks/hook-routes.ts";
@@ -14,12 +16,13 @@ interface HookCalls {
 /** Returns JSON: the event for a user's task, or all that the built-in task of a webhook needs. */
 export async function fetchHookInput(client: HookCalls): Promise<string> {
   const work = await client.hookWork();
-  const { events, storedInput, webhook } = work;
+  const { events, storedInput, inputJson, webhook } = work;
   const [event] = events;
   if (webhook) return JSON.stringify(work);
-  if (storedInput === undefined || !event || !("job" in event)) return JSON.stringify(event);
-  const input = await readStored(client, storedInput);
-  return JSON.stringify({ ...event, job: { ...event.job, ...input } });
+  if (!event || !("job" in event)) return JSON.stringify(event);
+  const inline = inputJson && { input: new JsonText(inputJson) };
+  const input = storedInput === undefined ? inline : await readStored(client, storedInput);
+  return stringifyExact({ ...event, job: { ...event.job, ...input } });
 }
 
 async function readStored(
@@ -27,7 +30,9 @@ async function readStored(
   hash: string,
 ): Promise<Pick<JobHookEvent["job"], "input" | "omitted">> {
   try {
-    return { input: parseForView(Buffer.from(await client.payload(hash)).toString()) };
+    const json = Buffer.from(await client.payload(hash)).toString();
+    const view = parseForView(json);
+    return { input: hasSpellings(json) ? new JsonText(json) : view };
   } catch (error) {
     if (error instanceof SyntaxError) return { omitted: "unreadable" };
     if (error instanceof SkeinError && error.code === "not_found") return { omitted: "gone" };

@@ -1,6 +1,6 @@
 // Turns the last record of a call into what the function receives.
 
-import { warnOfUnsafeIntegers } from "../../../protocol/calls/unsafe-integers.ts";
+import { asInput } from "../../../protocol/data/codec.ts";
 import { deliveredOutcomes } from "../../../protocol/data/recorded-outcomes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isStepStop } from "../../../protocol/model/steps.ts";
@@ -43,9 +43,7 @@ export class CallOutcomes {
     if (request.type === "wait" || (stop && !stopped)) {
       const event = log.find("event", name);
       if (!event) return { value: null };
-      const json = await jsonOf(host, event.value);
-      warnOfUnsafeIntegers(`The event ${JSON.stringify(name)}`, json);
-      return { value: host.decode(json) };
+      return { value: host.decode(await jsonOf(host, event.value), asInput) };
     }
     if (request.type === "child" && !log.finished(name)) {
       const failure = await this.#collect(call, request.invocation);

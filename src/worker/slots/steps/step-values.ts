@@ -69,7 +69,7 @@ export function deadlineOf(name: string, when: unknown): { ms: number } | { at: 
       'Use ctx.sleep(name, "1h") or ctx.waitFor(name, { timeout: "3d" }).',
     );
   }
-  // A date that a step has returned is text.
+  // A date from plain JSON, or from a step of 0.11.0, is text.
   const inText = typeof when === "string" ? exactTime(when) : undefined;
   const at = when instanceof Date ? when.getTime() : inText;
   if (Number.isNaN(at))

@@ -128,7 +128,5 @@ function Recorded({ step }: { readonly step: StepView }) {
     );
   }
   if (value === undefined && (kind !== "step" || state !== "done")) return null;
-  // An event is plain JSON from outside, so what looks like a tag in it is none.
-  const text = kind === "event" ? JSON.stringify(value, null, 2) : jsonOf(value);
-  return <Value name="Value" text={text} />;
+  return <Value name="Value" text={jsonOf(value)} />;
 }
