@@ -8,7 +8,7 @@ import { copyBinary, isBuffer } from "./binary.ts";
 import { objectInOrder } from "./exact-json.ts";
 import { redactError } from "./redact.ts";
 import { binaryTypes, hasToJson, ignoreFailure, isError } from "./values.ts";
-import { gettersOf, isMarked, isNodeStream, typeOf } from "./values.ts";
+import { gettersOf, isMarked, isNodeStream, typeOf, unsentMark } from "./values.ts";
 
 type Fields = Record<string, unknown>;
 
@@ -84,6 +84,8 @@ class Copier {
     }
     if (!hasToJson(value)) {
       if (Array.isArray(value)) return this.#items(value);
+      if (unsentMark in value)
+        return Object.defineProperty(this.#fields(value), unsentMark, { value: value[unsentMark] });
       if (Reflect.getPrototypeOf(value) === Object.prototype) return this.#fields(value);
     }
     const type = typeOf(value);

@@ -41,11 +41,15 @@ export interface DecodeOptions {
 export function decodeValue(text: string, makeFile = asFields, options?: DecodeOptions): unknown {
   const asBigInt = options?.isInput ? unsafeIntegerTag : bigIntTag;
   let json = hasLongDigits(text) ? replaceNumbers(text, asBigInt) : text;
-  if (!valueRules.areOld) json = replaceDates(json, (date) => `{"$skein":"Date","of":"${date}"}`);
+  if (!valueRules.areOld) json = replaceDates(json, dateTag);
   if (!mayHaveTags(json)) return JSON.parse(json);
   if (json.includes('"Unsent"')) json = json.replace(hiddenUnsent, '{"$$skein":$2,$1:');
   return read(parseTags(json), { makeFile, isPlain: false });
 }
+
+/** It exists only while a value is decoded. A caller cannot send a date as a tag, which 0.11.0 would read as an object. */
+const dateType = "spelled date";
+const dateTag = (text: string) => `{"$skein":"${dateType}","of":"${text}"}`;
 
 const hiddenUnsent = /\{("[^"\\]*"):(\{"\$skein":"Unsent","of":\[[^\]{]*\]\}),\1:/g;
 
@@ -235,7 +239,7 @@ function readFile(tag: Fields, { makeFile }: Reading): unknown {
 
 function readText(type: string, text: string, { isPlain }: Reading): unknown {
   if (binaryTypes.has(type)) return isPlain ? text : fromBase64(type, text);
-  if (type === "Date") return isPlain ? text : new Date(text);
+  if (type === dateType && !isPlain) return new Date(text);
   if (type === "BigInt" && /^-?\d+$/.test(text)) return isPlain ? text : BigInt(text);
   if (type === "Number" && /^(?:NaN|-?Infinity)$/.test(text)) return isPlain ? text : Number(text);
   return noTag;

@@ -265,6 +265,11 @@ class Writer {
       const names = lost.slice(0, 3).join(", ");
       throw new ChangedValue(`it is ${described(value)}, which would lose its members (${names})`);
     }
+    if (input === "exact" && unsentMark in value) {
+      const [name, ...members] = Object(value[unsentMark]);
+      const names = members.slice(0, 3).join(", ");
+      throw new ChangedValue(`it is a recorded ${name}, which has lost its members (${names})`);
+    }
     if (input || valueRules.areOld) return undefined;
     if (unsentMark in value) return unsentTag(value[unsentMark]);
     const getters = lost.filter((name) => gettersOf(prototype).includes(name));

@@ -4,16 +4,33 @@ import { JsonNumber, parseExact } from "./exact-json.ts";
 
 /** Compares two JSON texts. The order of keys, white space and escapes do not matter, and every digit does. */
 export function isSameJson(first: string, second: string): boolean {
-  return first === second || isSameValue(parseExact(first), parseExact(second));
+  return first === second || canonicalText(parseExact(first)) === canonicalText(parseExact(second));
 }
 
-function isSameValue(a: unknown, b: unknown): boolean {
-  if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return a === b;
-  if (a instanceof JsonNumber || b instanceof JsonNumber)
-    return a instanceof JsonNumber && b instanceof JsonNumber && a.text === b.text;
-  const keys = Object.keys(a);
-  if (Array.isArray(a) !== Array.isArray(b) || keys.length !== Object.keys(b).length) return false;
-  return keys.every(
-    (key) => Object.hasOwn(b, key) && isSameValue(Reflect.get(a, key), Reflect.get(b, key)),
-  );
+/**
+ * One text for all the forms of a parsed value. A date counts as its string, which is how 0.11.0 has stored it. Recorded
+ * keys of calls are made from this text, so it must not change.
+ */
+export function canonicalText(value: unknown): string {
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  if (value instanceof JsonNumber) return value.text;
+  if (Array.isArray(value)) return `[${value.map(canonicalText).join()}]`;
+  const fields: Record<string, unknown> = Object(value);
+  const names = Object.keys(fields);
+  const tagged = names.length === 2 ? tagText(fields) : undefined;
+  if (tagged !== undefined) return tagged;
+  let text = "{";
+  for (const name of names.toSorted())
+    text += `${JSON.stringify(name)}:${canonicalText(fields[name])},`;
+  return `${text}}`;
+}
+
+function tagText({ $skein: type, of: parts }: Record<string, unknown>): string | undefined {
+  if ((type === "Map" || type === "Set" || type === "Object") && Array.isArray(parts))
+    return `${type}[${parts.map(canonicalText).toSorted().join()}]`;
+  // The stack says only where the caller has made the error.
+  if (type === "Error") return type + canonicalText({ ...Object(parts), stack: null });
+  // Plain JSON gives such a bigint as its digits.
+  const isLong = type === "BigInt" && typeof parts === "string" && /^-?\d{16,}$/.test(parts);
+  return isLong && !Number.isSafeInteger(Number(parts)) ? parts : undefined;
 }

@@ -47,6 +47,13 @@ test.each<[string, unknown]>([
     ".price: it is an instance of Money, which would lose its members (cents)",
     { price: new Money() },
   ],
+  [
+    ".price: it is a recorded Money, which has lost its members (cents)",
+    decodeValue(encodeValue({ price: new Money() })),
+  ],
+  [".at: it is an instance of Instant", { at: Temporal.Instant.fromEpochMilliseconds(0) }],
+  [".on: it is an instance of PlainDate", { on: Temporal.PlainDate.from("2027-03-01") }],
+  ["[0]: it is an instance of Duration", [Temporal.Duration.from({ days: 1 })]],
   ["[1]: it is an instance of Point, which would lose its members (norm)", [{}, new Point()]],
 ])("an input is converted only for a schema, if %s", (why, value) => {
   // The quick walk remembers the class of a result.
@@ -90,6 +97,11 @@ test("an instance that has only data, and a date of another realm, need no schem
 test("the value that was checked is the one that is sent", () => {
   let calls = 0;
   expect(namedInput([{ toJSON: () => ++calls }], "The input").json).toBe("[1]");
+});
+
+test("a Temporal object in a result becomes its string", () => {
+  const at = Temporal.ZonedDateTime.from("2027-03-01T09:00[Europe/Berlin]");
+  expect(decodeValue(encodeValue({ at }))).toEqual({ at: at.toJSON() });
 });
 
 test("an option is not converted", () => {

@@ -4,9 +4,9 @@ import { SkeinError } from "../errors.ts";
 import { encodeValue, type EncodeOptions } from "./encode.ts";
 import { BadValue, ChangedValue, isError, isTooLong } from "./values.ts";
 
-/** A task's schema checks what arrives, so it may take an input in another form. */
-export function inputRuleOf(task: { readonly input?: unknown }): "exact" | "converted" {
-  return task.input ? "converted" : "exact";
+/** A task's schema checks what arrives, and a command reads plain JSON, so both may take an input in another form. */
+export function inputRuleOf(task: { readonly input?: unknown; readonly kind?: string }) {
+  return task.input || task.kind === "command" ? "converted" : "exact";
 }
 
 /** `what` begins the sentence of a refusal. @throws SkeinError `bad_input`, `too_large` */

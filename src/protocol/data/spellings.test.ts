@@ -41,6 +41,7 @@ test.each([
   '"1970-01-01T00:00:00.000Z"',
   String.raw`"on \"1970-01-01T00:00:00.000\u005a"`,
   `{${spelled} :1}`,
+  '{"$skein":"Date","of":"1970-01-01T00:00:00.000Z"}',
 ])("the JSON %s has no date", (json) => {
   expect(decodeValue(json)).toStrictEqual(JSON.parse(json));
   expect(stringifyExact(parseSpelled(json))).toBe(JSON.stringify(JSON.parse(json)));

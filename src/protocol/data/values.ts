@@ -169,18 +169,6 @@ export class BadValue extends Error {
 /** Says that only a task's schema could tell whether this value may arrive in another form. */
 export class ChangedValue extends BadValue {}
 
-// This layer is compiled without the types of any runtime.
-declare const console: { warn(text: string): void };
-
-export function emitWarning(code: string, text: string): void {
-  try {
-    Reflect.get(globalThis, "process").emitWarning(text, { code });
-  } catch {
-    // An edge runtime has no `process`, or one whose methods throw.
-    console.warn(text);
-  }
-}
-
 /** Whether V8 or Node refused to make a string, because it would have more than 512 MiB. */
 export function isTooLong(error: unknown): boolean {
   if (!(error instanceof Error)) return false;

@@ -1,6 +1,7 @@
 // Validates and serializes inputs, and packs them into parts of NDJSON.
 //
-// - The schema checks the input after a round trip, just as the slot will. An input with references is checked only in the slot, where their values are known.
+// - The schema checks the input after a round trip, just as the slot will. An input with references is
+//   checked only in the slot, where their values are known.
 // - A line above `inlineBytesMax` becomes a stored payload and is replaced by a reference line.
 // - A part never exceeds `partBytesMax`.
 
@@ -94,8 +95,7 @@ export class PartBuilder {
     this.#isCommand = kind === "command";
     this.#ambiguities = command?.fill ? ambiguousPlaceholders(command.argv) : [];
     this.#encoding = {
-      // A command reads plain JSON, so its input is converted like a result.
-      input: this.#isCommand ? undefined : inputRuleOf({ input }),
+      input: inputRuleOf({ input, kind }),
       onReference: (job, task, reference) => {
         if (mayBePartial(reference)) this.#unchecked.push(job);
         return this.#refs.push(task === undefined ? { job } : { job, task }) - 1;

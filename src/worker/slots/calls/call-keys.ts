@@ -5,7 +5,8 @@
 
 import { hash } from "node:crypto";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
-import { namedInput } from "../../../protocol/data/sent-value.ts";
+import { canonicalText } from "../../../protocol/data/same-value.ts";
+import { hasTagKey, namedInput } from "../../../protocol/data/sent-value.ts";
 import type { JobToEnqueue } from "./slot-sdk.ts";
 
 /** The same length as a random id. */
@@ -30,19 +31,14 @@ export function identityOf(job: JobToEnqueue, what = "The input"): string {
   if (id !== undefined && !job.reuseId) return JSON.stringify([task, id, tenant]);
   const owner = JSON.stringify([task, id, tenant, queue, unique, concurrency?.key]);
   // The master refuses a deeper input.
-  return owner + (fitsStack(json) ? sortedJson(JSON.parse(json)) : json);
+  if (!fitsStack(json)) return owner + json;
+  // A database or an API may return the fields of an object in any order.
+  return owner + canonicalText(JSON.parse(json, hasTagKey(json) ? withoutErrors : undefined));
 }
 
-/** A database or an API may return the fields of an object in any order. */
-function sortedJson(value: unknown): string {
-  if (typeof value !== "object" || value === null) return JSON.stringify(value);
-  if (Array.isArray(value)) return `[${value.map(sortedJson).join()}]`;
-  let text = "{";
-  for (const name of Object.keys(value).toSorted()) {
-    const field: unknown = Reflect.get(value, name);
-    if (field !== undefined) text += `${JSON.stringify(name)}:${sortedJson(field)},`;
-  }
-  return `${text}}`;
+/** A replayed error is masked, and may have other fields than the one that was thrown. */
+function withoutErrors(_key: string, value: unknown): unknown {
+  return Object(value).$skein === "Error" ? { $skein: "Error" } : value;
 }
 
 /** Counts equal things from 0. */
