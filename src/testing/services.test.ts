@@ -13,6 +13,7 @@ const source = `
   export const half = defineTask({ name: "half", input: even, run: (n) => new Map([["half", BigInt(n / 2)]]) });
   export const fails = defineTask({ name: "fails", run: () => { throw new RangeError("too far"); } });
   export const length = defineTask({ name: "length", run: async (file) => (await file.text()).length });
+  export const next = defineTask({ name: "next", run: (at) => new Date(at.getTime() + 1) });
   export default { fetch: (request, env) => new Response(request.body ?? env.WORD) };`;
 
 const dir = await mkdtemp(join(tmpdir(), "skein-served-"));
@@ -29,7 +30,7 @@ const served = await skein.serve(file, { routes: ["/tools"], env: { WORD: "goose
 test("serve returns what answers, and changes nothing the second time", async () => {
   const urls = [`${String(cluster.gatewayUrl)}/tools`];
   expect(served).toMatchObject({ name: "tools", version: 1, changed: true, urls });
-  expect(served.functions.toSorted()).toEqual(["fails", "half", "length"]);
+  expect(served.functions.toSorted()).toEqual(["fails", "half", "length", "next"]);
   expect(await (await fetch(urls[0] ?? "")).text()).toBe("goose");
   expect(await skein.serve(file)).toEqual({ ...served, changed: false });
 });
@@ -37,6 +38,7 @@ test("serve returns what answers, and changes nothing the second time", async ()
 test("a call has the values and the errors of run", async () => {
   expect(await skein.call("half", 8)).toEqual(new Map([["half", 4n]]));
   expect(await skein.call("length", await skein.put("goose"))).toBe(5);
+  expect(await skein.call("next", new Date(0))).toEqual(new Date(1));
   await expect(skein.call("half", 7)).rejects.toMatchObject({ code: "bad_input" });
   await expect(skein.call("fails", undefined)).rejects.toMatchObject({
     code: "task_failed",

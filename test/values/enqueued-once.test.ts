@@ -151,6 +151,14 @@ describe.each(places)("a repeat of %s", (_place, within) => {
     expect(await mailsOfTwo(varying)).toEqual([1]);
   });
 
+  test("ignores the order of a Map, the form of a date and the fields of an error", async () => {
+    const varying: Program = (_, run) => {
+      const [at, keys] = run === 1 ? [new Date(0).toJSON(), "ab"] : [new Date(0), "ba"];
+      return send([at, new Map(Array.from(keys, (key) => [key, 1])), new Error(`run ${run}`)]);
+    };
+    expect(await mailsOfTwo(varying)).toHaveLength(1);
+  });
+
   test("does not replace a later job with its unique name", async () => {
     const job = await start(within(twice(() => send("old", { unique: queue }), RangeError)));
     await expect(job.result()).rejects.toThrow("planned");

@@ -62,9 +62,35 @@ const script = defineTask({
   name: "script",
   run: (input: unknown, ctx) => ctx.skein.run(echo, input),
 });
+/** Its second attempt reads the parsed input and the step from their records. */
+const replayed = defineTask({
+  name: "replayed",
+  input: z.unknown(),
+  retry: { attempts: 2, backoff: 0 },
+  async run(input, ctx) {
+    const step = await ctx.step("step", () => (ctx.attempt === 1 ? input : "repeated"));
+    if (ctx.attempt === 1) throw new Error("planned");
+    return [input, step];
+  },
+});
+const resumed = defineTask({
+  name: "resumed",
+  retry: { attempts: 2, backoff: 0 },
+  async run(input: unknown, ctx) {
+    const saved = await ctx.lastCheckpoint();
+    if (saved) return saved.value;
+    await ctx.checkpoint(1, input);
+    throw new Error("planned");
+  },
+});
+const daily = defineTask({
+  name: "daily",
+  tenant: { from: "day" },
+  run: ({ day }: { day: string }) => day,
+});
 const sixOf = (value: unknown) => Array.from({ length: 6 }, () => value);
 
-const cluster = await startHosted([echo, linked, flow, script]);
+const cluster = await startHosted([echo, linked, flow, script, replayed, resumed, daily]);
 afterAll(() => cluster[Symbol.asyncDispose]());
 const { jobs } = cluster.worker;
 const resultOf = async (task: string, input: unknown) =>
@@ -83,6 +109,9 @@ test("a value arrives as it was sent on every path of a cluster", async () => {
     for await (const item of job.stream()) if (item.kind === "value") emitted.push(item.value);
     expect(emitted).toStrictEqual([value]);
     expect(await resultOf("script", value)).toStrictEqual(value);
+    expect(await resultOf("replayed", value)).toStrictEqual([value, value]);
+    expect(await resultOf("resumed", value)).toStrictEqual(value);
+    expect(await jobs.enqueue("flow", value, { id })).toMatchObject({ created: false });
 
     await jobs.schedule(`s${n}`, { every: "1d" }, "echo", value);
     const run = await cluster.skein.client.runSchedule(`s${n}`);
@@ -119,6 +148,15 @@ test("an enqueue converts an input only for a task with a schema", async () => {
   });
 });
 
+test("a date gives the key that its string gives", async () => {
+  const tenantOf = async (day: Date | string) =>
+    (await jobs.job("daily", (await jobs.enqueue("daily", { day })).id).view()).tenant;
+  expect([await tenantOf(epoch), await tenantOf(epoch.toJSON())]).toEqual([
+    epoch.toJSON(),
+    epoch.toJSON(),
+  ]);
+});
+
 test("plain JSON stays plain over HTTP, where only a caller that says so may send tags", async () => {
   const call = async (path: string, body?: string) => {
     const headers = {
@@ -135,7 +173,7 @@ test("plain JSON stays plain over HTTP, where only a caller that says so may sen
     1234567890123456800n,
     1e17,
   ]);
-  expect(await enqueue('"input":{"$skein":"Date","of":"1970"}')).toContain("reserved key");
+  expect(await enqueue('"input":{"$skein":"Set","of":[]}')).toContain("reserved key");
   for (const tag of ['"File"', "0"])
     expect(await enqueue(`"tagged":true,"input":{"$skein":${tag}}`)).toContain("a stored file");
 

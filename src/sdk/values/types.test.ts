@@ -75,6 +75,9 @@ async function valuesThatDoNot(skein: Skein, point: Point) {
   await createProducer<{ task: typeof task }>().enqueue("t", { either: url });
   // @ts-expect-error the child would get text
   defineTask({ name: "p", run: (_: null, ctx) => ctx.invoke("t", task, { either: url }) });
+  const timed = defineTask({ name: "t", run: (at: Temporal.Instant) => at });
+  // @ts-expect-error the task would get text
+  expectTypeOf(await skein.run(timed, Temporal.Now.instant())).toEqualTypeOf<string>();
   const restoring = z.preprocess((given: URL) => String(given), z.url());
   await skein.run(defineTask({ name: "t", input: restoring, run: (href) => href }), url);
 
