@@ -77,5 +77,6 @@ it("an input is converted only for a command or a schema", async () => {
   const line = '{"url":"https://shop.example/"}\n';
   await expect(partsOf([1, input])).rejects.toThrow("Input 1 cannot be serialized: at .url");
   expect(await linesOf([input], { input: z.object({ url: z.url() }) })).toBe(line);
-  expect(await linesOf([{ ...input, done() {} }], { kind: "command" })).toBe(line);
+  expect(await linesOf([input], { kind: "command" })).toBe(line);
+  await expect(partsOf([new Date(NaN)], { kind: "command" })).rejects.toThrow("an invalid date");
 });
