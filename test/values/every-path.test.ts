@@ -1,6 +1,6 @@
 // Sends generated values through every path that carries one. VALUES_SEED chooses other values.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, expect, test } from "vitest";
 import { z } from "zod";
 import { readRow } from "../../src/master/api/named/members.ts";

@@ -1,14 +1,14 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { asInput } from "./codec.ts";
 import { decodeValue, toPlain } from "./decode.ts";
 import { encodeValue } from "./encode.ts";
 import { stringifyExact } from "./exact-json.ts";
 import { isSameJson } from "./same-value.ts";
-import { mustKeepSpelling, parseSpelled } from "./spellings.ts";
+import { mustKeepSpelling, parseSpelled, parseToRespell } from "./spellings.ts";
 
 const spelled = encodeValue(new Date(0));
-const lookalikes = fc.constantFrom(spelled, spelled.slice(1, -1), new Date(0).toJSON(), "1e017");
+const lookalikes = fc.constantFrom(spelled, spelled.slice(1, -1), new Date(0).toJSON(), "1e017", "\0");
 const { value: values } = fc.letrec((tie) => ({
   value: fc.oneof(
     { maxDepth: 3 },
@@ -29,8 +29,15 @@ test("dates and long numbers keep their types, and are what they always were for
     expect(stringifyExact(mustKeepSpelling(json) ? parseSpelled(json) : JSON.parse(json))).toBe(
       json,
     );
+    const respelled = parseToRespell(json);
+    expect(respelled.stringify(respelled.value)).toBe(json);
   });
   fc.assert(holds, { seed: 1, numRuns: 200 });
+});
+
+test("text that becomes the escape of a zero character is not taken for a date's mark", () => {
+  const { value, stringify } = parseToRespell(String.raw`["\u005cu0000",${spelled}]`);
+  expect(stringify(value)).toBe(String.raw`["\\u0000",${spelled}]`);
 });
 
 test("an invalid date in a result is still an invalid date", () => {

@@ -8,7 +8,7 @@
 // code that passes a value on must keep its text, or read it with `parseSpelled`.
 
 import { isRounded, isWhole, JsonNumber, JsonText } from "./exact-json.ts";
-import { parseWith, replaceNumbers } from "./exact-json.ts";
+import { parseWith, replaceNumbers, stringifyExact } from "./exact-json.ts";
 
 /** From this feature level on, every master ignores the spelling of a date when it compares inputs. */
 export const spellingLevel = 12;
@@ -89,4 +89,25 @@ export function parseSpelled(json: string): unknown {
     (text) => (isKeptNumber(text) ? new JsonNumber(text) : Number(text)),
     (text) => (hasDates(text) ? new JsonText(text) : JSON.parse(text)),
   );
+}
+
+/** Parsed JSON, and the function that writes a part of it as it was spelled. */
+export interface Respelled {
+  readonly value: unknown;
+  readonly stringify: (part: unknown) => string;
+}
+
+/**
+ * Like `parseSpelled` and `stringifyExact`, which are several times slower than JSON's own methods. Many inputs have dates,
+ * so those are carried through these methods with a zero character in place of the escape.
+ */
+export function parseToRespell(json: string): Respelled {
+  if (json.includes("\\u0000") || hasNumber(json, isKeptNumber))
+    return { value: parseSpelled(json), stringify: stringifyExact };
+  const marked = json.replace(dates, (date) => `${date.slice(0, -5)}0000${date.slice(-5)}`);
+  return { value: JSON.parse(marked), stringify: stringifyMarked };
+}
+
+function stringifyMarked(part: unknown): string {
+  return JSON.stringify(part).replace(/(?<!\\)\\u0000/g, "\\u");
 }

@@ -12,8 +12,9 @@ import { checkNames } from "../../../protocol/calls/check-call.ts";
 import { enqueuedJobSchema } from "../../../protocol/routes/enqueue-routes.ts";
 import { givenSchema } from "../../../protocol/apps/given-options.ts";
 import { isWhole, JsonNumber } from "../../../protocol/data/exact-json.ts";
-import { parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
-import { mustKeepSpelling, parseSpelled } from "../../../protocol/data/spellings.ts";
+import { parseExact } from "../../../protocol/data/exact-json.ts";
+import { mustKeepSpelling, parseToRespell } from "../../../protocol/data/spellings.ts";
+import type { Respelled } from "../../../protocol/data/spellings.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { namePattern } from "../../../protocol/ids.ts";
@@ -100,13 +101,14 @@ export function readMembers(
   // A bad member must fail by itself, so `parseBody` does not get to see the members.
   parseBody(bodySchema, withoutMembers(body.given));
   // The schema has checked this.
-  const { given, exact } = body as Parsed<{ readonly jobs: readonly unknown[] }>;
+  const [given, exact] = [body.given, body.value] as [Jobs, Jobs];
+  const { stringify } = body;
   const reading = { wall, policies: new Map<string, GivenOptions>(), isLong: parts.length > 0 };
   return given.jobs.map((job, i) => {
     try {
       const part = Array.isArray(job) ? parts[Number(job[0])] : undefined;
-      const member = part ? parseTwice(part, memory) : { given: job, exact: exact.jobs[i] };
-      return readMember(member.given, member.exact, reading);
+      const member = part ? parseTwice(part, memory) : { given: job, value: exact.jobs[i], stringify };
+      return readMember(member, reading);
     } catch (error) {
       if (error instanceof SkeinError && !isOfRequest(error)) return error;
       throw error;
@@ -114,18 +116,23 @@ export function readMembers(
   });
 }
 
-interface Parsed<Value = unknown> {
-  readonly given: Value;
-  /** The same with its dates, and all digits of its numbers. */
-  readonly exact: Value;
+interface Jobs {
+  readonly jobs: readonly unknown[];
 }
+
+/** `value` is the same as `given`, with its dates and all digits of its numbers. */
+interface Parsed extends Respelled {
+  readonly given: unknown;
+}
+
+const asGiven = (given: unknown): Parsed => ({ given, value: given, stringify: JSON.stringify });
 
 /** A member keeps only bytes, so it needs no claim that outlasts the parsing. */
 function parseTwice(json: string, memory: RequestMemory): Parsed {
   const isLossy = mustKeepSpelling(json);
   checkRoomToParse(memory, json, isLossy);
   const given = parseText(json);
-  return { given, exact: isLossy ? parseSpelled(json) : given };
+  return isLossy ? { given, ...parseToRespell(json) } : asGiven(given);
 }
 
 /** No later member may overtake one that only has to wait for memory. */
@@ -151,12 +158,10 @@ export function readRow(
     checkRoomToParse(memory, row.input, isLossy);
     const member = { ...given, task: row.task, id: row.id, input: JSON.parse(row.input) };
     // PostgreSQL takes JSON that is too deep for the exact parser.
-    const isPlain = !isLossy || isDeeper(member, limits.nestingMax + 1);
-    return readMember(
-      member,
-      isPlain ? member : { ...member, input: parseSpelled(row.input) },
-      reading,
-    );
+    if (!isLossy || isDeeper(member, limits.nestingMax + 1))
+      return readMember(asGiven(member), reading);
+    const { value: input, stringify } = parseToRespell(row.input);
+    return readMember({ given: member, value: { ...member, input }, stringify }, reading);
   } catch (error) {
     if (error instanceof SkeinError && error.code === "overloaded") throw error;
     if (error instanceof SkeinError) return error;
@@ -178,8 +183,8 @@ interface Reading {
   readonly isLong?: boolean;
 }
 
-/** `exact` is the same member with its dates, and all digits of its numbers. */
-function readMember(member: unknown, exact: unknown, { wall, policies, isLong }: Reading): Member {
+function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member {
+  const { given: member, value: exact, stringify } = parsed;
   if (!isObject(member) || !isObject(exact)) {
     throw invalid("A job must be an object.", 'For example: {"task": "order", "input": 7}.');
   }
@@ -215,7 +220,7 @@ function readMember(member: unknown, exact: unknown, { wall, policies, isLong }:
     reusesId,
     callKey,
     keepsFirst: "keepFirst" in member && keepsFirst(id, member),
-    input: inputOf(exact["input"] ?? null, exact !== member, member["tagged"] === true),
+    input: inputOf(stringify(exact["input"] ?? null), member["tagged"] === true),
     converted: typeof converted === "string" ? converted.slice(0, 400) : undefined,
     atWall: timeOf(member, wall),
     isDelay: (member["delay"] ?? null) !== null,
@@ -271,8 +276,8 @@ function idOf(id: unknown): string | undefined {
 const noPayloads: readonly string[] = [];
 
 /** Most inputs are journaled with their jobs, because a payload costs fsyncs and a round of copies of its own. */
-function inputOf(input: unknown, isExact: boolean, isTagged: boolean): MemberInput {
-  const line = `${isExact ? stringifyExact(input) : JSON.stringify(input)}\n`;
+function inputOf(json: string, isTagged: boolean): MemberInput {
+  const line = `${json}\n`;
   refuseTags(line, "The input", isTagged);
   const bytes = Buffer.from(line);
   if (bytes.length - 1 <= limits.enqueueInlineBytesMax)
