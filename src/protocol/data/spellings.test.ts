@@ -8,7 +8,13 @@ import { isSameJson } from "./same-value.ts";
 import { mustKeepSpelling, parseSpelled, parseToRespell } from "./spellings.ts";
 
 const spelled = encodeValue(new Date(0));
-const lookalikes = fc.constantFrom(spelled, spelled.slice(1, -1), new Date(0).toJSON(), "1e017", "\0");
+const lookalikes = fc.constantFrom(
+  spelled,
+  spelled.slice(1, -1),
+  new Date(0).toJSON(),
+  "1e017",
+  "\0",
+);
 const { value: values } = fc.letrec((tie) => ({
   value: fc.oneof(
     { maxDepth: 3 },

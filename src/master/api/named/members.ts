@@ -107,7 +107,9 @@ export function readMembers(
   return given.jobs.map((job, i) => {
     try {
       const part = Array.isArray(job) ? parts[Number(job[0])] : undefined;
-      const member = part ? parseTwice(part, memory) : { given: job, value: exact.jobs[i], stringify };
+      const member = part
+        ? parseTwice(part, memory)
+        : { given: job, value: exact.jobs[i], stringify };
       return readMember(member, reading);
     } catch (error) {
       if (error instanceof SkeinError && !isOfRequest(error)) return error;
