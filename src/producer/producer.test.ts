@@ -216,7 +216,7 @@ describe("enqueues", () => {
   });
 
   test("with one bad input among them send nothing", async () => {
-    const call = producer([accept]).enqueueMany([{ task: "t" }, { task: "t", input: NaN }]);
+    const call = producer([accept]).enqueueMany([{ task: "t" }, { task: "t", input: /a/ }]);
     await expect(call).rejects.toThrow("(job 1)");
     expect(sent).toEqual([]);
   });

@@ -23,6 +23,9 @@ async function uses(skein: Skein) {
   const jobs = createProducer<typeof app>({ skein });
   await jobs.enqueue("order", { id: 7 }, { id: "7", at: new Date(), retry: { attempts: 2 } });
   await jobs.enqueue("resize", { photo: "a" });
+  const visit = defineTask({ name: "visit", run: (link: URL) => link.host });
+  // @ts-expect-error The task would get a string.
+  await createProducer<{ visit: typeof visit }>().enqueue("visit", new URL("https://shop.example"));
   await jobs.enqueue("sweep");
   await jobs.enqueue("twice", 2);
   await jobs.enqueueMany([{ task: "order", input: { id: 7 }, id: "7" }, { task: "sweep" }]);

@@ -33,7 +33,7 @@ async function inOldProgram(body: string): Promise<unknown> {
 }
 
 test(`a worker of ${previousRelease} reads a date as a string, and the other types as they were sent`, async () => {
-  const declared = defineTask({ name: "kinds", run: (_: unknown) => [""] });
+  const declared = defineTask({ name: "kinds", run: (input: unknown) => input });
   await using unstarted = createWorker({ app: "kinds", url, token }).handle(declared);
   const { jobs } = unstarted;
   const value = [epoch, new Set([1]), 5n, Buffer.of(1), 2 ** 60];

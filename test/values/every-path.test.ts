@@ -35,7 +35,7 @@ const { value: anyValue } = fc.letrec((tie) => ({
     fc.dictionary(words, tie("value"), { maxKeys: 3, noNullPrototype: true }),
   ),
 }));
-const drawn = fc.sample(anyValue, { seed, numRuns: 150, unbiased: true });
+const drawn = await fc.sample(anyValue, { seed, numRuns: 150, unbiased: true });
 /** Values without tags take another way than those with them, and large ones are stored apart. */
 const values = [epoch, 2 ** 60, drawn.slice(0, 8), drawn, [epoch, "x".repeat(20_000)]];
 

@@ -24,7 +24,7 @@ const { value: values } = fc.letrec((tie) => ({
   ),
 }));
 
-test("dates and long numbers keep their types, and are what they always were for any other parser", () => {
+test("dates and long numbers keep their types, and are what they always were for any other parser", async () => {
   const holds = fc.property(values, (value) => {
     const json = encodeValue(value);
     expect(decodeValue(json, undefined, asInput)).toStrictEqual(value);
@@ -38,7 +38,7 @@ test("dates and long numbers keep their types, and are what they always were for
     const respelled = parseToRespell(json);
     expect(respelled.stringify(respelled.value)).toBe(json);
   });
-  fc.assert(holds, { seed: 1, numRuns: 200 });
+  await fc.assert(holds, { seed: 1, numRuns: 200 });
 });
 
 test("text that becomes the escape of a zero character is not taken for a date's mark", () => {

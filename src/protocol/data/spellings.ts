@@ -15,7 +15,7 @@ export const spellingLevel = 12;
 
 /** A quote inside a string is escaped, and a key is followed by a colon. */
 const dates =
-  /(?<!\\)"(?:(?:\d{4}|[-+]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}\\u005a|Invalid Dat\\u0065)"(?!\s*:)/g;
+  /(?<!\\)"(?:(?:\d{4}|[-+]\d{6})-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}\\u005a|Invalid\sDat\\u0065)"(?!\s*:)/g;
 
 export function dateJson(date: Date): string {
   if (Number.isNaN(Date.prototype.getTime.call(date))) return String.raw`"Invalid Dat\u0065"`;

@@ -2,7 +2,6 @@
 
 import { expect, expectTypeOf, it } from "vitest";
 import { z } from "zod";
-import { createProducer } from "../../producer/index.ts";
 import { defineTask } from "../index.ts";
 import type { CommandResult, Json, Ref, Sendable, Skein, StoredFile, Task } from "../index.ts";
 
@@ -71,8 +70,6 @@ async function valuesThatDoNot(skein: Skein, point: Point) {
   await skein.map(task, [{ point }]);
   // @ts-expect-error the function would be missing
   await skein.submit(task, { done: () => {} });
-  // @ts-expect-error the task would get text
-  await createProducer<{ task: typeof task }>().enqueue("t", { either: url });
   // @ts-expect-error the child would get text
   defineTask({ name: "p", run: (_: null, ctx) => ctx.invoke("t", task, { either: url }) });
   const timed = defineTask({ name: "t", run: (at: Temporal.Instant) => at });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import { namedInput } from "../../../protocol/data/sent-value.ts";
-import { defineTask } from "../../../sdk/index.ts";
+import { skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { noteDefinition } from "./old-bundles.ts";
 
 test("the calls of an old bundle convert their inputs and read dates as strings, unless the slot has current code", () => {
@@ -9,7 +9,7 @@ test("the calls of an old bundle convert their inputs and read dates as strings,
   const value = { at: new Date(0), to: new URL("https://shop.example/"), n: 2 ** 60, done() {} };
   noteDefinition({ name: "old" });
   const seen = [namedInput(value, "The input"), decodeValue(dated.json)];
-  noteDefinition(defineTask({ name: "current", run() {} }));
+  noteDefinition({ name: "current", [skeinCurrent]: true });
   noteDefinition({ name: "old" });
   expect(seen).toEqual([{ json: JSON.stringify(value) }, value.at.toJSON()]);
   expect(decodeValue(dated.json)).toEqual(value.at);
