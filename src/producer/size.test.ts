@@ -4,6 +4,9 @@ import { expect, test } from "vitest";
 
 /** This only catches the accidental import of a large module. Never shorten a message to meet it. */
 const bytesMax = 100_000;
+/** The codec of values is the one large module that a producer needs (Y6), so it has a limit of its own. */
+const codecBytesMax = 25_000;
+const codec = /^protocol\/data\/(encode|decode|binary|redact|exact-json|spellings|sent-value|values)\.ts$/;
 
 async function bundled(entryPoint: string) {
   // For the neutral platform, an import of a Node module is an error.
@@ -16,18 +19,23 @@ async function bundled(entryPoint: string) {
     write: false,
     metafile: true,
   });
-  return { inputs: Object.keys(metafile.inputs), code: outputFiles[0]?.text ?? "" };
+  const parts = Object.values(metafile.outputs).flatMap(({ inputs }) => Object.entries(inputs));
+  const codecBytes = parts
+    .filter(([path]) => codec.test(path))
+    .reduce((sum, [, { bytesInOutput }]) => sum + bytesInOutput, 0);
+  return { inputs: Object.keys(metafile.inputs), code: outputFiles[0]?.text ?? "", codecBytes };
 }
 
 test("the producer is small, and has no Node module, no package and nothing of the SDK", async () => {
-  const { inputs, code } = await bundled("producer/index.ts");
+  const { inputs, code, codecBytes } = await bundled("producer/index.ts");
   expect(inputs.filter((path) => !/^(producer|client|protocol)\//.test(path))).toEqual([]);
   expect(code).toContain("/v1/enqueue");
-  expect(code.length).toBeLessThan(bytesMax);
+  expect(codecBytes).toBeLessThan(codecBytesMax);
+  expect(code.length - codecBytes).toBeLessThan(bytesMax);
 });
 
 test("its form for Node adds only the link, and bundles for any platform too", async () => {
-  const { inputs, code } = await bundled("producer/node.ts");
+  const { inputs, code, codecBytes } = await bundled("producer/node.ts");
   expect(inputs.filter((path) => !/^(producer|client|protocol|link)\//.test(path))).toEqual([]);
-  expect(code.length).toBeLessThan(bytesMax);
+  expect(code.length - codecBytes).toBeLessThan(bytesMax);
 });

@@ -1,5 +1,7 @@
 // An app whose task `probe` passes one awkward value to one call, and returns what became of it.
 
+import { orElse } from "../../src/lib/untrusted.ts";
+import { isLiteral } from "../../src/protocol/calls/signature.ts";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { createProducer } from "../../src/producer/index.ts";
 import { defineTask } from "../../src/sdk/define-task.ts";
@@ -64,6 +66,11 @@ function sending(
   };
 }
 
+/** A call refuses a plain object as misplaced options before it reads the value (Y8). */
+function unlikeOptions(value: never): never {
+  return orElse(() => isLiteral(value), false) ? ([value] as never) : value;
+}
+
 export const calls = {
   return: (_, value) => value,
   returnStep: (ctx, value) => ctx.step("a", () => value),
@@ -92,8 +99,8 @@ export const calls = {
     return "accepted";
   },
   progress(ctx, value) {
-    ctx.progress(value, value);
-    ctx.progress(50, value);
+    ctx.progress(unlikeOptions(value), unlikeOptions(value));
+    ctx.progress(50, unlikeOptions(value));
     return "accepted";
   },
   invoke: sending((ctx, input) => ctx.invoke("a", take, input)),
@@ -127,7 +134,7 @@ export const calls = {
     return judge(() => event?.value, input.recipe);
   }),
   options: (ctx, value, recipe) => ctx.invoke("a", give, recipe, { priority: [value] as never }),
-  duration: (ctx, value) => ctx.sleep("a", value),
+  duration: (ctx, value) => ctx.sleep("a", unlikeOptions(value)),
   /** These hand the value to the undo or to the `wrap`. */
   undoReturn: (ctx, value) => ctx.step("a", () => value).then(() => raise(new Error("undo"))),
   undoThrow: () => raise(new Error("undo")),

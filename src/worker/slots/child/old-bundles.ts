@@ -64,13 +64,17 @@ export function connectionFor(options: object, skein: unknown): unknown {
   return withOldCalls(Object(skein));
 }
 
+export function noteDefinition(task: object): void {
+  if (isOld(task)) noteOldCode();
+  chooseValueRules(task);
+}
+
 /** An app may share its codec with the slot, so one old task from a library must not change the values of the others. */
 let hasCurrentCode = false;
 
-export function noteDefinition(task: object): void {
-  if (isOld(task)) noteOldCode();
-  else hasCurrentCode = true;
-  // The slot encodes the inputs of a bundle's calls.
+/** The slot encodes the inputs of a bundle's calls, and decodes their results. */
+export function chooseValueRules(task: object): void {
+  hasCurrentCode ||= !isOld(task);
   valueRules.areOld = !hasCurrentCode;
 }
 
