@@ -6,7 +6,8 @@ import { expect, test } from "vitest";
 const bytesMax = 100_000;
 /** The codec of values is the one large module that a producer needs (Y6), so it has a limit of its own. */
 const codecBytesMax = 25_000;
-const codec = /^protocol\/data\/(encode|decode|binary|redact|exact-json|spellings|sent-value|values)\.ts$/;
+const codec =
+  /^protocol\/data\/(encode|decode|binary|redact|exact-json|spellings|sent-value|values)\.ts$/;
 
 async function bundled(entryPoint: string) {
   // For the neutral platform, an import of a Node module is an error.

@@ -13,6 +13,7 @@ import { tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { capture } from "../../../protocol/data/capture.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";
+import { namedInput } from "../../../protocol/data/sent-value.ts";
 import { jobSeed, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -360,7 +361,7 @@ function skippedAnswer({ job, key }: Member): Enqueued {
 }
 
 function tenantOf({ job }: Member, source: KeySource | undefined): string | undefined {
-  return source && tenantIn(source, JSON.stringify(toPlain(job.input, "The input")));
+  return source && tenantIn(source, namedInput(job.input, "The input").json);
 }
 
 /** The usual answer needs only the id that Skein has assigned. */
