@@ -51,7 +51,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/events.ts",
     "steps.missed.includes(name) || ",
     "",
-    6_000_003,
+    6_000_002,
   ),
   one(
     "step: a request that comes twice is recorded twice",
@@ -100,7 +100,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/api/named/find.ts",
     " || deleting.has(row.number)",
     "",
-    6_000_002,
+    6_000_015,
   ),
   one(
     "delete: a deleted job that retires frees the id of a newer job",
@@ -157,7 +157,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/status.ts",
     "return hasPendingUndo(job);",
     "return false;",
-    6_500_008,
+    6_500_001,
   ),
   one(
     "undo: a task that never started gets one",
@@ -193,6 +193,6 @@ export const appMutants: readonly Mutant[] = [
     "src/core/settling/successors.ts",
     "return isSuccessor ? undoingIn(state, upstream) : undefined;",
     "return undefined;",
-    6_600_001,
+    6_600_002,
   ),
 ];
