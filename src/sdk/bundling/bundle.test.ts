@@ -75,7 +75,7 @@ describe("a bundle", () => {
     const text = Buffer.from(bytes).toString();
     const names = [...text.matchAll(/^(?:var|function) (\w+)/gm)].map(([, name]) => name);
     expect(names.join(" ")).toMatchInlineSnapshot(
-      `"kind errorKinds SkeinError hashPattern namePattern durationUnits unitNames parseDuration msOfWords msOfClock adviceFor checkMs notA amountOf parseCores taskMark moduleMark withModule JsonNumber isRounded isWhole digitsOf replaceNumbers eachToken stringEnd isNumber defineTask withCoresAsNumber checkName callerUrl square"`,
+      `"kind errorKinds SkeinError hashPattern namePattern durationUnits unitNames parseDuration msOfWords msOfClock adviceFor checkMs notA amountOf parseCores taskMark moduleMark withModule JsonText isRounded isWhole digitsOf replaceNumbers eachToken stringEnd isNumber defineTask withCoresAsNumber checkName callerUrl square"`,
     );
   });
 
