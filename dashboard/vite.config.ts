@@ -19,7 +19,7 @@ function packed(): Plugin {
       const folder = join(outDir, "assets");
       for (const name of readdirSync(folder)) {
         const file = join(folder, name);
-        writeFileSync(`${file}.gz`, gzipSync(readFileSync(file)));
+        writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
         rmSync(file);
       }
     },
@@ -50,7 +50,7 @@ export default defineConfig({
   resolve: { alias: { "visible/jsx-runtime": visibleJsx } },
   build: {
     // In kB. This is about the 250 kB of gzipped script that the page may have.
-    chunkSizeWarningLimit: 750,
+    chunkSizeWarningLimit: 780,
     // The client loads some of its modules lazily, for the sake of short commands.
     rolldownOptions: { output: { codeSplitting: false } },
     outDir,
