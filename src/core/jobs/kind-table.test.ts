@@ -20,7 +20,7 @@ const ownFields: Partial<JobSpec>[] = [
   { labels: { order: "4711", odd: "\ud83d \u0000" } },
   { delayMs: 5_000 },
   { traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01" },
-  { unique: "u", overlap: "skip" },
+  { unique: "u", uniqueScope: "task", overlap: "skip" },
   { after: [{ job: "0000000000000001", mode: "all" }] },
   { parent: "text", retryOf: "0000000000000001" },
   { scheduled: { name: "s", wall: 1 } },
