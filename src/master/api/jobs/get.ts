@@ -18,13 +18,7 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   const number = await findJob(context, call.params.job);
   noteWaiting(context.master, call, number);
   const ms = call.query.wait ?? 0;
-  const see = async () => {
-    const found = await seeJob(context, number, liveView, wholeViewOfRow);
-    const view = await withProgress(context.master, found);
-    Object.assign(view, await retryWarningOf(context, view), await discardedBy(context, view));
-    if (call.query.scripts === "true") view.scripts = await scriptCounts(context, view);
-    return Object.assign(view, await undosOfJob(context.master, view));
-  };
+  const see = () => viewWithDetails(context, number, call.query.scripts === "true");
   if (ms === 0) return see();
   // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};
@@ -42,6 +36,31 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
     stop();
     release();
   }
+}
+
+/** The response carries the index at which it is sent (L5), so the state is read again if the details took a batch's time. */
+async function viewWithDetails(
+  context: ApiContext,
+  number: number,
+  withScripts: boolean,
+): Promise<JobView> {
+  const { master } = context;
+  const found = await seeJob(context, number, liveView, wholeViewOfRow);
+  const index = master.loop.durableIndex;
+  const { progress } = await withProgress(master, found);
+  const details = {
+    ...(progress && { progress }),
+    ...(await retryWarningOf(context, found)),
+    ...(await discardedBy(context, found)),
+    ...(withScripts && { scripts: await scriptCounts(context, found) }),
+    ...(await undosOfJob(master, found)),
+  };
+  if (found.ended !== null || master.loop.durableIndex === index)
+    return Object.assign(found, details);
+  const fresh = await seeJob(context, number, liveView, wholeViewOfRow);
+  // A job that has ended has other details.
+  if (fresh.ended !== null) return viewWithDetails(context, number, withScripts);
+  return Object.assign(fresh, details);
 }
 
 async function discardedBy({ master }: ApiContext, job: JobView) {

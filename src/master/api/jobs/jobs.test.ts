@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
@@ -308,4 +308,16 @@ test("the specs of jobs of the same head are one object", async () => {
   );
   expect(specs[0]).toBe(specs[1]);
   expect(specs[0]).toMatchObject({ ...commandSpec, by: "token" });
+});
+
+test("a job that ends while its details are read is shown as of the response's index", async () => {
+  const worker = await world.register();
+  const job = await world.submit([1], {}, { retry: { attempts: 2, backoffMs: 3_600_000 } });
+  await settled();
+  await world.work(worker, job, () => ({ ...failing, code: endReasons.error.code }));
+  using _slow = vi.spyOn(world.master.archive, "task").mockImplementationOnce(async () => {
+    await world.post(`/v1/jobs/${job}/cancel`, {});
+    return undefined;
+  });
+  expect((await world.get(`/v1/jobs/${job}`)).json).toMatchObject({ state: "cancelled" });
 });
