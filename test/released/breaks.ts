@@ -64,6 +64,22 @@ export const breaks: readonly Break[] = [
   { name: "ancestors", offers: /^POST \/v1\/jobs:\w+ .*\.(overtaken|ancestors)\b/ },
 
   { name: "warning", offers: /^POST \/v1\/enqueue 200 \S+ \.warning is / },
+  {
+    name: "concurrency",
+    declaration: [
+      "protocol/policy/policy.d.ts",
+      /(?<=interface TaskConcurrency \{[^}]*readonly key): string/,
+      "?: string | undefined",
+    ],
+  },
+  {
+    name: '"app"',
+    declaration: [
+      "protocol/policy/per-job-options.d.ts",
+      /(?<=readonly uniqueScope\?:)/,
+      ' "app" |',
+    ],
+  },
   { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
   { name: "BufferJson", types: ["read BufferJson"] },

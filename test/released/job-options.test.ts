@@ -40,8 +40,8 @@ const updated = (outcome: string) =>
 /** The help of these flags describes defaults that have changed since the release. */
 const changedHelp = /^--unique(-scope)? /;
 
-/** The master reads these fields of an enqueue only to compare it with an existing job, and never stores them. */
-const onlyCompared = ["keepsFirst", "isDelay", "calledWall"];
+/** The master reads these fields of an enqueue only to decide whether it is refused, and never stores them. */
+const onlyChecked = ["keepsFirst", "isDelay", "calledWall", "converted"];
 
 function outcomeOf(run: () => unknown): string {
   try {
@@ -53,7 +53,7 @@ function outcomeOf(run: () => unknown): string {
 
 function withAllDetails(this: Record<string, unknown>, key: string, json: unknown): unknown {
   const value = this[key];
-  if (onlyCompared.includes(key)) return undefined;
+  if (onlyChecked.includes(key)) return undefined;
   if (!(value instanceof Error)) return json === undefined ? "(undefined)" : json;
   const [code, hint, fields] = ["code", "hint", "fields"].map((name) => Reflect.get(value, name));
   const parts = String(hint)
