@@ -125,7 +125,7 @@ export class Fuzzer {
     for (const [list, fields] of Object.entries(lasting)) {
       const { json, text } = await this.#send(
         "GET",
-        `/v1/${list}${list === "tokens" ? "" : "?limit=1000"}`,
+        `/v1/${list}${["tokens", "services"].includes(list) ? "" : "?limit=1000"}`,
       );
       if (!Array.isArray(json["items"])) throw new Error(`no list of ${list}: ${text}`);
       for (const item of json["items"] as Json[]) {

@@ -59,7 +59,7 @@ describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
     const [url] = await next.prints(/http:\/\/127\.0\.0\.1:\d+(?=[^]*Ready)/);
     const response = await fetch(`${url}/api/greet`, { method: "POST", body: '"Ada"' });
     const { id } = await response.json();
-    const again = await terminal.ok(`skein enqueue greet Other --id ${id} --wait`);
+    const again = await terminal.ok(`skein enqueue greet Other --id ${id} --keep-first --wait`);
     expect(again.stdout).toBe('"Hello, Ada!"\n');
     next.child.kill("SIGTERM");
     expect(await next.ended).toMatchObject({ code: 0, stderr: "" });
