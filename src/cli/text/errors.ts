@@ -121,7 +121,7 @@ function skeinLines(error: SkeinError, style: Style): string[] {
     const text = `${pointer === "" ? "(whole)" : pointer}  ${detail}`;
     if (!error.message.includes(detail)) lines.push(...block("", text, style));
   }
-  if (error.hint !== "") lines.push(...block("fix", withFlags(error.hint), style));
+  if (error.hint !== "") lines.push(...block("fix", error.hint, style));
   if (!told) lines.push(...block("more", `skein explain ${error.code}`, style));
   return lines;
 }
@@ -174,11 +174,4 @@ export function nothingRestored(what: "schedule" | "hook") {
     `No ${what} was paused by a restore. Since 0.12.0, the acknowledgement of the loss resumes it.`,
     "skein journal acknowledge",
   );
-}
-
-/** A master's hint names these options as a program passes them. */
-function withFlags(hint: string): string {
-  return hint
-    .replaceAll("reuseId: true", "--reuse-id")
-    .replaceAll("keepFirst: true", "--keep-first");
 }

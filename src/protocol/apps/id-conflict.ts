@@ -2,8 +2,9 @@
 
 import { SkeinError } from "../errors.ts";
 import type { CallerRef } from "./caller-id.ts";
+import { keepFirstHint } from "./keep-first.ts";
 
-const keepFirst = "If this call repeats the first, pass keepFirst: true.";
+const reuseId = "reuseId: true (or --reuse-id)";
 
 /** No text says anything about the job, because the caller may show it to another tenant. */
 const texts = {
@@ -13,19 +14,19 @@ const texts = {
   ],
   cancelled: [
     "that was cancelled",
-    `To create a new job, pass reuseId: true. To move a job, call change instead of cancelling it. ${keepFirst}`,
+    `To create a new job, pass ${reuseId}. To move a job, call change instead of cancelling it. ${keepFirstHint}`,
   ],
   input: [
     "with another input",
-    `Give other work its own id. To replace the job, cancel it and pass reuseId: true. ${keepFirst}`,
+    `Give other work its own id. To replace the job, cancel it and pass ${reuseId}. ${keepFirstHint}`,
   ],
   unknownInput: [
     "whose input is no longer stored, and cannot be compared with this one",
-    `Give other work its own id. ${keepFirst}`,
+    `Give other work its own id. ${keepFirstHint}`,
   ],
   time: [
     "that waits for another time",
-    `To move the job, call change with the new time. ${keepFirst}`,
+    `To move the job, call change with the new time. ${keepFirstHint}`,
   ],
 } as const;
 

@@ -1,5 +1,7 @@
 // The routes that send an event to a job, by its id or by its task and caller's id.
 
+import { checkEventSize } from "../../../protocol/apps/event-size.ts";
+import { keepFirstHint } from "../../../protocol/apps/keep-first.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
@@ -14,7 +16,6 @@ import { findNamedJob } from "../named/find.ts";
 import { pinOf } from "../named/pin.ts";
 import { isSameWithin, jsonIn } from "../named/stored-json.ts";
 import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
-import { checkEventSize } from "../../../protocol/apps/event-size.ts";
 
 export async function handleSendEvent(
   context: ApiContext,
@@ -68,7 +69,7 @@ async function checkSameValue(
     "conflict",
     `The job already has an event ${JSON.stringify(name)} ${which}.`,
     {
-      hint: "A job receives each name once, so give every event its own name, such as paid:2. If this call repeats the first, pass keepFirst: true.",
+      hint: `A job receives each name once, so give every event its own name, such as paid:2. ${keepFirstHint}`,
     },
   );
 }
