@@ -1,13 +1,19 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { expect, it } from "vitest";
+import { afterAll, expect, it } from "vitest";
 import type { Round } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { checkPort } from "./gang/addresses.ts";
 import { freeRound } from "./gang/round.fixture.ts";
+import { mockLeader } from "./mock-leader.fixture.ts";
 import { Trial } from "./slot-trial.fixture.ts";
 
 const hosts = ["127.0.0.1", "127.0.0.1"];
+
+// A function's second attempt reads its records before it starts.
+const leader = await mockLeader(() => ({ records: [], holdsUp: false }));
+const executor = { issuePass: leader.issuePass };
+afterAll(() => leader[Symbol.dispose]());
 
 async function runMember(trial: Trial, round: Round, task: number, attempt = 1) {
   const before = trial.ends.length;
@@ -24,8 +30,8 @@ it("two slots talk, close their ports, and then run tasks outside the gang", asy
     (async () => await gang.receive(gang.rank))();
     return got + " of " + gang.size;
   });`;
-  await using a = new Trial({ module });
-  await using b = new Trial({ module });
+  await using a = new Trial({ module, executor });
+  await using b = new Trial({ module, executor });
   const round = await freeRound(hosts);
   for (const attempt of [1, 2]) {
     const ends = await Promise.all([a, b].map((one, i) => runMember(one, round, i, attempt)));
@@ -60,7 +66,7 @@ it.each([
     },
   ],
 ])("a %s whose port is taken is given back, and runs in the next round", async (_, options) => {
-  await using trial = new Trial(options);
+  await using trial = new Trial({ ...options, executor });
   const round = await freeRound(hosts);
   await using squatter = createServer().listen(round.port + 1, "127.0.0.1");
   await once(squatter, "listening");

@@ -1,21 +1,17 @@
 // Real slots whose leader cannot record their steps for a while.
 
-import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../lib/clock.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
-import { formatToken } from "../../protocol/access/token.ts";
-import { SkeinError, toProblem } from "../../protocol/errors.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReason, endReasons } from "../../protocol/model.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
 import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
+import { mockLeader } from "./mock-leader.fixture.ts";
 
 const away = new SkeinError("outcome_unknown", "The database is away.");
 const charge = (value = "1") =>
@@ -48,18 +44,7 @@ class Leader {
 
 async function started(job: Partial<JobDescriptor>, clock = systemClock) {
   const leader = new Leader();
-  const server = createServer((request, response) => {
-    const respond = (body: string) => {
-      const answer = leader.answer(request.url ?? "", body);
-      const problem = answer instanceof SkeinError ? toProblem(answer) : undefined;
-      response
-        .writeHead(problem?.status ?? 200, { "skein-index": "0" })
-        .end(JSON.stringify(problem ?? answer));
-    };
-    text(request).then(respond, () => response.destroy());
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const SKEIN_URL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const server = await mockLeader((path, body) => leader.answer(path, body));
   const said = { why: undefined as string | undefined, warnings: [] as string[] };
   const trial = filesTrial(new FakeStore(), {
     ...evaluating(),
@@ -68,15 +53,12 @@ async function started(job: Partial<JobDescriptor>, clock = systemClock) {
       clock,
       log: { ...silentLog, warn: (message) => said.warnings.push(message) },
       onUnstored: (_at, why) => (said.why = why),
-      issuePass: async (pass) => {
-        const SKEIN_TOKEN = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
-        return { SKEIN_URL, SKEIN_TOKEN };
-      },
+      issuePass: server.issuePass,
     },
   });
   onTestFinished(async () => {
     await trial[Symbol.asyncDispose]();
-    server.close().closeAllConnections();
+    server[Symbol.dispose]();
   });
   await trial.until(() => trial.ready);
   const values = () => leader.records.filter(({ type }) => type === "value");
