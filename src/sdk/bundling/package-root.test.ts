@@ -1,13 +1,13 @@
 import { runInThisContext } from "node:vm";
 import * as esbuild from "esbuild";
 import { expect, test, vi } from "vitest";
+import { freshCopy } from "../../lib/fresh-copy.fixture.ts";
 import { unlimitedAttempts } from "../../protocol/model/unlimited-attempts.ts";
 import { packageRoot } from "./package-root.ts";
 
 test("Skein's part of a bundle is built again after a failure, but not after a success", async () => {
   // Files share a process, so another one may already have built that part.
-  vi.resetModules();
-  const { packageRoot: plugin } = await import("./package-root.ts");
+  const { packageRoot: plugin } = await freshCopy(import.meta.resolve("./package-root.ts"));
   const build = vi.fn(esbuild.build).mockRejectedValueOnce(new Error("too many open files"));
   // A mock loses the function's type parameter.
   const flaky = { ...esbuild, build: build as typeof esbuild.build };

@@ -1,6 +1,7 @@
 import { inherits, inspect } from "node:util";
 import { runInNewContext } from "node:vm";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { freshCopy } from "../../../lib/fresh-copy.fixture.ts";
 import { capture } from "../../../protocol/data/capture.ts";
 import { encodeValue } from "../../../protocol/data/encode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -194,8 +195,8 @@ describe("an error that 0.11.0 recorded", () => {
 });
 
 test("two copies of Skein each recognize their own errors", async () => {
-  vi.resetModules();
-  const other = await import("./step-errors.ts");
+  const other = await freshCopy(import.meta.resolve("./step-errors.ts"));
+  expect(other.StepErrors).not.toBe(StepErrors);
   const line = new StepErrors().thrown("charge", new CardError());
   const given = [StepErrors, other.StepErrors].map((Errors) =>
     new Errors().deliver("charge", line, unmarked),
@@ -206,11 +207,9 @@ test("two copies of Skein each recognize their own errors", async () => {
 test("with a frozen Error, the first run is right and a replay is refused", async () => {
   const Frozen: ErrorConstructor = runInNewContext("Object.freeze(Error)");
   class FrozenError extends Frozen {}
-  vi.resetModules();
   vi.stubGlobal("Error", Frozen);
-  // The next file would otherwise get modules whose classes extend the frozen one.
-  onTestFinished(() => void vi.unstubAllGlobals().resetModules());
-  const fresh = await import("./step-errors.ts");
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const fresh = await freshCopy(import.meta.resolve("./step-errors.ts"));
   const refuse = vi.fn<(refusal: SkeinError) => void>();
   const errors = new fresh.StepErrors([], refuse);
   const line = errors.thrown("charge", new FrozenError());
