@@ -4,8 +4,9 @@ import { namedSignatures, streamNames, timingNames } from "../client/named/signa
 import { putSource } from "../protocol/policy/context-signatures.ts";
 import { namesOf, refusedOptions } from "../protocol/model/job-options.ts";
 import { jobNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
-import { atOnce, names, without, withRule } from "../protocol/calls/signature.ts";
+import { atOnce, names, without, withRule, withSurplusRule } from "../protocol/calls/signature.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { removed } from "../protocol/removed-names.ts";
 
 const wait = names("signal");
 const submit = { ...jobNames, ...names("key", "detached", "signal") };
@@ -37,7 +38,9 @@ const serve = {
 const { unschedule, schedules } = namedSignatures;
 
 export const skeinSignatures = {
-  job: atOnce("scalar"),
+  job: withSurplusRule(atOnce("scalar"), (id) => {
+    if (typeof id === "string") throw removed("skein.job(task, id)");
+  }),
   unschedule,
   schedules,
   submit: ["data", "data", submit],

@@ -8,7 +8,8 @@ import { typeOf } from "../data/values.ts";
 import { adviceFor, adviceForArgument, adviceForValue, ordinal, type Place } from "./advice.ts";
 import { changeByJson } from "./changed-values.ts";
 import { askTask, type Judge } from "./invalid-call.ts";
-import { allowsScalar, copiedNames, isLiteral, names, ownRule, throwsAtOnce } from "./signature.ts";
+import { allowsScalar, copiedNames, isLiteral, names } from "./signature.ts";
+import { ownRule, surplusRule, throwsAtOnce } from "./signature.ts";
 import type { AnyNames, AnyShape, AnySignatures } from "./signature.ts";
 
 /** @throws SkeinError `invalid` for an argument or an option that the call would ignore or change */
@@ -56,6 +57,7 @@ function checkArgument(value: unknown, shape: AnyShape | undefined, walk: Walk):
   if (shape === undefined || shape === "scalar") {
     // A call without parameters may be a listener, which gets an event or the name of a signal.
     if (signature.length === 0 && !isLiteral(value)) return;
+    Object(signature)[surplusRule]?.(value);
     const fault = `takes no ${shape ? "options in its " : ""}${ordinal(at)} argument`;
     throw invalid(walk, fault, adviceForArgument(value, walk));
   }

@@ -13,6 +13,7 @@ type ValueShape = "scalar" | "data" | "json" | "record" | "list";
 export const copiedNames: unique symbol = Symbol("copiedNames");
 export const allowsScalar: unique symbol = Symbol("allowsScalar");
 export const ownRule: unique symbol = Symbol("ownRule");
+export const surplusRule: unique symbol = Symbol("surplusRule");
 export const throwsAtOnce: unique symbol = Symbol("throwsAtOnce");
 
 /** Throws a `SkeinError` for options that do not fit together, or that deserve a better reason than "unknown". */
@@ -102,6 +103,14 @@ export function atOnce<const Given extends readonly AnyShape[]>(
   ...shapes: Given
 ): NoInfer<Given> & ThrowsAtOnce {
   return Object.assign(shapes, { [throwsAtOnce]: true } as const);
+}
+
+/** The rule may throw a better reason than "takes no such argument". */
+export function withSurplusRule<const Given extends readonly AnyShape[]>(
+  shapes: Given,
+  rule: (surplus: unknown) => void,
+): NoInfer<Given> {
+  return Object.assign(shapes, { [surplusRule]: rule });
 }
 
 /** The rule applies before the names are checked, and after any rule that they already have. */

@@ -5,7 +5,7 @@ import type { StoredFile } from "../../../files/stored-file.ts";
 import { checkMethods } from "../../../protocol/calls/check-call.ts";
 import { capture, captureInputs } from "../../../protocol/data/capture.ts";
 import { attemptSignatures, putSource } from "../../../protocol/policy/context-signatures.ts";
-import { removed, removedMembers } from "../../../protocol/removed-names.ts";
+import { removedMembers } from "../../../protocol/removed-names.ts";
 import { standIn, type AtOnce } from "../common/stand-in.ts";
 import type { ChildCall } from "./child-names.ts";
 import { namedCallsBy } from "./named-stand-ins.ts";
@@ -51,10 +51,7 @@ export function skeinStandIn(ports: SkeinPorts): Skein {
   const close = async () => {};
   const own: AtOnce<Skein> & Partial<Skein> = {
     client: clientStandIn(use),
-    job: (id, ...more: unknown[]) => {
-      if (typeof more[0] === "string") throw removed("skein.job(task, id)");
-      return handleStandIn(id, use);
-    },
+    job: (id) => handleStandIn(id, use),
     // A producer tracks its own calls.
     [namedCalls]: namedCallsBy((act) => ports.use((skein) => act(skein[namedCalls]))),
     map: (task, inputs, given) => {
