@@ -28,7 +28,7 @@ import { splitSpec } from "../../../protocol/own-fields.ts";
 import { ownOptionNames } from "../../../protocol/model/job-options.ts";
 import type { MemoryClaim } from "../http/request-memory.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
-import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
+import { givenSchema, namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";
 import { checkMemoryMax, checkUndo } from "../../../protocol/policy/policy-spec.ts";
 import { checkCache } from "../../../protocol/compute/cache.ts";
@@ -63,6 +63,8 @@ const namedHeadSchema = headSchema.extend({ spec: namedSpecSchema });
 const ownHeadSchema = z.compile(
   headSchema.extend({ spec: z.object(optionalShape(ownOptionNames)) }),
 );
+/** The same for a submit by name, whose options may leave fields to the task's definition. */
+const ownNamedHeadSchema = z.compile(headSchema.extend({ spec: givenSchema }));
 const commonsMax = 1_024;
 
 /**
@@ -155,7 +157,7 @@ function nameOf(commonText: string, by: string): string {
 }
 
 function withOwn(known: Common, head: unknown): SubmitHead {
-  const parsed = parseBody(ownHeadSchema, head);
+  const parsed = known.given ? parseBody(ownNamedHeadSchema, head) : parseBody(ownHeadSchema, head);
   const { key, open, payloads, outlive = false, resume } = parsed;
   const given = known.given && Object.assign({ ...known.given }, parsed.spec);
   const spec = given ? known.spec : Object.assign({ ...known.spec }, parsed.spec);
