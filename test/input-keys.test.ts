@@ -116,6 +116,17 @@ describe("a named task", () => {
     expect((await submit([input], { concurrency: { hold: false } })).json).toMatchObject(derived);
   });
 
+  test("every submit may override one field, not only the first of its kind", async () => {
+    const overrides = [{ limit: 1 }, { limit: 1 }, { key: "own" }, { hold: false }];
+    for (const concurrency of overrides) await submit([input], { concurrency });
+    expect(jobs().map(({ spec }) => spec.concurrency)).toEqual([
+      { key: "account:7", limit: 1, hold: true },
+      { key: "account:7", limit: 1, hold: true },
+      { key: "own", limit: 1, hold: true },
+      { key: "account:7", limit: 1 },
+    ]);
+  });
+
   test("an explicit key wins and keeps the hold, and the other key is still derived", async () => {
     const concurrency = { key: "own", limit: 1 };
     expect(await enqueued({ team: "acme" }, { concurrency })).toMatchObject({
@@ -150,6 +161,18 @@ describe("a named task", () => {
     await fail(world, undo);
     await deploy(postWith({ tenant: { from: "account" } }));
     expect((await world.post(`/v1/jobs/${undo}/retry`, {})).json).toMatchObject(derived);
+  });
+
+  test("the retry of a job without a key gets the one that a deploy has added", async () => {
+    const mailWith = (options: KeyOptions<Post>) =>
+      defineTask({ name: "mail", ...options, run: (sent: Post) => sent });
+    await deploy(mailWith({}));
+    const stored = large(limits.enqueueInlineBytesMax);
+    const { jobId } = await createProducer({ skein }).enqueue("mail", stored);
+    await fail(world, jobId);
+    await deploy(mailWith({ concurrency: { key: keys.concurrency.key, limit: 1 } }));
+    const { json } = await world.post(`/v1/jobs/${jobId}/retry`, {});
+    expect(json).toMatchObject({ retryOf: jobId, concurrencyKey: "account:7" });
   });
 
   test("a child gets its own keys, and runs under the key that its parent holds", async () => {

@@ -10,9 +10,10 @@ import type { Definition, FormerPrefix } from "./app.ts";
 export function withFormerKey(state: State, spec: JobSpec): JobSpec {
   const { concurrency, keysFrom, code } = spec;
   const source = keysFrom?.key;
-  if (!source || !concurrency || concurrency.hold || spec.retryOf !== null) return spec;
+  if (!source || !concurrency || concurrency.hold || spec.undoOf) return spec;
   const definition = code.kind === "app" && state.definitions.get(spec.task);
-  if (!definition) return spec;
+  // A retry may have its key from the field of an earlier version.
+  if (!definition || definition.task.keysFrom?.key?.from !== source.from) return spec;
   const formers = (definition.formerPrefixes ??= formerPrefixesOf(state, definition));
   if (formers.length === 0 || hasJobs(state, concurrency.key, spec.task)) return spec;
   const value = concurrency.key.slice(source.prefix?.length ?? 0);

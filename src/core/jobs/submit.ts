@@ -13,6 +13,7 @@ import { present } from "../invariants.ts";
 import { checkDelayMax, debounced, isOverdue } from "../flows/debounce.ts";
 import { checkUniqueScope, namesakesOf, withUniqueScope } from "../flows/unique.ts";
 import { withFormerKey } from "../apps/former-keys.ts";
+import { withDeclaredKey } from "../apps/retry-keys.ts";
 import type { Actor } from "../audit.ts";
 import { isOfApp } from "../flows/families.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
@@ -182,7 +183,7 @@ function createChild(turn: Turn, request: SubmitRequest, job: Job, birth: Birth)
   const { task, attempt, body } = parent;
   const keyed = withInputKeys(request.spec, request.parts, request.open);
   if (!keyed.ok) return keyed;
-  const spec = childSpec(state, withFormerKey(state, keyed.spec), job, parent);
+  const spec = childSpec(state, withCurrentKey(state, keyed.spec, request), job, parent);
   const asChild = { ...request, spec };
   makeRoom(turn, job, parent, spec);
   if (spec.concurrency?.hold) unfollowForChild(turn, spec);
@@ -222,12 +223,17 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   if (!keyed.ok) return keyed;
   const { state } = turn;
   const alone = keyed.spec.childOf ? withoutParent(keyed.spec) : keyed.spec;
-  const spec = withUniqueScope(state, withFormerKey(state, alone));
+  const spec = withUniqueScope(state, withCurrentKey(state, alone, given));
   const request = spec === given.spec ? given : { ...given, spec };
   const misused = checkDelayMax(spec) ?? (spec.uniqueScope && checkUniqueScope(state, spec));
   if (misused) return misused;
   if (spec.unique !== undefined) return submitUnique(turn, request);
   return checkJob(turn, request) ?? { ok: true, job: createJob(turn, request), isNew: true };
+}
+
+/** After a deploy, a job must share its key with both the later and the earlier jobs of its task. */
+function withCurrentKey(state: State, spec: JobSpec, { parts }: SubmitRequest): JobSpec {
+  return withFormerKey(state, withDeclaredKey(state, spec, parts));
 }
 
 /** The job is skipped for the unfinished ones with its name, or replaces or follows them. */

@@ -1,11 +1,12 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
-import type { Concurrency } from "../../protocol/model.ts";
+import type { Concurrency, JobSpec } from "../../protocol/model.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { anyNumber } from "../../protocol/model/concurrency.ts";
 import { apply } from "../apply.ts";
 import { appWorker, manifestOf, type TaskSketch } from "../apps/apps.fixture.ts";
 import { namedSpec, withinLimits } from "../apps/named-spec.ts";
+import { wholeSpec } from "../jobs/kinds.ts";
 import { SettlingCluster } from "../settling/settling.fixture.ts";
 import type { Job } from "../state.ts";
 
@@ -30,10 +31,14 @@ function byCustomer(name: string, limits: Omit<Concurrency, "key">, prefix = "")
 function enqueue(task: string, given: GivenOptions = {}): Job {
   const named = namedSpec(cluster.state, task, given, "test");
   if (!named.ok) throw new Error(named.message);
+  return submit(named.spec);
+}
+
+function submit(spec: JobSpec): Job {
   const answer = cluster.ask({
     kind: "submit",
     id: (++cluster.ids).toString(16).padStart(16, "0"),
-    spec: named.spec,
+    spec,
     parts: [{ bytes: Buffer.from('{"customer":"acme"}\n'), count: 1, sum: 0, payloads: [] }],
     ...{ open: false, key: null, archived: new Map(), strictQueues: false },
   });
@@ -85,6 +90,16 @@ describe("a declared limit", () => {
     }
   });
 
+  test("holds for the stored jobs as soon as it is deployed", () => {
+    deploy(byCustomer("bill", { limit: 1 }));
+    const jobs = [enqueue("bill"), enqueue("bill"), enqueue("bill")];
+    deploy(byCustomer("bill", { limit: 2 }));
+    expect(cluster.phases(...jobs)).toBe("running running ready");
+    cluster.reload();
+    deploy(byCustomer("bill", { limit: 1 }));
+    expect(limitsOf()).toEqual([1, undefined]);
+  });
+
   test("does not pass to the keys of an earlier declaration", () => {
     deploy(byCustomer("bill", { limit: 1 }));
     const [first] = [enqueue("bill"), enqueue("bill")];
@@ -112,6 +127,52 @@ describe("a declared limit", () => {
     expect(limitsOf()).toEqual([1, undefined]);
     cluster.cancel(bill);
     expect(limitsOf()).toEqual([10, undefined]);
+  });
+});
+
+describe("the retry of a job from before a deploy", () => {
+  const rate = perMinute(5);
+  const fixed = (limits: Omit<Concurrency, "key">) => ({
+    name: "bill",
+    concurrency: { key: "api", ...limits },
+  });
+
+  function failedUnder(task: TaskSketch): Job {
+    deploy(task);
+    const job = enqueue("bill");
+    cluster.fail(job);
+    return job;
+  }
+
+  const retry = (job: Job) => submit({ ...wholeSpec(job), retryOf: job.id });
+
+  test.for<[string, TaskSketch, TaskSketch, Concurrency]>([
+    ["a fixed key", "bill", fixed({ limit: 2, rate }), { key: "api", limit: 2, rate }],
+    ["a key from its input", "bill", byCustomer("bill", { limit: 1 }), { key: "acme", limit: 1 }],
+    ["a rate", fixed({ limit: 2 }), fixed({ limit: 2, rate }), { key: "api", limit: 2, rate }],
+    [
+      "a prefix",
+      byCustomer("bill", { limit: 1 }),
+      byCustomer("bill", { limit: 1 }, "bill:"),
+      { key: "bill:acme", limit: 1 },
+    ],
+  ])("gets %s that the deploy has added", ([, before, after, expected]) => {
+    const old = failedUnder(before);
+    deploy(after);
+    expect(retry(old).spec.concurrency).toEqual(expected);
+  });
+
+  test("keeps the former prefix while other jobs of its task have it", () => {
+    const old = failedUnder(byCustomer("bill", { limit: 1 }));
+    const running = enqueue("bill");
+    deploy(byCustomer("bill", { limit: 1 }, "bill:"));
+    expect(cluster.phases(running, retry(old))).toBe("running ready");
+  });
+
+  test("is not refused if its input lacks the field of the new key", () => {
+    const old = failedUnder("bill");
+    deploy({ ...fixed({ limit: 1 }), keysFrom: { key: { from: "team" } } });
+    expect(retry(old).spec.concurrency).toBeNull();
   });
 });
 

@@ -58,6 +58,24 @@ export function claimStoredKeys(state: State): void {
   for (const [key, use] of state.concurrency) enforceClaims(state, key, use);
 }
 
+/** Calls `redefine`, and gives all keys the limits of the new definitions before the deploy's workers get their jobs. */
+export function followDefinitions(state: State, redefine: (state: State) => void): void {
+  const before = declaredLimitsOf(state);
+  redefine(state);
+  // There may be a key for each of a million jobs, and most deploys change no limit.
+  if (declaredLimitsOf(state) === before) return;
+  for (const [key, use] of state.concurrency) enforceClaims(state, key, use);
+}
+
+function declaredLimitsOf({ definitions }: State): string {
+  const declared = [...definitions].flatMap(([name, { task, fixedKeys }]) => {
+    const { concurrency } = task;
+    const isFixed = concurrency && fixedKeys.get(concurrency.key)?.includes(concurrency);
+    return concurrency ? JSON.stringify([name, concurrency, isFixed]) : [];
+  });
+  return declared.toSorted().join();
+}
+
 export function claimOf({ claims }: KeyUse, claimant: string): KeyClaim | undefined {
   return claims?.find(({ task }) => task === claimant);
 }
@@ -127,7 +145,7 @@ function limitsOf({ definitions }: State, key: string, claims: readonly KeyClaim
   return limits;
 }
 
-function stricter(a: Limits, b: Limits): Limits {
+export function stricter(a: Limits, b: Limits): Limits {
   const rate: Rate | undefined = isSlower(b.rate, a.rate) ? b.rate : a.rate;
   return { limit: Math.min(a.limit, b.limit), rate };
 }

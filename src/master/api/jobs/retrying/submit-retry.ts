@@ -11,6 +11,7 @@ import type { ApiContext } from "../../http/handler.ts";
 import { requestSubmit, resolveAfter } from "../dependencies.ts";
 import { checkNotDeleted } from "../lookup.ts";
 import { securePayloads } from "../named-payloads.ts";
+import { withStoredFields } from "../stored-fields.ts";
 import { piecesOf } from "../submit-body.ts";
 import { partsOf, type RetryPart } from "./parts.ts";
 import { plannedSpec, type RetryPlan } from "./plan.ts";
@@ -49,13 +50,14 @@ export async function submitRetry(
   // A dependency that was pruned from the archive has ended too.
   const { after, archived } = await resolveAfter(context, whole, "leave out");
   for (const part of first.items) await secure(master, plan, part);
+  const parts = await withKeyField(master, request.spec, first.items);
   // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
   await checkNotDeleted(context, source.number);
   // If this master fails between two parts, the retry must not succeed without the rest.
   const ifClientGone = first.done ? request.spec.ifClientGone : "cancel";
   const spec = { ...plannedSpec(request.spec, plan), after, ifClientGone };
   const replaces = [source.number, ...(request.replaces ?? [])];
-  const decision = { ...request, replaces, spec, open: !first.done, parts: first.items, archived };
+  const decision = { ...request, replaces, spec, open: !first.done, parts, archived };
   const bytes = first.items.reduce((sum, { size }) => sum + size, JSON.stringify(spec).length);
   const blocker = place && (await place.reached);
   if (blocker) throw blocker;
@@ -66,6 +68,14 @@ export async function submitRetry(
   if (!answer.ok) throw toError(answer);
   if (!first.done && !answer.skipped) await addRest(context, plan, answer.job, first);
   return answer;
+}
+
+/** A job without a key gets the one that its task has since declared, which may come from a stored input (S17). */
+async function withKeyField(master: Master, spec: RetrySubmit["spec"], parts: FirstParts["items"]) {
+  if (spec.concurrency || spec.code.kind !== "app") return parts;
+  const key = master.loop.peek(({ definitions }) => definitions.get(spec.task)?.task.keysFrom?.key);
+  if (!key) return parts;
+  return Promise.all(parts.map(async (part) => withStoredFields(master, { key }, part)));
 }
 
 /** Completes a retry that an earlier request has left open. */
