@@ -36,8 +36,11 @@ export function readCronLine(line: string, timezone: string | undefined): Timing
   const [, every] = /^@every (.+)$/i.exec(text) ?? /^rate\((.+)\)$/.exec(text) ?? [];
   if (every !== undefined) return { kind: "every", everyMs: parseDuration(every, "@every") };
   checkNotJenkins(text);
-  const cron = spelledOut(fromSystemd(text) ?? withoutYear(text));
-  return { kind: "cron", cron, timezone: zones[0] ?? "UTC" };
+  const typed = fromSystemd(text) ?? withoutYear(text);
+  // `checkCron` would be too late for Quartz's range 6-2, whose days are spelled out with cron's names.
+  const doubt = typed.includes("?") ? cronDoubt(typed) : undefined;
+  if (doubt?.refuses) throw new SkeinError("invalid", doubt.what, { hint: doubt.hint });
+  return { kind: "cron", cron: spelledOut(typed), timezone: zones[0] ?? "UTC" };
 }
 
 function invalid(line: string, what: string, hint: string): SkeinError {
@@ -137,6 +140,8 @@ function itemSpelledOut(typed: string, { min, max, names = [] }: Field): string 
   const [first, last] = [numberOf(from), numberOf(to ?? "")];
   if (to === undefined) {
     if (step === undefined || !(first <= max)) return item;
+    // Beside a ?, a numeric day of the week would be refused.
+    if (names === weekdays && indexOf(from) >= 0) return `${from}-SAT/${step}`;
     return from === "" ? `*/${step}` : `${first}-${max}/${step}`;
   }
   const size = max - min + 1;
@@ -186,5 +191,5 @@ export function cronDoubt(cron: string): CronProblem | undefined {
     return { what, hint: `Omit the year, and name any days: "${line}".`, refuses: true };
   }
   // Quartz and AWS require a ? beside a day of the week, and cron has none.
-  return words.includes("?") ? numberedWeekdays(words) : undefined;
+  return words.length <= 6 && words.includes("?") ? numberedWeekdays(words) : undefined;
 }
