@@ -44,6 +44,8 @@ test("skein up gives no device to two workers", () => {
 test.each([
   ["gpu=0,1", { CUDA_VISIBLE_DEVICES: "2,3" }, "gpu 0"],
   ["gpu=2,4", { HIP_VISIBLE_DEVICES: "2,3" }, "gpu 4"],
+  ["gpu=4,5", { ROCR_VISIBLE_DEVICES: "2,3" }, "gpu 4"],
+  ["gpu=1,2", { ROCR_VISIBLE_DEVICES: "2,3" }, "gpu 1"],
   ["gpu=0", { CUDA_VISIBLE_DEVICES: "" }, "gpu 0"],
   ["fpga=b", { SKEIN_DEVICES_FPGA: "a" }, "fpga b"],
 ])("--device %s is refused with %j", (text, env, outside) => {
@@ -53,4 +55,8 @@ test.each([
 test("a worker may offer a part of its allocation, and devices of other kinds", () => {
   const devices = devicesOf({ device: ["gpu=3", "fpga=0"] }, { CUDA_VISIBLE_DEVICES: "2, 3" });
   expect(devices).toEqual({ gpu: ["3"], fpga: ["0"] });
+});
+
+test.each(["gpu=2,3", "gpu=0,1"])("--device %s names the two GPUs of AMD's runtime", (text) => {
+  expect(() => devicesOf({ device: [text] }, { ROCR_VISIBLE_DEVICES: "2,3" })).not.toThrow();
 });

@@ -36,20 +36,28 @@ export function devicesOf({ device }: DeviceFlag, env: Environment = {}): Device
   return devices;
 }
 
-/** Tasks get these variables overwritten, so a name that the worker was not given would be somebody else's device. */
+const rocrName = "ROCR_VISIBLE_DEVICES";
+const gpuVariables = ["CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES", rocrName];
+
+/** With a name that the worker was not given, a task would get somebody else's device, or none. */
 function checkAllocation(devices: Devices, env: Environment): void {
   for (const [kind, names] of Object.entries(devices)) {
-    const ofVendors = kind === "gpu" ? ["CUDA_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"] : [];
-    for (const variable of [...ofVendors, deviceVariable(kind)]) {
+    for (const variable of [...(kind === "gpu" ? gpuVariables : []), deviceVariable(kind)]) {
       const allocated = env[variable]?.split(",").map((name) => name.trim());
       const outside = allocated && names.find((name) => !allocated.includes(name));
-      if (outside === undefined) continue;
+      if (outside === undefined || (variable === rocrName && arePositions(names, allocated)))
+        continue;
       throw usageError(
         `The device ${kind} ${outside} is outside this worker's allocation, ${variable}=${JSON.stringify(env[variable])}.`,
         `Pass only names from that list to --device. If the worker may use other devices, unset ${variable}.`,
       );
     }
   }
+}
+
+/** AMD's HIP numbers only the GPUs in ROCR_VISIBLE_DEVICES, so those numbers name them too. */
+function arePositions(names: readonly string[], allocated: readonly string[] = []): boolean {
+  return names.every((name) => /^\d+$/.test(name) && Boolean(allocated[Number(name)]));
 }
 
 /** Checks the option, and returns it as words for the command line of `skein worker`. */
