@@ -25,7 +25,7 @@ const flag = words("true", "false");
 
 /** `unfinished` is any state but the three final ones. `waiting` is shown only in JSON. */
 export const jobStateWords = [...new Set([...jobPhases, ...jobStates, "unfinished"])];
-export const taskStateWords = [...new Set([...shownTaskStates, ...jobPhases])].filter(
+export const taskStateWords = [...new Set([...shownTaskStates, "sleeping", ...jobPhases])].filter(
   (word) => word !== "open",
 );
 

@@ -47,7 +47,7 @@ export function defineGet(get: Command, cli: Cli): void {
 async function showThen(client: Reader, id: string, options: GetOptions, cli: Cli): Promise<void> {
   const { signal } = cli.io;
   const worker = await client.worker(id, { signal });
-  const filter = `${isTerm("worker", id)} state:assigned`;
+  const filter = isTerm("worker", id);
   const tasks = await client.findTasks({ filter, limit: options.limit }, { signal });
   if (options.json) return cli.json({ ...worker, tasks: tasks.items });
   const names = tasks.items.map(({ job, task }) => `${shortId(job)}/${task}`).join(" ");

@@ -123,7 +123,7 @@ function JobWhy({ job }: { readonly job: JobView }) {
 function OfFirst({ job }: { readonly job: JobView }) {
   const filter =
     (job.asleep ?? job.ahead)
-      ? "state:assigned"
+      ? "state:assigned,sleeping"
       : `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}${job.parked ? " !state:parked" : ""}`;
   const { data, error } = useTasks(job.id, filter);
   const first = data?.pages[0]?.items[0];

@@ -101,21 +101,24 @@ function useRows({ id, asks }: JobView, filter: string) {
   return { tasks: held.data ? tasks : held, rows: both, total: first.total + rest.total, more };
 }
 
-const filterValues: Readonly<Record<string, string>> = { running: "assigned", unused: "waiting" };
+const filterValues: Readonly<Record<string, readonly string[]>> = {
+  running: ["running", "assigned", "sleeping"],
+  unused: ["waiting"],
+};
 
 function Chips({ job, filter }: { readonly job: JobView; readonly filter: string }) {
   const navigate = useNavigate();
   const counts = new Map(shownCounts(job));
-  // The filter `state:assigned` includes these with the tasks that run.
+  // The chip of the tasks that run also names and selects these.
   const beside = countsText([...counts].filter(([state]) => /^(assigned|sleeping)$/.test(state)));
-  const valueOf = (state: string) => filterValues[state] ?? state;
+  const wordsOf = (state: string) => filterValues[state] ?? [state];
   const chosen = valuesOf(filter, "asks").includes("true") ? ["held"] : valuesOf(filter, "state");
-  const isChosen = (state: string) => chosen.includes(valueOf(state));
+  const isChosen = (state: string) => wordsOf(state).some((word) => chosen.includes(word));
   const choose = (state: string) => {
     const next = withValues(
       withValues(filter, "asks", []),
       "state",
-      isChosen(state) ? [] : [valueOf(state)],
+      isChosen(state) ? [] : wordsOf(state),
     );
     void navigate({
       to: "/jobs/$job",

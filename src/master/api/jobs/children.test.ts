@@ -130,6 +130,18 @@ test("a task that waits sleeps until its child has ended, and saying so twice ch
   expect(said(await world.call("PUT", `/v1/attempt/waits/${child}`))).toMatch(/^403/);
 });
 
+test("a filter selects a sleeping task only by that word", async () => {
+  const { id, pass } = await parent();
+  const child = await submitAs(world, pass);
+  await waits(child, pass);
+  await running(world, child);
+  const jobsOfTasks = async (filter: string) =>
+    (await listed(world, "/v1/tasks", filter)).map(({ job }) => job);
+  expect(await jobsOfTasks("state:assigned,running")).toEqual([child]);
+  expect(await jobsOfTasks("state:sleeping")).toEqual([id]);
+  expect(await jobsOfTasks("worker:w1 !state:sleeping")).toEqual([child]);
+});
+
 test("a submit that waits lends by itself, and its request is cut when the attempt ends", async () => {
   const { id, pass } = await parent(twice);
   const held = world.post("/v1/jobs?wait=60000", { spec: commandSpec, inputs: [1] }, pass);

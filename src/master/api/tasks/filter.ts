@@ -4,6 +4,7 @@
 // Only the archive knows where ended tasks ran, so a filter by worker matches no ended task here.
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
+import { isAsleep } from "../../../core/flows/families.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
 import { wholeJob } from "../../../core/packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
@@ -41,6 +42,9 @@ const phasesOf: Partial<Record<TaskState, readonly JobPhase[]>> = {
   backoff: ["retrying", "suspended", "held", "parked"],
 };
 
+/** What a list shows for a task that the journal has as assigned. */
+const statesOnWorker = ["assigned", "running", "sleeping"];
+
 export class TaskFilter {
   readonly #sight: TaskSight;
   readonly #state: State;
@@ -48,9 +52,8 @@ export class TaskFilter {
   readonly #fits: readonly Fit[];
   /** The phases in which a task that is waiting or in backoff matches. */
   readonly #phases: readonly JobPhase[];
-  /** Whether an assigned task's state matches, before and after its worker reports the start. */
-  readonly #fitsAssigned: boolean;
-  readonly #fitsBegun: boolean;
+  /** The states in which a task on a worker matches. */
+  readonly #onWorker: readonly string[];
   /** Whether a held task matches, and whether any other one does. */
   readonly #fitsHeld: boolean;
   readonly #fitsUnheld: boolean;
@@ -75,13 +78,7 @@ export class TaskFilter {
         phasesOf[name]?.some((one) => this.#phases.includes(one)) ??
         (this.#fitsUnheld && holds(onState, () => name)),
     );
-    this.#fitsAssigned = states[taskState.assigned] ?? false;
-    // A running task also matches `assigned`, which is its state in the journal.
-    this.#fitsBegun = onState.every(
-      (term) =>
-        term.kind === "is" &&
-        (term.values.includes("running") || term.values.includes("assigned")) !== term.not,
-    );
+    this.#onWorker = statesOnWorker.filter((name) => holds(onState, () => name));
     const byWorker = isByWorker(terms);
     this.leavesOutEnded = byWorker && states.some((fits, byte) => fits && hasEnded(byte));
     this.#fits = states.map((fits, byte) => {
@@ -96,9 +93,9 @@ export class TaskFilter {
   }
 
   #fitOfAssigned(): Fit {
-    const [before, begun] = [this.#fitsAssigned, this.#fitsBegun];
-    if (!this.#fitsUnheld || (!before && !begun)) return "none";
-    return before && begun && this.#others.length === 0 ? "all" : "some";
+    const { length } = this.#onWorker;
+    if (!this.#fitsUnheld || length === 0) return "none";
+    return length === statesOnWorker.length && this.#others.length === 0 ? "all" : "some";
   }
 
   /** Whether any task of the job can match, judging by its counters. */
@@ -127,9 +124,10 @@ export class TaskFilter {
   #fitsState(job: ScannedJob, task: number, byte: number): boolean {
     const phase = phaseOfTask(job, task);
     if (phase) return this.#phases.includes(phase);
-    if (byte !== taskState.assigned) return true;
-    if (this.#fitsAssigned === this.#fitsBegun) return this.#fitsBegun;
-    return this.#sight.isRunning(wholeJob(job), task) ? this.#fitsBegun : this.#fitsAssigned;
+    if (byte !== taskState.assigned || this.#onWorker.length === statesOnWorker.length) return true;
+    const whole = wholeJob(job);
+    if (isAsleep(whole, task)) return this.#onWorker.includes("sleeping");
+    return this.#onWorker.includes(this.#sight.isRunning(whole, task) ? "running" : "assigned");
   }
 
   #fitsOthers({ tasks }: ScannedJob, task: number, byte: number): boolean {
