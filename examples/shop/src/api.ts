@@ -31,7 +31,12 @@ api.put("/orders/:id", async (c) => {
   const order = { ...given, id: Number(c.req.param("id")) };
   const values = [order.id, order.seller, order.customer, order.cents];
   await db.query("INSERT INTO orders VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING", values);
-  if ((await findOrder(order.id))?.state === "new") return c.json(await begin(order, payWithin));
+  const stored = await findOrder(order.id);
+  // The insert has kept the first order with this number, and another one must not get its job.
+  const fields = ["seller", "customer", "cents"] as const;
+  if (!stored || fields.some((name) => stored[name] !== order[name]))
+    return c.json({ error: "Another order has this number." }, 409);
+  if (stored.state === "new") return c.json(await begin(stored, payWithin));
   const id = String(order.id);
   const job = await jobs.job("order", id).view().catch(ignoreRemoved);
   return c.json({ id, jobId: job?.id, created: false });
@@ -82,10 +87,8 @@ api.delete("/customers/:name", async (c) => {
 
 api.onError((error, c) => {
   console.error(error);
-  const code = error instanceof SkeinError && error.code;
-  // Another seller has an order with this number.
-  if (code === "conflict") return c.json({ error: error.message }, 409);
-  return c.json({ error: error.message }, code === "outcome_unknown" ? 503 : 500);
+  const isTransient = error instanceof SkeinError && error.code === "outcome_unknown";
+  return c.json({ error: error.message }, isTransient ? 503 : 500);
 });
 
 serve({ fetch: api.fetch, hostname: "127.0.0.1", port: Number(process.env.PORT) }, ({ port }) =>

@@ -149,6 +149,8 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
     const first = await place(2, "ben");
     expect(await place(2, "ben")).toMatchObject({ jobId: first["jobId"], created: false });
     await waitsForPayment(2);
+    const body = JSON.stringify({ seller: "games", customer: "ben", cents: 1_250 });
+    expect((await fetch(`${shopUrl}/orders/2`, { method: "PUT", body })).status).toBe(409);
     expect([await pay(2), await pay(2)]).toEqual([
       { outcome: "accepted" },
       { outcome: "duplicate" },
