@@ -6,10 +6,10 @@ import type { Labels, TaskError } from "../model.ts";
  * The input of a task that a hook runs.
  *
  * @example
- * // skein hook set refund --on job.failed --for order --task refund
- * export const refund = defineTask({
- *   name: "refund",
- *   run: async ({ job }: JobHookEvent<{ id: number }>) => job.input && giveBack(job.input.id),
+ * // skein hook set ticket --on job.failed --for order --task ticket
+ * export const ticket = defineTask({
+ *   name: "ticket",
+ *   run: async ({ job }: JobHookEvent<{ id: number }>) => job.input && openTicket(job.input.id),
  * });
  */
 export type HookEvent<Input = unknown> = JobHookEvent<Input> | TroubleHookEvent;

@@ -13,7 +13,7 @@ import { defineSet, targetText } from "./set.ts";
 
 export function defineHook(hook: Command, cli: Cli): void {
   described(hook, "Run a task or call a webhook when a job fails or the cluster has a problem.", [
-    "skein hook set refund --on job.failed --for order --task refund",
+    "skein hook set ticket --on job.failed --for order --task ticket",
     "skein hook set chat --on job.failed,trouble.began --webhook-env CHAT_URL",
     "skein hook list",
   ]);
@@ -54,7 +54,7 @@ function stateOf({ paused, stopped, failures }: HookView, cli: Cli): string {
 
 function defineGet(get: Command, cli: Cli): void {
   described(get, "Show a hook. A webhook's URL and secret are never shown.", [
-    "skein hook get refund",
+    "skein hook get ticket",
   ]);
   clusterOptions(jsonOption(get.argument("<hook>"))).action(
     async (name: string, options: ClusterOptions) => {
@@ -92,7 +92,7 @@ function hookPage(hook: HookView, cli: Cli): string {
 
 function definePause(pause: Command, cli: Cli): void {
   described(pause, "Pause a hook. Occurrences are queued until it is resumed.", [
-    'skein hook pause refund --reason "the bank is down"',
+    'skein hook pause ticket --reason "the help desk is down"',
   ]);
   pause.argument("<hook>").option("--reason <text>", "shown in the hook's details");
   clusterOptions(jsonOption(pause)).action(
@@ -109,7 +109,7 @@ function definePause(pause: Command, cli: Cli): void {
 
 function defineResume(resume: Command, cli: Cli): void {
   described(resume, "Resume a hook, and create jobs for the occurrences queued during the pause.", [
-    "skein hook resume refund",
+    "skein hook resume ticket",
   ]);
   resume
     .argument("[hook]")

@@ -26,7 +26,7 @@ A task runs once per occurrence. A webhook is called immediately, and then at mo
 
 export function defineSet(set: Command, cli: Cli): void {
   described(set, about, [
-    "skein hook set refund --on job.failed --for order --task refund",
+    "skein hook set ticket --on job.failed --for order --task ticket",
     "skein hook set chat --on job.failed,trouble.began --webhook-env CHAT_URL",
   ]);
   const list = (text: string, before: readonly string[] = []) => [...before, ...text.split(",")];
