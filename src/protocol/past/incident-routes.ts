@@ -72,7 +72,7 @@ const lossSchema = lazyObject(() => ({
       /** A leader of 0.11.0 omits it. */
       queue: z.string().optional(),
       callerId: z.string().optional(),
-      /** It may have run in the lost span, so it does not start. Otherwise only its `steps` wait. */
+      /** It may have run in the lost span, so it does not start. Otherwise only its `once` steps wait. */
       isEarlier: z.boolean(),
       /**
        * For a child or an undo: its nearest ancestor with a caller's id, or else its root. `step` has invoked the child.
@@ -86,7 +86,7 @@ const lossSchema = lazyObject(() => ({
           step: z.string().optional(),
         })
         .optional(),
-      /** The `once` steps at which it waits. */
+      /** The `once` steps at which it waits. A new job with a caller's id is listed before it reaches any. */
       steps: z.array(z.string()),
       /** Whether it is an undo. */
       undo: z.boolean(),

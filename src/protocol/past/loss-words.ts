@@ -11,7 +11,8 @@ export const lossWait = "the acknowledgement of a loss";
 export function heldBackText(item: LossView["items"][number]): string {
   const { isEarlier, steps, undo, otherLosses } = item;
   const names = steps.map((name) => `step ${JSON.stringify(name)}`);
-  const what = isEarlier || names.length === 0 ? (undo ? "undo" : "job") : names.join(", ");
+  const isWhole = isEarlier || (undo && names.length === 0);
+  const what = isWhole ? (undo ? "undo" : "job") : names.join(", ") || "any once step";
   if (otherLosses.length === 0) return what;
   return `${what} (also waits for the loss at batch ${otherLosses.join(", ")})`;
 }

@@ -300,3 +300,14 @@ test("a loss lists a hook's job with the id of the job that has fired it", async
     { id: fired, partOf: { id, task: "refund", callerId: "order-7" } },
   ]);
 });
+
+test("a new job that a loss lists fires no hook when it is marked as succeeded", async () => {
+  await put("paid", { task: "refund", on: ["job.succeeded"] });
+  await pause("paid", true);
+  await propose(world.master, lossAt(7, Math.floor(world.clock.wall())));
+  await world.post("/v1/enqueue", { jobs: [{ task: "refund", input: 1, id: "7", delay: "1h" }] });
+  const id = String((await jobsThat(world, "task:refund"))[0]);
+  await world.post(`/v1/jobs/${id}/tasks/0/mark`, { state: "succeeded" });
+  expect(await viewOf(world, id)).toMatchObject({ state: "succeeded" });
+  expect(world.master.loop.peek(({ hooks }) => hooks.get("paid")?.waiting)).toEqual([]);
+});

@@ -1,10 +1,13 @@
 // The tests play the worker w1.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { lossAt } from "../../../core/losses/losses.fixture.ts";
+import { heldBackText } from "../../../protocol/past/loss-words.ts";
+import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ofLosses } from "../../health/troubles/of-losses.ts";
-import { ApiWorld } from "../api-world.fixture.ts";
+import { ApiWorld, workerInfo } from "../api-world.fixture.ts";
 import { fail, viewOf } from "../jobs/flow-world.fixture.ts";
 
 let world: ApiWorld;
@@ -44,6 +47,35 @@ test("the jobs that are held back are listed and released by queue, without a ba
   );
   await acknowledge();
   expect(await listed()).toEqual({ batch: 0, items: [], next: null });
+});
+
+test("a new job with an id is listed before it reaches a once step, because the lost span may have had it", async () => {
+  const [info, manifest] = [workerInfo("w1", { cpu: 4_000 }), manifestOf(["pay"])];
+  await propose(world.master, {
+    kind: "register",
+    info,
+    manifest,
+    otherAnswers: false,
+    started: [],
+  });
+  const enqueue = (id: string, options: object) =>
+    world.post("/v1/enqueue", { jobs: [{ task: "pay", input: 1, id, ...options }] });
+  const ordered = { concurrency: { key: "account", hold: true } };
+  await enqueue("earlier", ordered);
+  await lose();
+  await enqueue("blocked", ordered);
+  await enqueue("delayed", { delay: "1h", queue: "later" });
+  const rows = async () => {
+    const items = (await listed())["items"] as LossView["items"]; // The route's schema says so.
+    return items.map((item) => `${item.callerId}: ${heldBackText(item)}`);
+  };
+  expect(await rows()).toEqual([
+    "earlier: job",
+    "blocked: any once step",
+    "delayed: any once step",
+  ]);
+  await acknowledge({ queue: "later" });
+  expect(await rows()).toEqual(["earlier: job", "blocked: any once step"]);
 });
 
 test("a job that a loss does not list is not retried until lost retries are ruled out", async () => {
