@@ -41,6 +41,12 @@ test.each([
   [causedBy(prisma("Unique constraint failed")), causedBy(prisma("Can't reach database server"))],
   ["Payment declined: 51", "Payment declined: 91"],
   ["The response code was 51", "The response code was 91"],
+  ["Payment failed: 51", "Payment failed: 91"],
+  ["The acquirer returned 51", "The acquirer returned 91"],
+  ["The bank responded with 1001", "The bank responded with 2001"],
+  ["Payment failure, result=51", "Payment failure, result=91"],
+  ["550 5.1.1 Rejected", "550 5.7.1 Rejected"],
+  [`${"x ".repeat(3_000)}Unique constraint`, `${"x ".repeat(3_000)}Connection lost`],
   ["ffmpeg exited with 1", "ffmpeg exited with 137"],
   [exited("curl: returned error: 402\n"), exited("curl: returned error: 503\n")],
   [
@@ -53,6 +59,7 @@ test.each([
 
 test.each([
   ["no user 7", "no user 8"],
+  ["Charged order 7 twice", "Charged order 8 twice"],
   ["User not found: 7", "User not found: 8"],
   [
     "A request with the key 'k1' is in progress. Request-Id: req_9aBcDeFgHiJkL1",

@@ -18,7 +18,7 @@ export interface DescribedError {
 
 const nameCharsMax = 100;
 const shownCharsMax = 300;
-const comparedCharsMax = 2_000;
+const comparedCharsMax = 4_000;
 
 /** `value` is the error's JSON. It may instead be empty, or the hash of a stored payload. */
 export function describeError(code: number, value: Uint8Array | null): DescribedError {
@@ -74,7 +74,7 @@ function parse(value: Uint8Array | null): Partial<TaskError> {
 const utf8 = new TextDecoder();
 
 function oneLine(text: string): string {
-  return text.slice(0, comparedCharsMax).replaceAll(/\s+/g, " ").trim();
+  return abridged(text, comparedCharsMax).replaceAll(/\s+/g, " ").trim();
 }
 
 function shortened(text: string): string {
@@ -82,9 +82,9 @@ function shortened(text: string): string {
 }
 
 /** Keeps both ends, because a long message often gives its reason last. */
-function abridged(text: string): string {
-  const half = shownCharsMax / 2;
-  return text.length > shownCharsMax ? `${text.slice(0, half)}…${text.slice(-half)}` : text;
+function abridged(text: string, charsMax = shownCharsMax): string {
+  const half = charsMax / 2;
+  return text.length > charsMax ? `${text.slice(0, half)}…${text.slice(-half)}` : text;
 }
 
 const identifiers = [
@@ -98,16 +98,19 @@ const identifiers = [
   /\b\d{1,3}(?:\.\d{1,3}){3}\b/g,
 ];
 
-/** What comes before a code: the start of the text, a bracket, a colon, or a word that announces one. */
+/**
+ * What comes before a code: the start of the text, a bracket, a colon, a word that announces one, or a verb such as
+ * "returned" or "failed with". An id follows the noun that it identifies instead.
+ */
 const beforeCode =
-  /(?:^|[([]|#:|[a-z]:|(?:code|status|state|err(?:or|no)?|http|exit|exited with|signal|port|declined|reason)(?: is| was)?\W{0,4})$/i;
-/** Codes such as ORA-00001, E11000, P2002 and 40P01. */
-const letteredCode = /^(?:[A-Z]{1,6}\d{1,5}|\d{1,2}[A-Z]\d\d)$/;
+  /(?:^|[([]|#:|[a-z]:|(?:code|status|state|err(?:or|no)?|http|exit|signal|port|reason|response|result|failure|[a-z]{2}ed)(?: is| was| with)?\W{0,4})$/i;
+/** Codes such as E11000, P2002, 40P01 and SMTP's 5.1.1. */
+const codeShape = /^(?:[A-Z]{1,6}\d{1,5}|\d{1,2}[A-Z]\d\d|[45]\.\d+\.\d+)$/;
 
 function withoutIdentifiers(text: string): string {
   const masked = identifiers.reduce((rest, pattern) => rest.replaceAll(pattern, "#"), text);
-  return masked.replaceAll(/\w+/g, (word, at: number) => {
-    if (!/\d/.test(word) || letteredCode.test(word)) return word;
+  return masked.replaceAll(/\d\.\d+\.\d+|\w+/g, (word, at: number) => {
+    if (!/\d/.test(word) || codeShape.test(word)) return word;
     const before = masked.slice(Math.max(0, at - 20), at);
     const isFailedStatus = /^[45]\d\d$/.test(word);
     const isAnnounced = /^(?:\d+|0x[\da-f]+)$/i.test(word) && beforeCode.test(before);
