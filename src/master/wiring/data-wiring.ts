@@ -49,6 +49,7 @@ function ownCopies({ identity, nearest, stores, parts }: Wiring): OwnCopies {
     },
     size: (hash) => stores.payloads.size(hash),
     finds: (hash) => parts().relay.leftovers.has(hash),
+    workersChanged: () => parts().relay.workersChanged(),
     hasRoom: (bytes) => parts().relay.hasRoom(bytes),
     take: (hash, size, done) => void parts().relay.take({ hash, size }).then(done),
   };

@@ -39,6 +39,7 @@ export function masterBlobs(
       address: () => master.address,
       size: (hash) => (data.isWithMaster(master.id, hash) ? blobOf(hash).size : undefined),
       finds: () => false,
+      workersChanged() {},
       hasRoom: () => knobs.mastersHaveRoom,
       take(hash, _size, done) {
         const peers = blobs.readers(hash);

@@ -32,6 +32,8 @@ export interface OwnCopies {
   size(hash: string): number | undefined;
   /** Whether this master can read the blob in the folder of a stopped worker. */
   finds(hash: string): boolean;
+  /** A worker may have stopped, and left such a folder. */
+  workersChanged(): void;
   hasRoom(bytes: number): boolean;
   /** Stores a blob that workers have, unless it is here already. Then it has the standbys copy it. */
   take(hash: string, size: number, done: (isStored: boolean) => void): void;

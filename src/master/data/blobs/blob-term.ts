@@ -126,6 +126,7 @@ export class BlobTerm {
       this.orders.check();
       this.replication.checkIdle();
       this.seeking.workersChanged();
+      this.locations.ports.master.workersChanged();
     });
   }
 

@@ -25,6 +25,8 @@ export interface Joining {
 }
 
 export class World {
+  /** The blobs that the master finds once it looks into the folders of stopped workers. */
+  inFolders: readonly string[] = [];
   readonly clock = new HandClock();
   readonly core = new Cluster();
   readonly master = { has: new Set<string>(), hasRoom: true, host: "m" };
@@ -79,6 +81,7 @@ export class World {
 
   #ports(): BlobPorts {
     const { clock, core, master } = this;
+    let found: readonly string[] = [];
     return {
       clock,
       log: silentLog,
@@ -105,7 +108,8 @@ export class World {
         isOnFarStandby: (hash) => this.standby?.has(hash) ?? false,
         address: () => "http://m1",
         size: (hash) => (master.has.has(hash) ? size : undefined),
-        finds: () => false,
+        finds: (hash) => found.includes(hash),
+        workersChanged: () => void (found = this.inFolders),
         hasRoom: () => master.hasRoom,
         take: (hash, _size, done) =>
           void clock.after(10, () => {

@@ -206,3 +206,14 @@ test("a blob that has turned up since the last walk is not reported as missing",
   const { missing, missingHashes } = world.blobs.summary();
   expect([missing, missingHashes.includes(other)]).toEqual([before - 1, false]);
 });
+
+test("a blob in the folder of a worker that has just died is not reported as missing", () => {
+  const other = hashOf(1);
+  world.use([other], 1);
+  const worker = world.join("a", { has: [other] });
+  world.pass(60_000);
+  world.inFolders = [other];
+  worker.die();
+  world.pass(500);
+  expect(world.blobs.summary().missingHashes).not.toContain(other);
+});

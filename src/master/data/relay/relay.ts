@@ -43,6 +43,8 @@ export class Relay {
   readonly #stop = new AbortController();
   readonly #taking = new Map<string, Promise<boolean>>();
   readonly #watching: Promise<void>;
+  /** Ends the pause of the watch. */
+  #wake = new AbortController();
   #client: Promise<PeerClient> | undefined;
   #roomBytes = 0;
   #asked = { at: -Infinity, hashes: new Set<string>() };
@@ -59,8 +61,14 @@ export class Relay {
 
   async stop(): Promise<void> {
     this.#stop.abort();
+    this.#wake.abort();
     await this.#watching;
     (await this.#client)?.[Symbol.dispose]();
+  }
+
+  /** Until the watch has found the folder of a stopped worker, its blobs are reported as unreadable. */
+  workersChanged(): void {
+    this.#wake.abort();
   }
 
   hasRoom(bytes: number): boolean {
@@ -113,6 +121,7 @@ export class Relay {
     const { signal } = this.#stop;
     let trouble = "";
     while (!signal.aborted) {
+      if (this.#wake.signal.aborted) this.#wake = new AbortController();
       try {
         // This runs at rest, where an asynchronous call would wake two threads.
         const { blocks, bavail, bsize } = statfsSync(this.#options.dir);
@@ -125,9 +134,9 @@ export class Relay {
           this.#options.log.warn("failed to verify the blobs on this disk", { why });
         trouble = why;
       }
-      // The wait rejects only when the master stops.
+      // The wait rejects only when it is cut short.
       const waitMs = Math.ceil(nextTick(systemClock, restTickMs) - systemClock.now());
-      await delay(waitMs, undefined, { signal, ref: false }).catch(() => {});
+      await delay(waitMs, undefined, { signal: this.#wake.signal, ref: false }).catch(() => {});
     }
   }
 
