@@ -7,6 +7,14 @@ describe("why a task does not run", () => {
     expect(cluster.why(cluster.submit())).toContain("No worker has joined");
   });
 
+  it("does not say that no worker has joined if one has left", () => {
+    const cluster = new Cluster();
+    const { number: worker, info } = cluster.workerOf(cluster.worker("w"));
+    const goodbye = { reason: "drained", gone: true, silent: false, started: [] };
+    cluster.ask({ kind: "loseWorker", worker, incarnation: info.incarnation, ...goodbye });
+    expect(cluster.why(cluster.submit())).toContain("All workers have left");
+  });
+
   it("says that no worker is large enough, and that nothing will change by itself", () => {
     const cluster = new Cluster();
     cluster.worker("w", { cpu: 1_000 });

@@ -382,12 +382,12 @@ function byWorkers(
   const { ailing = new Map<number, string>(), isWorkerComing } = said;
   const unoffered = unofferedText(state, job, said.wall);
   if (unoffered !== undefined) return [reason("offers", unoffered)];
-  const workers = [...state.workers.values()].filter(
-    (worker) => worker.state !== "gone" && isOnSameSide(job, worker),
-  );
+  const known = [...state.workers.values()].filter((worker) => isOnSameSide(job, worker));
+  const workers = known.filter((worker) => worker.state !== "gone");
   if (workers.length === 0) {
     const advice = isWorkerComing ? "" : " Start one: skein worker";
-    return [reason("workers", `No worker has joined.${advice}`)];
+    const none = known.length === 0 ? "No worker has joined." : "All workers have left.";
+    return [reason("workers", none + advice)];
   }
   const own = classFor(state, job);
   const refused = new Map<string, { filter: string; workers: string[] }>();
