@@ -83,7 +83,12 @@ describe.skipIf(chromiumFound === undefined)("actions (skipped without Chromium)
     await page.getByRole("button", { name: /^Retry the jobs with/ }).click();
     await dialog(page).getByText("This affects 2 tenants").waitFor();
     await page.keyboard.press("Escape");
-    await page.getByRole("checkbox").first().check();
+    await page.getByRole("checkbox").last().check();
+    await button(page, "Retry (1)").click();
+    await dialog(page)
+      .getByText(/^job \w{8} \(charge 4217\)$/)
+      .waitFor();
+    await page.keyboard.press("Escape");
     await page.getByRole("button", { name: "Select all 3" }).click();
     await button(page, "Cancel all").click();
     await dialog(page).getByText("“4217” (2 jobs), “acme” (1 job)").waitFor();

@@ -125,9 +125,12 @@ test.skipIf(chromiumFound === undefined)(
     const failed = async () => (await client.jobCounts({})).states.failed;
     await expect.poll(failed).toBe(5);
 
-    const page = await dashboard.page();
+    const page = await dashboard.page({ width: 390 });
     await page.goto(`${url}/jobs`);
     await page.getByText("5 jobs failed, with 2 kinds of error").waitFor();
+    const groups = page.getByRole("region", { name: "Errors in these jobs" }).getByRole("link");
+    const areCut = (all: Element[]) => all.map((one) => one.scrollWidth > one.clientWidth);
+    expect(await groups.evaluateAll(areCut)).toEqual([false, false]);
     await page.getByText("2 other messages").click();
     await page.getByRole("button", { name: /^Retry the jobs with .* 503$/ }).click();
     const shown = page.getByLabel("Errors of these jobs").locator("code");

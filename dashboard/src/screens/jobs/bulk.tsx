@@ -113,7 +113,15 @@ interface Closable {
 function ChosenDialog(props: Request & Closable) {
   if (props.verb === "cancel") return <CancelChosen {...props} />;
   const Confirm = props.verb === "retry" ? RetryDialog : ReleaseDialog;
-  return <Confirm selection={{ ids: props.jobs.map(({ id }) => id) }} onClose={props.onClose} />;
+  return (
+    <Confirm selection={{ ids: props.jobs.map(({ id }) => id) }} onClose={props.onClose}>
+      <JobNames jobs={props.jobs} />
+    </Confirm>
+  );
+}
+
+function JobNames({ jobs }: Pick<Request, "jobs">) {
+  return <p className="dim">{listed(jobs.map(jobName))}</p>;
 }
 
 function MatchingDialog(props: { readonly verb: Verb; readonly filter: string } & Closable) {
@@ -154,7 +162,7 @@ function CancelChosen(props: Request & Closable) {
       ) : (
         <>
           <p>{cancelQuestion(jobs.length)}</p>
-          <p className="dim">{listed(jobs.map(jobName))}</p>
+          <JobNames jobs={jobs} />
           <Tenants jobs={jobs} />
           <StateLegend counts={summed(jobs)} />
           {left > 0 ? (

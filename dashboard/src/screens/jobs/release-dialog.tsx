@@ -2,6 +2,7 @@
 // is released by mistake is only parked again.
 
 import { useQuery } from "@tanstack/react-query";
+import type { ReactNode } from "react";
 import { byIds } from "../../../../src/client/bulk-parts.ts";
 import type { BulkView } from "../../../../src/client/index.ts";
 import { plural } from "../../../../src/protocol/text.ts";
@@ -18,8 +19,10 @@ type Selection = { readonly filter: string } | { readonly ids: readonly string[]
 export function ReleaseDialog(props: {
   readonly selection: Selection;
   readonly onClose: (begun: boolean) => void;
+  /** Names the jobs of a selection by ids. */
+  readonly children?: ReactNode;
 }) {
-  const { selection, onClose } = props;
+  const { selection, onClose, children } = props;
   const plan = useQuery({
     queryKey: ["bulk release", selection],
     queryFn: () => release(selection, true),
@@ -43,7 +46,9 @@ export function ReleaseDialog(props: {
             <p className="dim">
               All parked jobs that match <code>{selection.filter}</code>
             </p>
-          ) : null}
+          ) : (
+            children
+          )}
           <Tenants jobs={plan.data?.items ?? []} />
         </>
       )}

@@ -1,7 +1,7 @@
 // Retries the selected jobs, their failed undos first. It shows the plan of a dry run, and acts only on the jobs in it.
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { useState } from "react";
+import { useState, type ReactNode } from "react";
 import { recoverySummary } from "../../../../src/client/recovery-text.ts";
 import { offersRestart, planRecovery, runRecovery } from "../../../../src/client/recovery.ts";
 import type { Recovery, RecoveryChoices, Selection } from "../../../../src/client/recovery.ts";
@@ -22,8 +22,10 @@ const ask = (body: object) => client.retryJobs(body, untilDone);
 export function RetryDialog(props: {
   readonly selection: Selection;
   readonly onClose: (begun: boolean) => void;
+  /** Names the jobs of a selection by ids. */
+  readonly children?: ReactNode;
 }) {
-  const { selection, onClose } = props;
+  const { selection, onClose, children } = props;
   const { mayOperate } = useAccess();
   const [choices, setChoices] = useState<RecoveryChoices>({});
   const { plan, isStale, outcome, doing, trouble, run } = useRecovery(selection, choices);
@@ -48,6 +50,7 @@ export function RetryDialog(props: {
           A job that resumes keeps its finished steps and its keys.
         </p>
       )}
+      {outcome ? null : children}
       {plan && !outcome ? <Tenants jobs={plan.jobs.filter(({ ok }) => ok)} /> : null}
       {"filter" in selection && !outcome ? <ErrorsToRetry filter={selection.filter} /> : null}
       {plan && !outcome && ("restartUndone" in choices || offersRestart(plan, choices)) ? (
