@@ -102,9 +102,13 @@ const legendOrder = [
 /** Such tasks have the color that they have in the job's bar. */
 const needsPerson = (state: string): boolean => state === "held" || state === "parked";
 const swatchOf = (state: string): string =>
-  needsPerson(state) ? `seg-${state}` : `bg-${lookOf(state).tone}`;
-const colourOf = (state: string): string =>
-  themeColour(needsPerson(state) ? "tone-warn" : `fill-${lookOf(state).tone}`);
+  needsPerson(state) || state === "assigned" ? `seg-${state}` : `bg-${lookOf(state).tone}`;
+
+function colourOf(state: string): string {
+  // It only waits for a slot, and must not be counted as running.
+  if (state === "assigned") return themeColour("fill-assigned");
+  return themeColour(needsPerson(state) ? "tone-warn" : `fill-${lookOf(state).tone}`);
+}
 
 /** The largest cell size that keeps the grid about 480 pixels high. */
 function cellSize(cells: number, width: number): number {

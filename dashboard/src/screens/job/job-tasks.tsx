@@ -141,7 +141,7 @@ function Chips({ job, filter }: { readonly job: JobView; readonly filter: string
           onClick={() => choose(state)}
         >
           <State state={state} /> <span className="num dim">{count(counts.get(state) ?? 0)}</span>
-          {state === "running" && beside ? <span className="dim">, {beside}</span> : null}
+          {state === "running" && beside ? <span className="dim">and {beside}</span> : null}
         </button>
       ))}
     </div>

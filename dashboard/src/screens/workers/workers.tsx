@@ -105,7 +105,7 @@ const columns: readonly Column<WorkerView>[] = [
     id: "cpu",
     from: 460,
     head: "CPU reserved",
-    width: "minmax(90px, 1fr)",
+    width: "minmax(100px, 1fr)",
     cell: ({ used, amounts, places }) =>
       places ? (
         <span className="dim">–</span>
