@@ -50,7 +50,7 @@ const rushMs = 10_000;
 
 /** Whether the master rejected the query as invalid, so that repeating it is pointless. */
 export function isRefused(error: unknown): error is SkeinError {
-  return error instanceof SkeinError && error.code === "bad_request";
+  return error instanceof SkeinError && (error.code === "bad_request" || error.code === "invalid");
 }
 
 /** Whether something that the page has shown no longer exists. A query keeps its data after an error. */
