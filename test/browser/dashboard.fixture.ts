@@ -193,6 +193,10 @@ export const scrollsSideways = (page: Page): Promise<boolean> =>
     );
   });
 
+/** A master's sentence has its commands between backticks, and the page must show them as code. */
+export const showsBackticks = async (page: Page): Promise<boolean> =>
+  (await page.locator("body").innerText()).includes("`");
+
 interface Axe {
   run(
     root: Document,

@@ -10,6 +10,7 @@ import {
   chromiumFound,
   Dashboard,
   scrollsSideways,
+  showsBackticks,
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
@@ -87,6 +88,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const second = await dashboard.stranger();
     await second.goto(url);
     await second.getByText("already used").waitFor();
+    expect(await showsBackticks(second)).toBe(false);
     // A new login URL differs only in its fragment.
     await second.goto((await dashboard.client.loginCode()).url);
     await second.getByRole("navigation").waitFor();
@@ -114,7 +116,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   ];
 
   test.each<Look>([{ width: 390 }, { dark: true }, {}])(
-    "has no screen that axe finds fault with, or that scrolls sideways: %o",
+    "has no screen that axe finds fault with, that scrolls sideways or that shows backticks: %o",
     async (look) => {
       const page = await dashboard.page(look);
       const found: string[] = [];
@@ -123,6 +125,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
         await page.getByText(shown).first().waitFor({ state: "attached" });
         found.push(...(await violations(page)).map((one) => `${name}: ${one}`));
         if (await scrollsSideways(page)) found.push(`${name} scrolls sideways`);
+        if (await showsBackticks(page)) found.push(`${name} shows backticks`);
       }
       expect(found).toEqual([]);
     },

@@ -8,6 +8,7 @@ import {
   chromiumFound,
   Dashboard,
   scrollsSideways,
+  showsBackticks,
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
@@ -104,6 +105,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     const page = await dashboard.page();
     await go(page, "/services/web");
     await versionOn(page, 2).getByText(markup).waitFor();
+    expect(await showsBackticks(page)).toBe(false);
     await page.getByRole("group", { name: "Output source" }).getByText("v2").click();
     await page.getByRole("log").getByText(markup).first().waitFor();
     expect(await versionOn(page, 1).innerText()).toContain("env SECRET");

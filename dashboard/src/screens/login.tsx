@@ -6,6 +6,7 @@ import { useEffect, useState, type ReactNode } from "react";
 import { logIn, logInWithToken, reopen, takesTokens } from "../api/session.ts";
 import { LiveAddress } from "../ui/live-address.tsx";
 import { Command, messageOf } from "../ui/parts.tsx";
+import { Prose } from "../ui/prose.tsx";
 
 export function Login() {
   const [trouble, setTrouble] = useState<string>();
@@ -42,7 +43,11 @@ export function LoginNeeded(props: {
   return (
     <main className="door" id="main">
       <h1>Skein</h1>
-      <p>{why ?? "This browser is not logged in to this master, or its session has ended."}</p>
+      <p>
+        <Prose
+          text={why ?? "This browser is not logged in to this master, or its session has ended."}
+        />
+      </p>
       {children}
       <LiveAddress />
       <p>On a machine that has {hasTokens ? "joined the cluster" : "the cluster’s token"}, run:</p>
@@ -96,7 +101,7 @@ function TokenForm() {
       </button>
       {trouble === undefined ? null : (
         <p className="trouble" role="alert">
-          {trouble}
+          <Prose text={trouble} />
         </p>
       )}
       <p className="dim">

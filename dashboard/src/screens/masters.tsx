@@ -8,6 +8,7 @@ import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { DialogFooter } from "../ui/dialog.tsx";
 import { Ago, Card, Fact, For, Loading, Name, Trouble } from "../ui/parts.tsx";
+import { Prose } from "../ui/prose.tsx";
 import { State } from "../ui/states.tsx";
 import { ChangeButton, ConfirmButton } from "./actions/change-buttons.tsx";
 
@@ -32,7 +33,9 @@ export function Masters() {
         <h1>Masters</h1>
         <span className="dim">term {count(term)}</span>
       </div>
-      <p className="sentence small">{survives}</p>
+      <p className="sentence small">
+        <Prose text={survives} />
+      </p>
       <ul className="cards">
         {items.map((master) => (
           <MasterCard key={master.id} master={master} term={term} others={items} />

@@ -15,6 +15,7 @@ import { isPaused } from "../api/pause.ts";
 import { runsOf } from "./ansi.ts";
 import { fieldsOf } from "./log-fields.ts";
 import { messageOf } from "./parts.tsx";
+import { Prose } from "./prose.tsx";
 import { useJob } from "../api/queries.ts";
 
 export interface Line {
@@ -119,7 +120,7 @@ export function LogView(props: {
       ))}
       {log.trouble === undefined ? null : (
         <p className="trouble" role="alert">
-          {messageOf(log.trouble)}
+          <Prose text={messageOf(log.trouble)} />
         </p>
       )}
       <Lines lines={shown} empty={empty} />

@@ -17,6 +17,7 @@ import { versionOfJob } from "../../api/services.ts";
 import { useJobCounts } from "../../api/summaries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Command, Empty, Loaded, Loading, Refused, Trouble } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { Table } from "../../ui/table.tsx";
 import { EnqueueTask } from "../actions/enqueue-task.tsx";
 import { cancelFilter, everything } from "./bulk-filter.tsx";
@@ -64,7 +65,11 @@ export function Jobs() {
         <span className="grow" />
         <EnqueueTask />
       </div>
-      {leftOut === undefined ? null : <p className="note">{leftOut}</p>}
+      {leftOut === undefined ? null : (
+        <p className="note">
+          <Prose text={leftOut} />
+        </p>
+      )}
       <JobFilter filter={filter} setFilter={setFilter} counts={counts} />
       <Errors filter={filter} scope={scope} failed={failed} />
       {isRefused(jobs.error) ? <Refused error={jobs.error} /> : null}

@@ -66,7 +66,7 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
         </Fact>
         {skipped ? (
           <Fact name="Skipped">
-            {localTime(schedule, skipped.scheduled)}. {skipped.why}
+            {localTime(schedule, skipped.scheduled)}. <Prose text={skipped.why} />
           </Fact>
         ) : null}
         <Fact name={argv ? "Command" : "Task"}>

@@ -5,6 +5,7 @@ import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
 import { amount, count, duration, shortId } from "../../../../src/protocol/text.ts";
 import { Ago, Card, Name } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { ReturnTo } from "./service-actions.tsx";
 
@@ -47,7 +48,11 @@ function Failure({ version: { failure, state } }: { readonly version: ServiceVer
   const hasFailed = state === "failed";
   return (
     <p className={hasFailed ? "tone-bad" : "dim"}>
-      {hasFailed ? "It did not start" : "Its deploy ended early"}: <bdi>{failure}</bdi>.
+      {hasFailed ? "It did not start" : "Its deploy ended early"}:{" "}
+      <bdi>
+        <Prose text={failure} />
+      </bdi>
+      .
     </p>
   );
 }

@@ -9,6 +9,7 @@ import { count, plural, sizeText } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { downloadName, percent } from "../../ui/format.ts";
 import { Card, messageOf, Name, Trouble } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 
 const firstFiles = 50;
 /** The browser must have begun to save a file before its address is revoked. */
@@ -95,7 +96,8 @@ export function Download({ file }: { readonly file: FileRef }) {
       </span>
       {error ? (
         <span className="tone-bad" role="alert">
-          The file was not saved. {messageOf(error)} {"hint" in error ? null : "Try again."}
+          The file was not saved. <Prose text={messageOf(error)} />{" "}
+          {"hint" in error ? null : "Try again."}
         </span>
       ) : null}
     </li>

@@ -96,7 +96,7 @@ function Told({ attempts = [] }: { readonly attempts: WhyView["attempts"] }) {
         {shown.map(({ attempt, worker, text }) => (
           <li key={attempt} value={attempt} dir="auto">
             {worker === "" ? "" : `${worker}: `}
-            {text}
+            <Prose text={text} />
           </li>
         ))}
       </ol>

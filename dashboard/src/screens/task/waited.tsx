@@ -5,6 +5,7 @@ import { useState } from "react";
 import { duration } from "../../../../src/protocol/text.ts";
 import { useWaited } from "../../api/queries.ts";
 import { Card, Loading, Trouble } from "../../ui/parts.tsx";
+import { Prose } from "../../ui/prose.tsx";
 
 export function Waited({ job, task }: { readonly job: string; readonly task: number }) {
   const [isAsked, setAsked] = useState(false);
@@ -37,7 +38,9 @@ export function Waited({ job, task }: { readonly job: string; readonly task: num
                   />
                 </span>
                 <b className="num">about {duration(ms)}</b>
-                <span dir="auto">{text}</span>
+                <span dir="auto">
+                  <Prose text={text} />
+                </span>
               </li>
             ))}
           </ul>
