@@ -3,7 +3,9 @@
 import type { Command } from "commander";
 import { namedJobsOf } from "../../client/named/over-client.ts";
 import type { Enqueued, NamedJobOptions } from "../../client/named/types.ts";
-import { fitsStack, stringifyExact } from "../../protocol/data/exact-json.ts";
+import { toPlain } from "../../protocol/data/decode.ts";
+import { encodeValue } from "../../protocol/data/encode.ts";
+import { fitsStack } from "../../protocol/data/exact-json.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
 import { shortId } from "../../protocol/text.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
@@ -92,9 +94,14 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
     cli.say(`Waiting for job ${shortId(job.jobId)}. Ctrl-C leaves it running.`);
   await using _attention = watchAttention(client, job.jobId, cli);
   const result = await jobs.job(task, job.id).result({ ...call, timeout });
-  const json = stringifyExact(result);
+  const json = toPlain(encodeValue(result));
   if (flags.json)
-    cli.json({ task, ...job, state: "succeeded", result: fitsStack(json) ? result : json });
+    cli.json({
+      task,
+      ...job,
+      state: "succeeded",
+      result: fitsStack(json) ? JSON.parse(json) : json,
+    });
   else cli.print(`${visibleText(json)}\n`);
 }
 

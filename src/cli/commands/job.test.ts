@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { encodeValue } from "../../protocol/data/encode.ts";
 import { taskState } from "../../protocol/model.ts";
 import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import { fakeCluster, fakeJob, page, problem, run } from "../fakes.fixture.ts";
@@ -87,6 +88,20 @@ test("an enqueue at now leaves the time to the leader's clock", async () => {
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
   const { code } = await run("enqueue square 12 --at now", { env });
   expect([code, sent]).toEqual([0, expect.stringContaining('"at":"now"')]);
+});
+
+test("an enqueue prints its result as plain JSON", async () => {
+  const result = [new Date(0), new Map([[1n, NaN]]), Buffer.from("hi")];
+  await using cluster = await fakeCluster({
+    "GET /v1/version": () => ({}),
+    "POST /v1/enqueue": () => ({ items: [{ id: "7", jobId: "4f2a", created: true }] }),
+    "GET /v1/tasks/due/jobs/7/result": () => ({ state: "succeeded", encoded: encodeValue(result) }),
+  });
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+  const printed = async (line: string) => JSON.parse((await run(line, { env })).stdout);
+  const plain = ["1970-01-01T00:00:00.000Z", [["1", "NaN"]], "aGk="];
+  expect(await printed("enqueue due --id 7 --wait")).toEqual(plain);
+  expect((await printed("enqueue due --id 7 --wait --json")).result).toEqual(plain);
 });
 
 test("reading the results of a job that lacks inputs exits with 1, although no task has failed", async () => {
