@@ -43,6 +43,9 @@ async function valuesThatSurvive(skein: Skein, rich: Rich, count: Ref<bigint>) {
 
   expectTypeOf<Json<Map<string, Set<Date>>>>().toEqualTypeOf<Map<string, Set<Date>>>();
   expectTypeOf<Json<{ link: URL }>>().toEqualTypeOf<{ link: string }>();
+  expectTypeOf<Json<Date[] & { count: number }>>().toEqualTypeOf<Date[]>();
+  expectTypeOf<Json<RegExpExecArray>>().toEqualTypeOf<string[]>();
+  expectTypeOf<Json<readonly [URL, ...number[]]>>().toEqualTypeOf<readonly [string, ...number[]]>();
   expectTypeOf<Json<TypeError>>().toExtend<Error>();
   expectTypeOf<Json<Point>>().toEqualTypeOf<{ x: number; norm: undefined }>();
   expectTypeOf<Json<{ page: Promise<string> }>["page"]>().toBeNever();
