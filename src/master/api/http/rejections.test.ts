@@ -25,6 +25,17 @@ const submit = (tasks: string[]) => ({
   })),
 });
 
+test.each([
+  [{ retry: 0 }, "retry must be an object"],
+  [{ timeouts: false }, "timeouts must be an object"],
+  [{ reuseId: true }, "reuseId requires id"],
+])("an enqueue with %j is rejected, as it is in the SDK", async (options, why) => {
+  const { status, text } = await world.post("/v1/enqueue", {
+    jobs: [{ task: "order", ...options }],
+  });
+  expect([status, text, jobCount()]).toEqual([422, expect.stringContaining(why), 0]);
+});
+
 describe.each([
   ["/v1/enqueue", enqueue],
   ["/v1/jobs:submit", submit],

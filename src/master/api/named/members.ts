@@ -215,6 +215,7 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
   }
   const { reusesId, callKey } = reuseOf(member);
   const id = idOf(exact["id"] ?? undefined);
+  if (reusesId && id === undefined) throw invalid("reuseId requires id.", "Add the id.");
   const cause = causeOf(task, id, member);
   const read: Member = {
     task,
@@ -342,6 +343,10 @@ function ownOf(own: Record<string, unknown>): GivenOptions {
 
 /** Reads options as the SDK spells them. A schema checks the result. */
 export function specOf(fields: Fields): ReturnType<typeof givenSpec> {
+  // The converter would take `retry: 0` for an absent option, and the task's own retries would apply.
+  for (const name of ["timeouts", "retry", "needs"])
+    if (!isObject(fields[name] ?? {}))
+      throw invalid(`${name} must be an object.`, "See GET /v1/reference for its fields.");
   try {
     return givenSpec(withOlderNames(fields as TaskPolicy)); // it is made for programs without types
   } catch (cause) {
