@@ -13,6 +13,7 @@ test.each([
   ["worker --app a.ts --app b.ts", "--app is repeated"],
   ["run --json -- true", "--json requires --detach"],
   ["run --exclude .git -- true", "--exclude requires --in or --dir"],
+  ["schedule set a --every 1h --ignore-mtimes -- true", "--ignore-mtimes requires --in"],
   ["map --input 1..2 --no-header -- true", "--no-header requires --rows"],
   ["map --input 1..2 -d --joblog log -- true", "--joblog cannot be combined with --detach"],
   ["map --input 1..2 --exclude a -- true", "--exclude applies only to files that are sent"],

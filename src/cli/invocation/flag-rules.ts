@@ -18,6 +18,11 @@ const sentFolders: FlagRule = {
   require: ["--in", "--dir"],
   hint: "Omit it, because no directory is sent.",
 };
+const sentFiles: FlagRule = {
+  flags: ["--ignore-mtimes"],
+  require: ["--in", "--dir", "--prepare-in", "--conda", "--python"],
+  hint: "Omit it, because no files are sent.",
+};
 const builds: FlagRule = {
   flags: ["--prepare-env"],
   exclude: ["--no-prepare"],
@@ -38,11 +43,7 @@ export const flagRules: Readonly<Record<string, readonly FlagRule[]>> = {
       hint: "Omit it. For the result as JSON, use --detach, and then `skein results JOB -f`.",
     },
     sentFolders,
-    {
-      flags: ["--ignore-mtimes"],
-      require: ["--in", "--dir", "--prepare-in", "--conda", "--python"],
-      hint: "Omit it, because no files are sent.",
-    },
+    sentFiles,
   ],
   map: [
     {
@@ -66,7 +67,7 @@ export const flagRules: Readonly<Record<string, readonly FlagRule[]>> = {
       hint: "Give it to `skein output JOB -f` instead, which prints the job's output.",
     },
   ],
-  "schedule set": [sentFolders],
+  "schedule set": [sentFolders, sentFiles],
   up: [{ flags: ["--app-output"], require: ["--app"], hint: "Add --app FILE." }, builds],
   join: [builds],
   worker: [masters, builds],
