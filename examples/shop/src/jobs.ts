@@ -30,7 +30,8 @@ export const order = defineTask({
     if ("receipt" in values) return;
     const payment = values["paid"] as { id: string } | undefined;
     // A step of an undo outlasts an outage. A child would have only its own attempts.
-    if (payment) await callProvider(ctx, "/refunds", payment);
+    // An order has no concurrency key, so `pauseKey` would pause all orders.
+    if (payment) await callProvider(ctx, "/refunds", payment, { pauseKey: false });
     await ctx.step("close", () => setState(id, payment ? "refunded" : "cancelled"));
   },
 });

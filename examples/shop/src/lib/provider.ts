@@ -2,7 +2,12 @@
 
 import type { TaskContext } from "skein";
 
-export function callProvider(ctx: TaskContext, path: string, body: object): Promise<void> {
+export function callProvider(
+  ctx: TaskContext,
+  path: string,
+  body: object,
+  { pauseKey = true } = {},
+): Promise<void> {
   // A worker may die during the call. The step then runs again with this key, and so it does in a retry of the job.
   const headers = { "content-type": "application/json", "idempotency-key": ctx.stepKey("call") };
   return ctx.step("call", async () => {
@@ -10,7 +15,7 @@ export function callProvider(ctx: TaskContext, path: string, body: object): Prom
     const response = await fetch(`${process.env.PROVIDER_URL}${path}`, request);
     await response.body?.cancel();
     if (response.status === 429) {
-      throw ctx.retryAfter(response.headers.get("retry-after"), { pauseKey: true });
+      throw ctx.retryAfter(response.headers.get("retry-after"), { pauseKey });
     }
     if (response.ok) return;
     const { status } = response;
