@@ -259,7 +259,8 @@ describe("authorize", () => {
     [undefined, "needs the option authorize"],
     [{}, "needs the option authorize"],
     [{ authorize: true }, "needs the option authorize"],
-    [{ ...admit, readOnly: "false" }, "not a boolean"],
+    [{ ...admit, readOnly: "false" }, "readOnly must be true or false"],
+    [{ ...admit, readOnly: null }, "not a boolean"],
     [{ ...admit, readonly: false }, "Unknown option readonly"],
   ])("is required, among valid options: %j", (options, text) => {
     expect(() => mount(options as DashboardOptions)).toThrow(text);

@@ -4,6 +4,7 @@
 import { checked } from "../protocol/calls/check-call.ts";
 import {
   atOnce,
+  booleans,
   names,
   orScalar,
   type AnySignatures,
@@ -35,7 +36,7 @@ export function checkedClient<T extends object>(client: T): T {
   });
 }
 
-const call = names("signal", "retryMs", "strong");
+const call = { ...names("signal", "retryMs"), ...booleans("strong") };
 const read = { ...call, at: true } as const;
 const waiting = { ...call, waitMs: true } as const;
 const ranged = { ...call, range: names("from", "to") };
@@ -53,7 +54,7 @@ const submitted = (submit: object) => ("head" in submit ? linesSubmit : "json");
 
 const signatures: AnySignatures = {
   abandonTask: ["scalar", "scalar", call],
-  acknowledgeLoss: ["scalar", { ...call, ...names("queue", "retries") }],
+  acknowledgeLoss: ["scalar", { ...call, ...names("queue"), ...booleans("retries") }],
   appActivity: [names("app", "span", "limit"), call],
   apps: [call],
   attemptSteps: ["json", call],
@@ -79,7 +80,7 @@ const signatures: AnySignatures = {
   eventList: [{ ...page, ...names("topics", "after", "journal") }, call],
   events: atOnce({ ...call, after: true, topics: "list" }),
   findTasks: [page, read],
-  forgetWorker: ["scalar", { ...call, force: true }],
+  forgetWorker: ["scalar", { ...call, force: "boolean" }],
   freeResults: ["scalar", call],
   gatewayBeat: ["scalar", gatewayBeat, waiting],
   gateways: [waiting],
@@ -89,13 +90,13 @@ const signatures: AnySignatures = {
   hookWork: [call],
   hooks: [call],
   incidents: [names("since", "until"), call],
-  job: ["scalar", { ...read, ...names("waitMs", "deletion", "scripts") }],
+  job: ["scalar", { ...read, ...names("waitMs"), ...booleans("deletion", "scripts") }],
   jobAttempts: ["scalar", page, call],
-  jobCounts: [names("filter", "phases"), call],
+  jobCounts: [{ ...names("filter"), ...booleans("phases") }, call],
   jobErrors: [names("filter"), call],
   jobLogs: ["scalar", { ...page, ...names("grep", "since", "stream") }, call],
   jobUse: ["scalar", call],
-  jobs: [{ ...page, ...names("sort", "preview", "values") }, read],
+  jobs: [{ ...page, ...names("sort"), ...booleans("preview", "values") }, read],
   join: [names("hash", "name", "on"), call],
   keep: ["scalar", "scalar", { ...call, forMs: true }],
   kept: ["scalar", call],
@@ -103,7 +104,8 @@ const signatures: AnySignatures = {
   loginCode: [call],
   logs: atOnce("scalar", "scalar", {
     ...call,
-    ...names("attempt", "stream", "from", "follow", "grep", "tail", "unmasked", "since", "step"),
+    ...names("attempt", "stream", "from", "grep", "tail", "since", "step"),
+    ...booleans("follow", "unmasked"),
   }),
   loss: ["scalar", names("after", "queue"), call],
   makeToken: ["json", call],
@@ -116,7 +118,7 @@ const signatures: AnySignatures = {
   namedStream: atOnce("scalar", "scalar", { ...call, ...names("after", "onEnd") }),
   names: [names("limit", "cursor", "fields", "prefix"), call],
   openapi: [call],
-  outcomes: atOnce("scalar", { ...call, ...names("after", "follow", "unlessParked") }),
+  outcomes: atOnce("scalar", { ...call, ...names("after"), ...booleans("follow", "unlessParked") }),
   overview: [call],
   part: ["scalar", "scalar", "scalar", { ...call, payloads: "list", first: true }],
   passed: ["data", call],
@@ -127,7 +129,7 @@ const signatures: AnySignatures = {
   payloadStream: atOnce("scalar", ranged),
   poolBeat: ["scalar", "json", call],
   probe: ["json", call],
-  putPayload: ["scalar", "data", { ...call, bundle: true }],
+  putPayload: ["scalar", "data", { ...call, bundle: "boolean" }],
   putSmallPayloads: ["data", call],
   queue: ["scalar", read],
   queueActivity: [names("queues", "span"), call],
@@ -140,17 +142,18 @@ const signatures: AnySignatures = {
   removeService: ["scalar", waiting],
   report: [names("since", "until", "incident"), call],
   request: [names("method", "path", "body", "key", "waitMs", "callMs", "order"), call],
-  results: atOnce("scalar", { ...call, ...names("from", "follow") }),
+  results: atOnce("scalar", { ...call, ...names("from"), ...booleans("follow") }),
   retryJob: [
     "scalar",
     {
       ...call,
-      ...names("fromStart", "again", "from", "later", "force", "unlessSuperseded", "dryRun"),
+      ...names("from", "later"),
+      ...booleans("fromStart", "again", "force", "unlessSuperseded", "dryRun"),
     },
   ],
   retryJobs: ["json", call],
   retryNamedJob: ["scalar", "scalar", "json", call],
-  retryTask: ["scalar", "scalar", { ...call, ...names("force") }],
+  retryTask: ["scalar", "scalar", { ...call, ...booleans("force") }],
   revokeTokens: ["scalar", call],
   runSchedule: ["scalar", "json", call],
   save: ["scalar", "scalar", call],
@@ -176,7 +179,8 @@ const signatures: AnySignatures = {
     submitted,
     {
       ...call,
-      ...names("waitMs", "cancelOnAbort", "ifClientGone", "step", "requestKey", "traceparent"),
+      ...names("waitMs", "ifClientGone", "step", "requestKey", "traceparent"),
+      ...booleans("cancelOnAbort"),
     },
   ],
   submitGroup: atOnce("json", { ...call, ...names("waitMs", "callMs", "step") }),
@@ -184,20 +188,23 @@ const signatures: AnySignatures = {
   task: ["scalar", "scalar", read],
   taskImage: ["scalar", "scalar", call],
   taskStream: atOnce("scalar", "scalar", { ...call, ...names("after", "onEnd") }),
-  tasks: ["scalar", { ...page, ...names("from", "inputs") }, read],
-  tokens: [names("all"), call],
+  tasks: ["scalar", { ...page, ...names("from"), ...booleans("inputs") }, read],
+  tokens: [booleans("all"), call],
   undoWork: [call],
-  upload: [names("open", "hash", "size", "once"), call],
+  upload: [{ ...names("open", "hash", "size"), ...booleans("once") }, call],
   version: [call],
   waitForVersion: ["scalar", "scalar", waiting],
   waitJobs: atOnce(
-    { jobs: [orScalar(names("job", "pass", "task", "id", "waits"))], takeOver: true },
+    {
+      jobs: [orScalar({ ...names("job", "pass", "task", "id"), ...booleans("waits") })],
+      takeOver: "boolean",
+    },
     { ...call, ...names("waitMs", "callMs", "step") },
   ),
   waits: ["scalar", call],
   whatIf: ["json", call],
   whoami: [call],
-  why: ["scalar", "scalar", { ...read, waited: true }],
+  why: ["scalar", "scalar", { ...read, waited: "boolean" }],
   worker: ["scalar", read],
   workerAttempts: ["scalar", page, call],
   workers: [page, read],

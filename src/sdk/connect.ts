@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { createClient } from "../client/client.ts";
 import { nodeTransport } from "../link/node-transport.ts";
 import { checkCall } from "../protocol/calls/check-call.ts";
-import { names, type Names } from "../protocol/calls/signature.ts";
+import { booleans, names, type Names } from "../protocol/calls/signature.ts";
 import { skeinCurrent, skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
 import type { Transport } from "../client/index.ts";
 import { ProbeMissed } from "../client/liveness.ts";
@@ -47,16 +47,10 @@ export interface ConnectOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const connectNames = names(
-  "url",
-  "token",
-  "dataDir",
-  "temporary",
-  "workers",
-  "masters",
-  "retryMs",
-  "signal",
-) satisfies Names<ConnectOptions>;
+const connectNames = {
+  ...names("url", "token", "dataDir", "workers", "masters", "retryMs", "signal"),
+  ...booleans("temporary"),
+} satisfies Names<ConnectOptions>;
 
 const connectMs = 5_000;
 const slowMsDefault = 30_000;

@@ -4,12 +4,13 @@ import { namedSignatures, streamNames, timingNames } from "../client/named/signa
 import { putSource } from "../protocol/policy/context-signatures.ts";
 import { namesOf, refusedOptions } from "../protocol/model/job-options.ts";
 import { jobNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
-import { atOnce, names, without, withRule, withSurplusRule } from "../protocol/calls/signature.ts";
+import { atOnce, booleans, names, without } from "../protocol/calls/signature.ts";
+import { withRule, withSurplusRule } from "../protocol/calls/signature.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { removed } from "../protocol/removed-names.ts";
 
 const wait = names("signal");
-const submit = { ...jobNames, ...names("key", "detached", "signal") };
+const submit = { ...jobNames, ...names("key", "signal"), ...booleans("detached") };
 
 /** These are about one submit. A schedule has an `overlap` of its own, in its timing. */
 const notRepeated = ["key", "overlap", ...namesOf(refusedOptions("scheduled"))] as const;
@@ -26,8 +27,9 @@ const scheduled = withRule({ ...without(submit, ...notRepeated), gangSize: true 
 });
 
 const serve = {
-  ...names("name", "dir", "npm", "signal", "replicas", "concurrency"),
-  ...names("timeout", "start", "drain", "health", "stopFirst"),
+  ...names("name", "dir", "signal", "replicas", "concurrency"),
+  ...names("timeout", "start", "drain", "health"),
+  ...booleans("npm", "stopFirst"),
   exclude: "list",
   routes: "list",
   env: "record",
@@ -55,7 +57,8 @@ export const skeinSignatures = {
     {
       name: true,
       without: "list",
-      ...names("ignoreMtimes", "signal", "onProgress"),
+      ...names("signal", "onProgress"),
+      ...booleans("ignoreMtimes"),
     },
   ],
   saveOutputs: ["data", "scalar", names("signal", "onNote")],
@@ -64,9 +67,12 @@ export const skeinSignatures = {
   close: [],
 } as const;
 
-const results = names("whole", "signal");
-const why = names("waited", "at", "signal");
-const logs = names("attempt", "stream", "follow", "grep", "tail", "step", "signal");
+const results = { ...booleans("whole"), ...wait };
+const why = { ...booleans("waited"), ...names("at", "signal") };
+const logs = {
+  ...booleans("follow"),
+  ...names("attempt", "stream", "grep", "tail", "step", "signal"),
+};
 
 export const jobHandleSignatures = {
   outcomes: atOnce(results),
@@ -80,9 +86,12 @@ export const jobHandleSignatures = {
   delete: [wait],
   // The client applies the last three, although the handle's type lacks them.
   retry: [
-    names("fromStart", "from", "later", "force", "signal", "again", "unlessSuperseded", "dryRun"),
+    {
+      ...names("from", "later", "signal"),
+      ...booleans("fromStart", "force", "again", "unlessSuperseded", "dryRun"),
+    },
   ],
-  retryTask: ["scalar", names("force", "signal")],
+  retryTask: ["scalar", { ...booleans("force"), ...wait }],
   why: ["scalar", why],
   logs: atOnce("scalar", logs),
   stream: atOnce({ task: true, ...streamNames }),

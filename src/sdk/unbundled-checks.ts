@@ -20,6 +20,18 @@ const concurrency = withRule({ ...taskPolicyNames.concurrency, key: fromInput },
   });
 });
 
+/** A slot would skip anything else, and the task would get inputs that nothing has validated. */
+function checkSchema({ input }: Readonly<Record<string, unknown>>): void {
+  if (input === undefined || input === null || "~standard" in Object(input)) return;
+  throw new SkeinError(
+    "invalid",
+    "input must be a Standard Schema, such as one of Zod, Valibot or ArkType.",
+    {
+      hint: "Pass the schema itself, as in input: z.object({ id: z.number() }), and not its fields or its parse function.",
+    },
+  );
+}
+
 // A definition that copies another one's `policy` has `keysFrom`.
 const common = withRule(
   {
@@ -28,7 +40,10 @@ const common = withRule(
     tenant: fromInput,
     concurrency,
   },
-  refuseRemovedOptions,
+  (given) => {
+    refuseRemovedOptions(given);
+    checkSchema(given);
+  },
 );
 
 const command = withRule(common, ({ undo }) => {

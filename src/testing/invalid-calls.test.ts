@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { z } from "zod";
 import { createProducer } from "../producer/index.ts";
 import { defineTask, type TaskContext } from "../sdk/index.ts";
 import { runTask } from "./index.ts";
@@ -68,6 +69,8 @@ test("a producer honors the signal of a request, which is inherited", async () =
 test.each([
   [{ batch: { size: 10 } }, "To work in batches, enqueue a list"],
   [{ concurrency: { limit: 5 } }, '{ key: "reports", limit: 5 }'],
+  [{ input: { id: z.number() } }, "Pass the schema itself"],
+  [{ input: z.number().parse }, "Pass the schema itself"],
   [{ retries: 3 }, "Did you mean retry.attempts?"],
 ])("a definition with %j is refused, with what to write instead", (options: object, hint) => {
   const define = () => defineTask({ name: "a", run() {}, ...options });

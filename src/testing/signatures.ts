@@ -1,7 +1,7 @@
 // The names in a task's context, and the options of `runTask`, for `checkCall`.
 
 import { contextSignatures } from "../protocol/policy/context-signatures.ts";
-import { names, withRule, type Names } from "../protocol/calls/signature.ts";
+import { booleans, names, withRule, type Names } from "../protocol/calls/signature.ts";
 import { removed } from "../protocol/removed-names.ts";
 import type { TaskContext } from "../sdk/task-context.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";
@@ -13,7 +13,8 @@ export const contextNames = withRule(
   {
     ...names(...calls, "log", "worker", "signal", "job", "task", "attempt", "fence"),
     ...names("traceparent", "setup", "name", "id", "queue", "enqueuedAt", "failures"),
-    ...names("maxAttempts", "gang", "skein", "isLastAttempt"),
+    ...names("maxAttempts", "gang", "skein"),
+    ...booleans("isLastAttempt"),
     labels: "record",
   },
   (given) => {
@@ -26,6 +27,7 @@ export const runTaskNames = {
   events: "record",
   eventDelays: "record",
   children: "record",
-  ...names("advanceDate", "cancelAt"),
+  advanceDate: "boolean",
+  cancelAt: true,
   context: contextNames,
 } as const satisfies Names<RunTaskOptions>;

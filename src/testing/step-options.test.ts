@@ -236,7 +236,7 @@ describe("the options", () => {
     await expect(nested).rejects.toThrow("Unknown option retry.attempt");
   });
 
-  test.each(["30s", { retry: 3 }, { retry: { finalErrors: "CardError" } }])(
+  test.each(["30s", { once: "yes" }, { retry: 3 }, { retry: { finalErrors: "CardError" } }])(
     "%j have the wrong shape, and park the job before the step",
     async (options) => {
       const run = ran((ctx) => ctx.step("a", failing, options as never).catch(nameOf), 3);
@@ -246,7 +246,6 @@ describe("the options", () => {
   );
 
   test.each([
-    { once: "yes" },
     { timeout: "soon" },
     { timeout: 0 },
     { timeout: "30d" },

@@ -155,6 +155,6 @@ function parameterOf(
   )
     return as("record");
   if (has(TypeFlags.NumberLike)) return as("number");
-  if (has(TypeFlags.BooleanLike)) return as("boolean");
-  return as(has(TypeFlags.StringLike) ? "string" : "data");
+  if (has(TypeFlags.StringLike)) return as("string");
+  return as(has(TypeFlags.BooleanLike) ? "boolean" : "data");
 }

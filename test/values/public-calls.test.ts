@@ -1,4 +1,4 @@
-// Misspells and misplaces every option of every public call, passes a Map for every object, and expects errors. The calls and their options
+// Misspells and misplaces every option of every public call, passes a Map for every object and a string for every boolean, and expects errors. The calls and their options
 // come from the package's types, so a new call is tested without a change here, and a new type of handle fails until it has a subject.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -163,6 +163,9 @@ function variantsOf(parameter: Parameter, call: string, around: readonly Paramet
       .filter((field) => !values.test(`${call}.${field.name}`))
       .map((field) => [field.name, { [field.name]: new Map([["a", "b"]]) }] as const),
     ...fields.flatMap((field) =>
+      malformed(field).map((value) => [`${field.name} must be`, { [field.name]: value }] as const),
+    ),
+    ...fields.flatMap((field) =>
       variantsOf(field, call, [parameter]).map(
         ([sign, value]) => [sign, { [field.name]: value }] as const,
       ),
@@ -178,10 +181,17 @@ function variantsOf(parameter: Parameter, call: string, around: readonly Paramet
   });
 }
 
+/** Values that a program without types might pass for this option. */
+function malformed({ name, kind }: Parameter): unknown[] {
+  if (kind === "boolean") return ["false"];
+  if (name === "signal") return [new AbortController()];
+  return kind === "number" && name.endsWith("Ms") ? ["5s"] : [];
+}
+
 /** Omits the fields that only some overloads require. */
 function requiredOf(fields: readonly Parameter[]): object {
   const required = fields.filter(
-    ({ name, isOptional }) => !isOptional && !/^(head|lines|at)$/.test(name),
+    ({ name, isOptional }) => !isOptional && !/^(head|lines|at|input)$/.test(name),
   );
   return Object.fromEntries(required.map((field) => [field.name, sampleOf(field)]));
 }

@@ -3,6 +3,7 @@
 import { jobNames } from "../../protocol/policy/job-names.ts";
 import {
   atOnce,
+  booleans,
   copied,
   names,
   without,
@@ -36,11 +37,14 @@ export const selectionNames = {
 
 const named = withRule(copied(without(jobNames, "environment", "cache")), checkFitsNamed);
 
-const ofOneJob = names("id", "reuseId", "keepFirst", "callKey", "at", "traceparent");
+const ofOneJob = {
+  ...names("id", "callKey", "at", "traceparent"),
+  ...booleans("reuseId", "keepFirst"),
+};
 const singleNames = [...Object.keys(ofOneJob), "delay", "after", "overlap"];
 
 const job = withRule(copied({ ...named, ...ofOneJob }), ({ id, reuseId }) => {
-  if (reuseId && id === undefined) throw invalid("reuseId requires id.", "Add the id.");
+  if (reuseId === true && id === undefined) throw invalid("reuseId requires id.", "Add the id.");
 });
 
 export const scheduledNames = withRule(
@@ -71,27 +75,23 @@ export const namedJobSignatures = {
   view: [call],
   result: [{ timeout: true, ...call }],
   cancel: [call],
-  retry: [{ ...names("fromStart", "again", "from", "later", "force"), ...call }],
+  retry: [{ ...names("from", "later"), ...booleans("fromStart", "again", "force"), ...call }],
   change: [names("at", "priority"), call],
-  send: ["scalar", "data", { keepFirst: true, ...call }],
+  send: ["scalar", "data", { keepFirst: "boolean", ...call }],
   delete: [call],
   stream: atOnce(streamNames),
 } as const satisfies Signatures<NamedJob>;
 
 const filter = without(selectionNames, "queue");
-const page = names("after", "limit", "oldestFirst");
-const retry = withRule(names("restartUndone", "fromStart", "timeout", "dryRun"), (given) => {
+const page = { ...names("after", "limit"), ...booleans("oldestFirst") };
+const recovery = { ...names("timeout"), ...booleans("restartUndone", "fromStart", "dryRun") };
+const retry = withRule(recovery, (given) => {
   if ("overtakenUndos" in given) throw removed("overtakenUndos");
 });
-const settings = names(
-  "paused",
-  "runningMax",
-  "queuedMax",
-  "rate",
-  "keep",
-  "keepFailed",
-  "stallAfter",
-);
+const settings = {
+  ...booleans("paused"),
+  ...names("runningMax", "queuedMax", "rate", "keep", "keepFailed", "stallAfter"),
+};
 
 /** The other methods take these, so a program without types would expect them to apply. */
 const counts = withRule(call, (given) => {
@@ -112,7 +112,7 @@ export const queueSignatures = {
 export const selectionSignatures = {
   list: [{ ...page, ...call }],
   count: [call],
-  cancel: [{ reason: true, dryRun: true, ...call }],
+  cancel: [{ reason: true, dryRun: "boolean", ...call }],
   retry: [{ ...retry, ...call }],
   recover: [{ ...retry, ...call }],
 } as const satisfies Signatures<SelectedJobs>;

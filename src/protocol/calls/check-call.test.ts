@@ -39,6 +39,8 @@ test.each([
     ],
     "Pass delay in each item",
   ],
+  [[[{ scratch: "false" }]], "scratch must be true or false."],
+  [[[], { signal: new AbortController() }], "Pass controller.signal."],
   [[[], AbortSignal.abort()], "Write { signal }."],
   [[[], {}, { signal: 1 }], "takes no third argument. Pass signal in the second argument."],
 ])("the refusal of %j says what to write", (given, advice) => {

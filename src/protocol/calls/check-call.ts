@@ -105,10 +105,12 @@ function checkOptions(given: object, known: AnyNames, walk: Walk): void {
   known[ownRule]?.(given as Readonly<Record<string, unknown>>);
   for (const name of Object.keys(given)) {
     const shape = Object.hasOwn(known, name) ? known[name] : undefined;
-    if (shape === true || (!shape && "signal" in known && isContext(given))) continue;
+    if (!shape && "signal" in known && isContext(given)) continue;
     const value: unknown = Reflect.get(given, name);
     if (value === undefined || (shape && value === null)) continue;
     if (!shape) throw unknownOption(name, known, walk, ` in ${call}()`);
+    checkScalar(name, value, shape, walk);
+    if (shape === true) continue;
     if (isMismatch(value, shape)) throw mismatch(value, shape, path + name, walk);
     checkValue(value, shape, { ...walk, path: `${path}${name}.` });
   }
@@ -118,6 +120,18 @@ function checkOptions(given: object, known: AnyNames, walk: Walk): void {
     const fault = `cannot read the option ${path}${name}, because it is inherited or a getter of a class`;
     throw invalid(walk, fault, "Copy it into a plain object.");
   }
+}
+
+/** The caller's own process uses these, so no master would refuse them. A number of milliseconds has its unit in its name. */
+function checkScalar(name: string, value: unknown, shape: true | AnyShape, walk: Walk): void {
+  const refusal = (kind: string, hint: string) =>
+    new SkeinError("invalid", `In ${walk.call}(), ${walk.path}${name} must be ${kind}.`, { hint });
+  if (shape === "boolean" && typeof value !== "boolean")
+    throw refusal("true or false", 'Convert a string with value === "true".');
+  if (name.endsWith("Ms") && (typeof value !== "number" || Number.isNaN(value)))
+    throw refusal("a number", "Pass milliseconds, such as 5000.");
+  if (name === "signal" && !("aborted" in Object(value)))
+    throw refusal("an AbortSignal", "Pass controller.signal.");
 }
 
 /** A task's context and a framework's request fit the type `{ signal }`, and their other members are not options. */

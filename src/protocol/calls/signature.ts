@@ -7,8 +7,9 @@
  * - "json": a value that is sent with `JSON.stringify`, and whose names the master validates.
  * - "record": an object with any keys, such as labels.
  * - "list": an array of values.
+ * - "boolean": true or false, and not a text such as "false" from a variable or a query string.
  */
-type ValueShape = "scalar" | "data" | "json" | "record" | "list";
+type ValueShape = "scalar" | "data" | "json" | "record" | "list" | "boolean";
 
 export const copiedNames: unique symbol = Symbol("copiedNames");
 export const allowsScalar: unique symbol = Symbol("allowsScalar");
@@ -41,10 +42,10 @@ export type Names<T> = {
   readonly [Key in KeyOf<T>]: Unchecked<NonNullable<FieldOf<T, Key>>> | Shape<FieldOf<T, Key>>;
 };
 
-/** A list or a record needs a shape, because a call would take a Set or a Map for an empty one. */
+/** These need a shape, because a call would take a Set or a Map for an empty list or record, and "false" for true. */
 type Unchecked<T> = unknown extends T
   ? true
-  : [T] extends [readonly unknown[]]
+  : [T] extends [readonly unknown[]] | [boolean]
     ? never
     : string extends keyof T
       ? never
@@ -87,6 +88,13 @@ export type AnySignatures = Readonly<Record<string, readonly AnyShape[]>>;
 export function names<const Name extends string>(...all: Name[]): Record<NoInfer<Name>, true> {
   // Object.fromEntries loses the types of the keys.
   return Object.fromEntries(all.map((name) => [name, true])) as Record<Name, true>;
+}
+
+export function booleans<const Name extends string>(
+  ...all: Name[]
+): Record<NoInfer<Name>, "boolean"> {
+  // Object.fromEntries loses the types of the keys.
+  return Object.fromEntries(all.map((name) => [name, "boolean"])) as Record<Name, "boolean">;
 }
 
 export function without<T extends object, const Name extends keyof T>(

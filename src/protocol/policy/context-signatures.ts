@@ -2,7 +2,7 @@
 
 import { namesOf, refusedOptions } from "../model/job-options.ts";
 import { jobNames, retryNames } from "./job-names.ts";
-import { atOnce, names, without } from "../calls/signature.ts";
+import { atOnce, booleans, names, without } from "../calls/signature.ts";
 
 const invoke = [
   "scalar",
@@ -12,7 +12,7 @@ const invoke = [
 ] as const;
 
 const stepSignatures = {
-  step: ["scalar", "scalar", { once: true, timeout: true, retry: retryNames }],
+  step: ["scalar", "scalar", { once: "boolean", timeout: true, retry: retryNames }],
   sleep: ["scalar", "scalar"],
   waitFor: ["scalar", names("timeout")],
   stopWaiting: ["scalar"],
@@ -34,9 +34,13 @@ export const attemptSignatures = {
   kept: ["scalar"],
   put: [
     putSource,
-    { ...names("name", "skipFolder", "onRead", "ignoreMtimes", "onListed"), without: "list" },
+    {
+      ...names("name", "skipFolder", "onRead", "onListed"),
+      ignoreMtimes: "boolean",
+      without: "list",
+    },
   ],
-  retryAfter: atOnce("scalar", names("pauseKey")),
+  retryAfter: atOnce("scalar", booleans("pauseKey")),
   checkpoint: ["scalar", "data"],
   lastCheckpoint: [],
 } as const;

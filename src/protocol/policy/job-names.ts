@@ -2,7 +2,15 @@
 
 import { definitionOptionNames, namesOf, optionRows } from "../model/job-options.ts";
 import type { TaskPolicy, UndoRetry } from "./policy.ts";
-import { copied, isLiteral, names, orScalar, withRule, type Names } from "../calls/signature.ts";
+import {
+  booleans,
+  copied,
+  isLiteral,
+  names,
+  orScalar,
+  withRule,
+  type Names,
+} from "../calls/signature.ts";
 import { refuseRemovedOptions } from "../removed-names.ts";
 
 export const retryNames = {
@@ -12,6 +20,7 @@ export const retryNames = {
 
 export const taskPolicyNames = {
   ...names(...definitionOptionNames),
+  ...booleans("fenced", "scratch", "gang"),
   needs: copied({
     ...names("cpu", "memory", "gpu"),
     custom: "record",
@@ -19,17 +28,12 @@ export const taskPolicyNames = {
   }),
   timeouts: copied(names("queued", "run", "idle")),
   retry: copied({ ...retryNames, memoryMax: true }),
-  concurrency: names("key", "limit", "rate", "hold"),
+  concurrency: { ...names("key", "limit", "rate"), ...booleans("hold") },
   cache: orScalar(names("age")),
-  environment: names(
-    "conda",
-    "python",
-    "prepare",
-    "prepareIn",
-    "ignoreMtimes",
-    "revision",
-    "timeout",
-  ),
+  environment: {
+    ...names("conda", "python", "prepare", "prepareIn", "revision", "timeout"),
+    ...booleans("ignoreMtimes"),
+  },
 } as const satisfies Names<TaskPolicy>;
 
 const dependency = names("id", "on");

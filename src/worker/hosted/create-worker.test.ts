@@ -147,7 +147,7 @@ describe("handle", () => {
     ["retry.finalErrors.0 is a function", { retry: { finalErrors: [RangeError] } }],
     ["retry.attempts is Infinity", { retry: { attempts: Infinity } }],
     ["priority is of type BigInt", { priority: 1n }],
-    ["fenced is of type Symbol", { fenced: Symbol() }],
+    ["queue is of type Symbol", { queue: Symbol() }],
     [
       "concurrency.limit is of type Promise",
       { concurrency: { key: "a", limit: Promise.resolve(1) } },

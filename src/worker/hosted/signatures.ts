@@ -14,7 +14,7 @@ export const workerSignatures = {
   setConcurrency: atOnce(names("queue", "task"), "scalar"),
   on: atOnce("scalar", "scalar"),
   off: atOnce("scalar", "scalar"),
-  dashboard: atOnce(names("authorize", "readOnly")),
+  dashboard: atOnce({ authorize: true, readOnly: "boolean" }),
   start: [],
   close: [names("grace")],
 } as const satisfies Signatures<HostedWorker>;
