@@ -40,15 +40,16 @@ function* checkRepeat(desk: Desk, post: Post, ledger: readonly Entry[]): Finding
     if (!next.isOnce || !success) return;
     if (exempt("cut off", desk.mayBeUnrecorded(success, success.at))) return;
   }
-  const reruns = desk.reruns.filter(
-    (one) => one.order.id === order.id && one.until > i && one.from <= posts.indexOf(next),
-  );
-  if (exempt("started over", !isOnce && reruns.length > 0)) return;
+  const isBetween = (one: Desk["reruns"][number]) =>
+    one.order.id === order.id && one.until > i && one.from <= posts.indexOf(next);
+  if (exempt("started over", !isOnce && desk.reruns.some(isBetween))) return;
   if (exempt("once added since", !isOnce && next.key !== key && wasUndone(desk, post, next)))
     return;
   // Whoever forces a retry must have been told what it repeats. Any other reason for a refusal names the job too.
   const names = [step, post.job.slice(0, 8)];
-  const told = reruns.flatMap(({ overruled }) => overruled.match(/`once`: [^.]*/g) ?? []);
+  const told = desk.forcedRetries
+    .filter(isBetween)
+    .flatMap(({ overruled }) => overruled.match(/`once`: [^.]*/g) ?? []);
   const isForced = told.some((list) => names.some((name) => list.includes(name)));
   if (exempt("forced", isForced)) return;
   const acknowledgedAt = desk.lossOf(post)?.acknowledgedAt?.orders ?? Infinity;

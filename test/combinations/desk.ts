@@ -87,6 +87,7 @@ export class Desk {
   /** The jobs that a bulk retry or a recovery has created. */
   readonly bulkRetries = new Set<string>();
   readonly reruns: Rerun[] = [];
+  readonly forcedRetries: Rerun[] = [];
   /** A restore can revive these, so `seen` may have a later view. */
   readonly endedUndos = new Map<string, JobView>();
   readonly losses: Loss[] = [];

@@ -47,8 +47,9 @@ function retryWith(options: RetryOptions): Act {
     const from = entriesOf("post", ledger).length;
     const overruled = await retryOrForce(world, job, options);
     const discardsSteps = Boolean(options.from ?? options.fromStart ?? options.again);
-    if (discardsSteps)
-      desk.reruns.push({ order, overruled, from, until: entriesOf("post", ledger).length });
+    const rerun = { order, overruled, from, until: entriesOf("post", ledger).length };
+    if (discardsSteps) desk.reruns.push(rerun);
+    if (overruled) desk.forcedRetries.push(rerun);
     desk.note(order, "retried", at);
     if (overruled && (discardsSteps || job.task === "transfer")) desk.note(order, "forced", at);
     if (options.fromStart && isGift(job)) noteRestart(desk, job, at);

@@ -76,6 +76,8 @@ const groups = [
   { without: [], seeds: [991_600] },
   // A child and its parent were forced to start over at once, and both began the child's `once` step.
   { without: [], seeds: [991_709] },
+  // The refusal of a child's retry did not name the `once` step that its parent's restart had run.
+  { without: [], seeds: [27_012_486] },
   // Mutants depend on these.
   { without: addedAfter0100, seeds: [18, 107] },
   // These have found no fault, but the gate has run them since before steps had options.

@@ -37,10 +37,12 @@ export type Action =
   /** `isSelected` says whether the filter matches a job, or whether its retention has ended. */
   | { readonly kind: "cleanup" | "expire"; readonly isSelected: (job: number) => boolean };
 
-/** Both are sentences: what a retry would reverse or repeat, and what to check before forcing it. */
+/** Two sentences: what a retry would reverse or repeat, and what to check before forcing it. */
 export interface Risk {
   readonly what: string;
   readonly check: string;
+  /** The job that has done the same work with other records. */
+  readonly otherRun?: string;
 }
 
 export interface Verdict {
@@ -177,8 +179,9 @@ function riskOfOtherRun(lineage: Lineage): Risk | undefined {
     const other = [...lineage.members.values()].find(
       (run) => !run.isIncomplete && (isFork(run) || (later.includes(run) && run.seed !== job.seed)),
     );
-    if (other)
-      return { what: `${subjectOf(lineage, job)} has also run as job ${other.id}.`, check };
+    if (!other) continue;
+    const what = `${subjectOf(lineage, job)} has also run as job ${other.id}.`;
+    return { what, check, otherRun: other.id };
   }
   return undefined;
 }

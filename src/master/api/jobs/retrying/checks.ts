@@ -19,6 +19,7 @@ import { leftBranchesOf, risksOfBranches } from "./branches.ts";
 import { loadForRetry } from "./findings.ts";
 import { lostRetryWarning } from "./lost-retries.ts";
 import { planRetry, type RetryPlan } from "./plan.ts";
+import { Repeats } from "./repeats.ts";
 import {
   heldTasksWithSteps,
   refuseFutile,
@@ -77,9 +78,11 @@ export async function planAndCheck(
   });
   if (early.refusal) throw errorOfOwedUndo(source, early.refusal, request);
   const ofChildren = await checkChildren(master, plan, lineage);
+  const otherRun = early.risks.find((risk) => risk.otherRun)?.otherRun;
+  const ofOtherRun = otherRun ? await Repeats.ofOtherRun(master, source, otherRun) : [];
   const late = judge();
   if (late.refusal) throw toError(late.refusal);
-  const risks = [...risksOfPlan(plan), ...ofChildren, ...late.risks];
+  const risks = [...risksOfPlan(plan), ...ofChildren, ...late.risks, ...ofOtherRun];
   requireForce(source, risks, request);
   const keepsChildren = mode.kind === "resume" || mode.kind === "from";
   const replaces = keepsChildren ? [] : unsuccessfulChildrenOf(lineage);
@@ -147,7 +150,7 @@ export function judgeRetry(
     askedBy: actor?.pass?.job,
   });
   const lost = master.loop.peek((state) => lostRetryWarning(state, source));
-  const ofLoss = lost
+  const ofLoss: Risk[] = lost
     ? [{ what: lost, check: "Verify that it did not run in the lost span." }]
     : [];
   return { refusal, isOwed, risks: [...risks, ...ofLoss] };
@@ -163,7 +166,8 @@ function requireForce(
   request: RetryChecks & { readonly task?: number },
 ): void {
   if (risks.length === 0 || (request.force && !request.isBulk)) return;
-  const said = (field: keyof Risk) => [...new Set(risks.map((risk) => risk[field]))].join(" ");
+  const said = (field: "what" | "check") =>
+    [...new Set(risks.map((risk) => risk[field]))].join(" ");
   throw new SkeinError("conflict", said("what"), {
     hint: `${said("check")} To retry it anyway, use \`${commandOf(source, request)} --force\`.`,
     needsForce: true,

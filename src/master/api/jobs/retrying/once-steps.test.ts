@@ -453,3 +453,14 @@ describe("in generated histories", async () => {
       expect((await retryInBulk(id, { dryRun: true }))?.ok, id).toBe(!unlisted.has(id));
   });
 });
+
+test("the refusal of a child names the once steps that its parent's restart has begun", async () => {
+  const parent = await submit("campaign");
+  const child = await failed(await invoke(parent, "post", "announce"));
+  const restart = (await retry(await failed(parent), { fromStart: true })).id;
+  const twin = await invoke(restart, "post", "announce");
+  await record(twin, start, value("publish"));
+  for (const id of [twin, restart]) await succeed(world, id);
+  const named = `\`once\`: "publish" of post (job ${twin.slice(0, 8)})`;
+  expect(await tryRetry(child)).toMatchObject(riskOf(named));
+});

@@ -14,6 +14,7 @@ import type { Master } from "../../../wiring/parts.ts";
 import { mayHaveLivedInGap } from "../../records/whole-records.ts";
 
 const namedMax = 20;
+const checkOnce = "Verify that those steps had no effect. If they had, finish the work manually.";
 
 interface Starts {
   readonly step: string;
@@ -67,11 +68,20 @@ export class Repeats {
       this.#doubts.add(`records of job ${shortId(job.id)} may be missing from the archive`);
   }
 
+  /** Names the `once` steps of a run that has done the source's work. The retry has no record of them. */
+  static async ofOtherRun(master: Master, source: JobJson, id: string): Promise<Risk[]> {
+    const repeats = new Repeats(master, source);
+    await repeats.#addChild(id, { mayBeRunning: true });
+    const steps = [...repeats.#starts.values()].map((starts) => repeats.#phraseOf(starts));
+    const what = `The retry may repeat steps that have \`once\`: ${listed(steps, namedMax)}.`;
+    return steps.length > 0 ? [{ what, check: checkOnce }] : [];
+  }
+
   get risks(): Risk[] {
     const steps = [...this.#starts.values()].map((starts) => this.#phraseOf(starts));
     const once = {
       what: `The retry repeats steps that have \`once\`: ${listed(steps, namedMax)}.`,
-      check: "Verify that those steps had no effect. If they had, finish the work manually.",
+      check: checkOnce,
     };
     const unknown = {
       what: `Skein cannot tell whether the retry repeats a step that has \`once\`: ${listed([...this.#doubts], namedMax)}.`,
@@ -89,7 +99,7 @@ export class Repeats {
   }
 
   /** Adds a child with its later runs, and everything below them. @throws SkeinError `conflict` while one is retried */
-  async #addChild(id: string): Promise<void> {
+  async #addChild(id: string, options: { readonly mayBeRunning?: true } = {}): Promise<void> {
     if (this.#visited.has(id) || this.#visited.size >= this.#jobsMax) return;
     this.#visited.add(id);
     const { archive } = this.#master;
@@ -99,16 +109,16 @@ export class Repeats {
     for (const task of await archive.steppedTasks(run.number)) {
       const records = await archive.steps(run.number, task, 0);
       for (const step of begunIn(records)) this.#addStart(run, step);
-      for (const child of callsIn(records).children.keys()) await this.#addChild(child);
+      for (const child of callsIn(records).children.keys()) await this.#addChild(child, options);
     }
     // The end of its parent stops a child, but not a manual retry.
-    if (run.ended === null && !run.spec.childOf)
+    if (run.ended === null && !run.spec.childOf && !options.mayBeRunning)
       throw toError(refuseBesideChild(this.#source, run));
     const decision = (await hasMarkedSuccess(archive, run))
       ? "marked as succeeded"
       : run.retriedBy === undefined && (await decisionOn(archive, run));
     if (decision) this.#decided.add(`job ${shortId(id)}, which was ${decision}`);
-    if (run.retriedBy !== undefined) await this.#addChild(run.retriedBy);
+    if (run.retriedBy !== undefined) await this.#addChild(run.retriedBy, options);
   }
 
   #addStart({ id, task }: JobJson, step: string): void {
