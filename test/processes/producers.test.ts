@@ -78,7 +78,7 @@ const everyCall = {
   result: 9,
   callerId: true,
   deleted: [true, false],
-  plain: [["a", "1"]],
+  counts: [true, true],
   sent: ["accepted", "duplicate"],
   conflicts: ["conflict", "conflict"],
   paid: { cents: 5 },

@@ -17,7 +17,8 @@ seen.callerId = (await square.view()).callerId === id;
 seen.deleted = [await square.delete(), await square.delete()];
 
 await jobs.enqueueMany(["order", "count", "refuse"].map((task) => ({ task, id })));
-seen.plain = await jobs.job("count", id).result();
+const counts = await jobs.job("count", id).result();
+seen.counts = [counts instanceof Map, counts.get("a") === 1n];
 const order = jobs.job("order", id);
 seen.sent = [
   await order.send("paid", { cents: 5 }),
