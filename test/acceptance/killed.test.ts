@@ -128,7 +128,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     expect(told()).toEqual(ids.slice(ids.indexOf(told()[0] ?? "")));
     const { term } = (await client.status({ strong: true })).master;
     await until(() => linesOf(said.watch).at(-1)?.includes(`"term":${term},`) ?? false);
-    await page.getByRole("link", { name: "Events" }).click();
+    await page.getByRole("link", { name: "Events", exact: true }).click();
     const newest = rows.at(-1);
     const table = page.getByRole("table", { name: "Events" });
     await table

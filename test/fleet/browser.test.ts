@@ -92,7 +92,7 @@ describe.skipIf(!mayRun)(
       const asked = originsAskedBy(page);
       await page.goto(ui.stdout.trim());
       await page.getByTitle("Logged in as pat").waitFor();
-      await page.getByRole("link", { name: "Masters" }).click();
+      await page.getByRole("link", { name: "Masters", exact: true }).click();
       await page.getByText(leader, { exact: true }).waitFor();
       expect([...asked]).toEqual([proxy]);
     });
@@ -172,7 +172,7 @@ function kill(origin: string): void {
 /** The page shows a new queue and resumes it, without being loaded again. */
 async function readsAndWrites(page: Page, queue: string): Promise<void> {
   await client.setQueue(queue, { paused: true });
-  await page.getByRole("link", { name: "Queues" }).click();
+  await page.getByRole("link", { name: "Queues", exact: true }).click();
   const resume = page.getByRole("button", { name: `Resume ${queue}` });
   await resume.waitFor();
   // An action gives up after a few seconds without a leader, and a user then clicks again.
