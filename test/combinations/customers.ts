@@ -23,7 +23,7 @@ export interface Customer {
   readonly payout?: Payout;
   /** Whether the undos have the default policy. Otherwise they give up as early as their tasks. */
   readonly hasLastingUndos?: boolean;
-  /** The build under test knows neither `undoRetry` nor `changes`, and behaves as those would ask. */
+  /** The build under test lacks `undoRetry`, `changes` and `keepFirst`, and behaves as those would ask. */
   readonly isOnOldBuild?: true;
   /** With "inputKeys", the concurrency key comes from this. Each order sends it as a number or as a string. */
   readonly account?: number | string;
@@ -333,9 +333,13 @@ export function optionsOf(customer: Customer, givesKey = false): NamedJobOptions
     queue: name,
     retry: retryOf(customer),
     ...(has(customer, "unique") && { unique: name, overlap }),
-    ...(has(customer, "reuseId") && { id: name, reuseId: true, keepFirst: true }),
+    ...(has(customer, "reuseId") && { id: name, reuseId: true, ...keepFirstOf(customer) }),
     ...((givesKey || !has(customer, "inputKeys")) && concurrencyOf(customer, keyOf(customer))),
   };
+}
+
+export function keepFirstOf({ isOnOldBuild }: Customer) {
+  return isOnOldBuild ? undefined : { keepFirst: true };
 }
 
 /** The policy of an order's undo, or with `attempts` of a child's. */

@@ -6,7 +6,7 @@ import { SkeinError } from "../../src/protocol/errors.ts";
 import type { JobView } from "../../src/protocol/views.ts";
 import type { Random } from "../simulator/random.ts";
 import type { Cluster } from "./cluster.ts";
-import { account, has, optionsOf, orderOf, taskOf } from "./customers.ts";
+import { account, has, keepFirstOf, optionsOf, orderOf, taskOf } from "./customers.ts";
 import type { Customer, Order } from "./customers.ts";
 import { checkDebounce, debounce } from "./debounce.ts";
 import type { Entry, Providers } from "./providers.ts";
@@ -175,7 +175,7 @@ export class Desk {
       ledger.push(entry);
       this.unacknowledged.add(entry);
       const { outcome } = await cluster.client
-        .sendEvent(job, "deposit", { value: key, keepFirst: true })
+        .sendEvent(job, "deposit", { value: key, ...keepFirstOf(order.customer) })
         .catch(lateIfGone);
       this.unacknowledged.delete(entry);
       report.say(`    ${order.id} deposit ${key.slice(0, 6)} to ${job.slice(0, 6)}: ${outcome}`);

@@ -98,8 +98,8 @@ export async function bundleHarness(contents: string, plugins: Plugin[]): Promis
     target: "node26",
     absWorkingDir: root,
     logLevel: "silent",
-    // These have native parts.
-    external: ["esbuild"],
+    // These have native parts. Only earlier releases import the first.
+    external: ["@photostructure/sqlite", "esbuild"],
     // The calendar loads its package from here.
     define: { "import.meta.url": JSON.stringify(import.meta.url) },
     plugins,
