@@ -40,17 +40,18 @@ async function run(script: string, env = {}, files = {}) {
   return { ...result, files: filesIn(at()) };
 }
 
-describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
-  const endings = [...checkedEndings, ...uncheckedEndings];
-  const cases = endings.flatMap((ending, i) => {
-    const arbitrary = fc.record({
-      generated: linesEndingWith(ending),
-      names: fc.subarray(hostileNames, { minLength: 5, maxLength: 5 }),
-      pattern: fc.constantFrom("*.txt", "./*.txt", "in/*.txt", "*/*.txt", "in/../*.txt"),
-    });
-    return fc.sample(arbitrary, { seed: seed * endings.length + i, numRuns: 2 });
+const endings = [...checkedEndings, ...uncheckedEndings];
+const samples = endings.map((ending, i) => {
+  const arbitrary = fc.record({
+    generated: linesEndingWith(ending),
+    names: fc.subarray(hostileNames, { minLength: 5, maxLength: 5 }),
+    pattern: fc.constantFrom("*.txt", "./*.txt", "in/*.txt", "*/*.txt", "in/../*.txt"),
   });
+  return fc.sample(arbitrary, { seed: seed * endings.length + i, numRuns: 2 });
+});
+const cases = (await Promise.all(samples)).flat();
 
+describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, () => {
   test.for(cases)(
     "line %# gives the same result for $pattern",
     async ({ generated, names, pattern }) => {
