@@ -6,12 +6,18 @@ const { OWN_URL, PROXY_URL } = process.env;
 
 const { origin } = new URL(OWN_URL);
 const version = { version: "mocked" };
+const asMaster = { headers: { "skein-index": "0" } };
 
 export const spans = [];
 
 async function nock(name) {
   const { default: mock } = await import(name);
-  mock(origin).persist().get("/own").reply(200, "mocked").get("/v1/version").reply(200, version);
+  mock(origin)
+    .persist()
+    .get("/own")
+    .reply(200, "mocked")
+    .get("/v1/version")
+    .reply(200, version, asMaster.headers);
 }
 
 async function msw(name) {
@@ -19,7 +25,7 @@ async function msw(name) {
   const { setupServer } = await import(`${name}/node`);
   const server = setupServer(
     http.get(OWN_URL, () => new Response("mocked")),
-    http.get(`${origin}/v1/version`, () => HttpResponse.json(version)),
+    http.get(`${origin}/v1/version`, () => HttpResponse.json(version, asMaster)),
   );
   server.listen({ onUnhandledRequest: "bypass", onUnhandledFrame: "bypass" });
 }
@@ -56,7 +62,7 @@ export const libraries = {
     const { MockAgent, setGlobalDispatcher } = require("undici");
     const agent = new MockAgent();
     agent.get(origin).intercept({ path: "/own" }).reply(200, "mocked").persist();
-    agent.get(origin).intercept({ path: "/v1/version" }).reply(200, version);
+    agent.get(origin).intercept({ path: "/v1/version" }).reply(200, version, asMaster);
     setGlobalDispatcher(agent);
   },
   ProxyAgent() {

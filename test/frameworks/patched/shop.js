@@ -46,7 +46,8 @@ await worker.handle(task).start();
 const runs = [await runJobs(worker.jobs)];
 if (!DATA) {
   const skein = await connect(JSON.parse(PINNED));
-  runs.push(await runJobs(skein), await runJobs(createProducer(JSON.parse(PLAIN))));
+  runs.push(await runJobs(createProducer({ skein })));
+  runs.push(await runJobs(createProducer(JSON.parse(PLAIN))));
   await skein.close();
 }
 await worker.close();
