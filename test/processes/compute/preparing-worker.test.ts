@@ -175,6 +175,8 @@ test("why says that a worker is in a build, whichever master is asked", async ()
 
 test("a worker with --no-prepare runs only jobs without an environment", async () => {
   await cluster.killWorker("w1");
+  // Such a worker refuses --prepare-env.
+  workerArgs.length = 0;
   cluster.startWorker("w1", ["--no-prepare"]);
   await skein("run", "--", "true");
   const job = await submit("run", "--prepare", "true", "--", "true");
