@@ -37,6 +37,8 @@ let cluster: Awaited<ReturnType<typeof startHosted>>;
 beforeAll(async () => {
   cluster = await startHosted([parent, echo, flaky, payout]);
   cluster.worker.on("problem", ({ message }) => {
+    // This count comes up to 10 s late, and so during another test. A parked job also rejects its own `result()`.
+    if (/^Parked \d+ more job/.test(message)) return;
     if (message.includes("of the task parent")) problems.push(message);
   });
 });
