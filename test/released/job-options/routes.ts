@@ -4,6 +4,7 @@
 import { Command } from "commander";
 import type { Request } from "../../../src/core/machine.ts";
 import { lowestLevelCap } from "../../../src/core/masters/feature-level.ts";
+import { invalid } from "../../../src/protocol/errors.ts";
 import type { JobSpec } from "../../../src/protocol/model.ts";
 import { ownTokenName } from "../../../src/protocol/model/cluster.ts";
 import { defineTask } from "../../../src/sdk/define-task.ts";
@@ -28,6 +29,14 @@ const task = defineTask({ name: "send", run: () => null });
 
 type Route = (build: Build, random: Random, released: Build) => unknown;
 
+/** The release ignored an option such as `retry: 0`. The changelog lists its refusal as a break. */
+function withFalsyRefused(read: unknown, json: string | null | undefined): unknown {
+  const options = JSON.parse(json ?? "{}");
+  const name = ["timeouts", "retry", "needs"].find((one) => !(options[one] ?? true));
+  if (name === undefined || read instanceof Error) return read;
+  return invalid(`${name} must be an object.`, "See GET /v1/reference for its fields.");
+}
+
 export const routes: Readonly<Record<string, Route>> = {
   "the request of a submit": (build, random) => sentSpec(build, random, random.chance(0.5)),
 
@@ -44,15 +53,17 @@ export const routes: Readonly<Record<string, Route>> = {
     return entriesOf(build, { kind: "submit", id, spec, parts, archived, ...rest });
   },
 
-  "an enqueue over HTTP"(build, random) {
-    const body = { jobs: [{ task: "send", ...drawJsonOptions(random) }] };
-    return build.readMembers(Buffer.from(JSON.stringify(body)), wall, memory)[0];
+  "an enqueue over HTTP"(build, random, released) {
+    const job = JSON.stringify({ task: "send", ...drawJsonOptions(random) });
+    const [read] = build.readMembers(Buffer.from(`{"jobs":[${job}]}`), wall, memory);
+    return build === released ? withFalsyRefused(read, job) : read;
   },
 
-  "a producer's row in the outbox"(build, random) {
+  "a producer's row in the outbox"(build, random, released) {
     const { values } = build.enqueueSql("send", 1, drawOptions(random));
     const row = { task: "send", id: "7", input: "1", options: values[2] };
-    return [values, build.readRow(row as never, { wall, policies: new Map() }, memory)];
+    const read = build.readRow(row as never, { wall, policies: new Map() }, memory);
+    return [values, build === released ? withFalsyRefused(read, row.options) : read];
   },
 
   "the request of a command line"(build, random, released) {

@@ -232,7 +232,15 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
     own: own && ownOf(own),
     traceparent: typeof traceparent === "string" ? traceparent : undefined,
   };
+  if (policy) refuseFalsyObjects(policy);
   return cause === undefined ? read : { ...read, cause };
+}
+
+/** The converter refuses other types, but takes `retry: 0` for an absent option, so the task's retries would apply. */
+export function refuseFalsyObjects(policy: Fields): void {
+  for (const name of ["timeouts", "retry", "needs"])
+    if (!(policy[name] ?? true))
+      throw invalid(`${name} must be an object.`, "See GET /v1/reference for its fields.");
 }
 
 function reuseOf({ reuseId = null, callKey = null }: Fields): Pick<Member, "reusesId" | "callKey"> {
@@ -343,10 +351,6 @@ function ownOf(own: Record<string, unknown>): GivenOptions {
 
 /** Reads options as the SDK spells them. A schema checks the result. */
 export function specOf(fields: Fields): ReturnType<typeof givenSpec> {
-  // The converter would take `retry: 0` for an absent option, and the task's own retries would apply.
-  for (const name of ["timeouts", "retry", "needs"])
-    if (!isObject(fields[name] ?? {}))
-      throw invalid(`${name} must be an object.`, "See GET /v1/reference for its fields.");
   try {
     return givenSpec(withOlderNames(fields as TaskPolicy)); // it is made for programs without types
   } catch (cause) {

@@ -17,7 +17,7 @@ import { parseJson, refuseTags } from "../http/validation.ts";
 import { toParts } from "../jobs/input-lines.ts";
 import { inputLines, readSubmit, type SubmitHead } from "../jobs/submit-body.ts";
 import { toLargeInput, type LargeInput } from "../named/large-inputs.ts";
-import { specOf as specOfOptions } from "../named/members.ts";
+import { refuseFalsyObjects, specOf as specOfOptions } from "../named/members.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 
 type Sent = Pick<Call<"setSchedule">, "body" | "bytes">;
@@ -85,6 +85,7 @@ function specOf({ spec, task, options: converted, enqueueOptions }: Body): objec
   if (converted && enqueueOptions)
     throw invalid("A schedule cannot have both options and enqueueOptions.", "Omit one of them.");
   const options = enqueueOptions ? specOfOptions(enqueueOptions) : converted;
+  if (enqueueOptions) refuseFalsyObjects(enqueueOptions);
   if (spec && task === undefined && !options) return spec;
   if (!spec && task !== undefined) return { task, code: { kind: "app" }, ...options };
   const hint = "Specify `spec`, or `task` and `options` for a task defined by an app.";
