@@ -80,7 +80,7 @@ export function shownCounts(job: Counted): ShownCounts {
   }).filter(([, n]) => n > 0);
 }
 
-/** Of the assigned tasks of a job or a queue, those that neither sleep nor wait for a free slot. */
+/** Counts the assigned tasks of a job or a queue that neither sleep nor wait for a free slot. */
 export function runningAmong(
   assigned: number,
   { asleep = 0, ahead = 0 }: Pick<Counted, "asleep" | "ahead">,

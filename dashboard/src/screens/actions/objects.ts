@@ -9,7 +9,7 @@ export function jobName(job: Pick<JobView, "id" | "task" | "callerId">): string 
   return `job ${shortId(job.id)} (${[job.task, callerIdOf(job)].filter(Boolean).join(" ")})`;
 }
 
-/** Whose jobs a bulk action changes. Undefined if none of them has a tenant. */
+/** Names the tenants of the jobs that a bulk action changes. Undefined if no job has one. */
 export function tenantsText(jobs: readonly { readonly tenant?: string | undefined }[]) {
   const counts = new Map<string, number>();
   for (const { tenant } of jobs)
