@@ -16,6 +16,7 @@ import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
 export interface SubmitFlags extends JobOptions {
   readonly jobs?: number;
   readonly resume?: boolean;
+  readonly allowChanges?: boolean;
 }
 
 /** A resume must not take the submitter of an open job for dead, so several of these fit into its patience. */
@@ -33,7 +34,8 @@ export function submitFlags(map: Command): Command {
         "--resume",
         "attach to the same job, or skip the inputs that have already succeeded",
       ).conflicts(["key", "unique"]),
-    );
+    )
+    .option("--allow-changes", "with --resume, keep the results from before a change");
 }
 
 function parseJobs(text: string): number {
@@ -43,6 +45,8 @@ function parseJobs(text: string): number {
 }
 
 export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Promise<MapSubmit> {
+  if (flags.allowChanges && !flags.resume)
+    throw usageError("--allow-changes requires --resume.", "Add --resume, or omit this option.");
   const label = labelOf(work, flags);
   const scripts = label !== undefined && work.task.command ? localScripts(work.task.command) : [];
   const versions = scripts.map(({ id, version }) => `${id}:${version}`).join(" ");
