@@ -522,8 +522,8 @@ async function fromCommander({ code, message }: CommanderError, called: string):
     return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
   if (word === "--silence")
     return usageError(`Unknown option '${word}'.`, "Did you mean --idle-timeout?");
-  if (called === "skein run" && word === "--shell")
-    return usageError(`Unknown option '${word}'.`, "Use skein run --bash 'LINE'.");
+  if (["skein run", "skein map"].includes(called) && word === "--shell")
+    return usageError(`Unknown option '${word}'.`, `Use ${called} --bash 'LINE'.`);
   if (called === "skein map" && kind === "option") {
     const equivalent = (await import("./invocation/parallel-flags.ts")).parallelHint(word);
     if (equivalent) return usageError(`Unknown option '${word}'.`, equivalent);

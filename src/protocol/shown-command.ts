@@ -1,4 +1,4 @@
-// Formats a command for display, without the wrapper of `--bash` or `--shell`.
+// Formats a command for display, without the wrapper of `--bash`.
 
 import {
   argumentsOf,

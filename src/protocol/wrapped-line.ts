@@ -1,55 +1,46 @@
-// The layout of the command that `--shell` and `--bash` store, and the way back to the user's line.
+// The layout of the command that `--bash` stores, and the way back to the user's line. Stored commands of 0.11.0
+// and earlier may run `sh`, and have insertions after their pipelines.
 
 import { shellWord } from "./command-line.ts";
+import { strictPrelude } from "./strict-bash.ts";
 
 const checksEnd = "; : skein-line\n";
+/** Gives the prelude a command before which to check the last pipeline, ahead of the line's own EXIT trap. */
+const lineEnd = "\n\nexit # skein-line";
 const insertions = /(?:; | && )\{ _skein=\("\$\?".*?"\$_skein"\) && :; \} (?:3>&2 )?2>\/dev\/null/g;
 const assignments = /^(?:_1=\$1(?: _\d+=[^\s;]+)*; )?set --; /;
 const variables = /'"\$_\d+"\$?'|(?<![^\\]\\)"\$_\d+"|\$_\d+(?:""(?=\w))?|\$\{_\d+-\}/g;
 
 interface Wrapping {
   /** The placeholders, whose values the script finds in $_1, $_2 and so on. */
-  readonly known: readonly string[];
+  readonly known?: readonly string[];
   /** Commands that run before the script is parsed. */
-  readonly checks: readonly string[];
+  readonly checks?: readonly string[];
 }
 
 /** Cache keys and `--resume` depend on every byte of the result. */
 export function wrapLine(
-  shell: "sh" | "bash",
   script: string,
-  { known, checks }: Wrapping,
+  { known = [], checks = [] }: Wrapping = {},
 ): [string, ...string[]] {
   // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
   const values = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
-  const before = checks.length > 0 ? checks.join("; ") + checksEnd : "";
+  // Errors count lines from the start of the user's text.
+  const before = [...checks, strictPrelude, "LINENO=1"].join("; ") + checksEnd;
   const saved = values.length > 0 ? `${values.join(" ")}; ` : "";
-  const whole = `${saved}set --; ${before}${script}`;
-  return [shell, "-c", whole, shell, ...known.map((mark) => `{${mark}}`)];
+  const whole = `${saved}set --; ${before}${script}${lineEnd}`;
+  return ["bash", "-c", whole, "bash", ...known.map((mark) => `{${mark}}`)];
 }
 
-/**
- * Returns text to insert after a pipeline, which `lineOf` omits. The commands find $? and PIPESTATUS in the array _skein.
- * They preserve $?, do not trigger `set -e`, and do not appear in the trace of `set -x`.
- *
- * @param isChained whether && or || follows, in which case the commands run only after a success
- * @param usesStderr makes the line's stderr available as descriptor 3
- */
-export function insertion(commands: string, { isChained = false, usesStderr = false }): string {
-  const saved = '_skein=("$?" "${PIPESTATUS[@]}")';
-  const restored = '((!_skein)) || (exit "$_skein") && :';
-  const group = `{ ${saved}; ${commands}; ${restored}; } ${usesStderr ? "3>&2 " : ""}2>/dev/null`;
-  return `${isChained ? " && " : "; "}${group}`;
-}
-
-/** The checks of a line of --bash depend on what the submitter has exported, which may differ in the next terminal. */
+/** The checks of a line differ between releases, and a map can be resumed after an upgrade. */
 export function withoutChecks(argv: readonly string[]): readonly string[] {
   if (argv[0] !== "bash" || lineOf(argv) === undefined) return argv;
   return argv.map((word, i) => (i === 2 ? scriptIn(word) : word));
 }
 
 function scriptIn(whole: string): string {
-  return whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
+  const script = whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
+  return script.replace(lineEnd, "").replace(insertions, "");
 }
 
 /** Returns the user's line for display, with its placeholders or their quoted values. Undefined for any other command. */
@@ -57,7 +48,7 @@ export function lineOf(argv: readonly string[], { isFilled = false } = {}): stri
   const [shell, flag, whole = "", name, ...values] = argv;
   const isShell = (shell === "sh" || shell === "bash") && flag === "-c" && name === shell;
   if (!isShell || !assignments.test(whole)) return undefined;
-  const script = scriptIn(whole).replace(insertions, "");
+  const script = scriptIn(whole);
   return script.replace(variables, (variable, at: number) => {
     const value = values[Number(variable.replace(/\D/g, "")) - 1];
     if (value === undefined) return variable;

@@ -1,63 +1,31 @@
-// Builds the command of `--bash LINE`. Its checks are part of the script, so they apply to every value and to the real
-// environment, on workers of every version. The script uses only features of bash 3.2, which macOS ships.
+// Builds the command of `--bash LINE`. Its checks are part of the script, so they apply on workers of every version.
 
 import { wrapLine } from "../../protocol/wrapped-line.ts";
 import { usageError } from "../text/errors.ts";
 import { expanding, scanLine, type Syntax } from "./bash-syntax.ts";
 import { valueChecks } from "./bash-values.ts";
-import {
-  exportedFunctions,
-  functionRemedy,
-  neededVariables,
-  sourcesFile,
-  type Submitter,
-  variableRemedy,
-} from "./exported-names.ts";
-import { withPipelineCheck } from "./last-pipeline.ts";
-import { complaint, required, unknownPlaceholders } from "./line-checks.ts";
-import { unsetSlurmVariables } from "./slurm-variables.ts";
-import { usedVariables } from "./variable-uses.ts";
+import { unknownPlaceholders } from "./line-checks.ts";
 
 const noSlots =
   "There are no slot numbers. Use {#} for a unique number, or --needs gpu=1 for a GPU.";
 
-/** The variables in which other tools pass a task's identity, each with its replacement. */
-const ofOtherTools = new Map([
-  ["PARALLEL_SEQ", "Use {#}."],
-  ["PARALLEL_JOBSLOT", noSlots],
-]);
-
 /** `known` lists the placeholders. It is empty for `skein run`, which leaves all braces to bash. */
-export function bashCommand(
-  line: string,
-  known: readonly string[],
-  submitter: Submitter,
-): [string, ...string[]] {
-  if (known.length > 0) checkInputReferences(line, known, submitter);
-  const unset = unsetSlurmVariables(line, known, submitter);
-  if (unset)
-    throw usageError(`--bash: ${unset.problem}`, `Begin the line with: ${unset.assignments}`);
-  const plain = withVariables(line, known);
-  const { script, setup } = withPipelineCheck(plain);
+export function bashCommand(line: string, known: readonly string[] = []): [string, ...string[]] {
+  if (known.length > 0) checkInputReferences(line, known);
+  const script = withVariables(line, known);
   const checks = [
-    ...(known.length > 0 ? valueChecks(plain, known) : []),
-    ...nameChecks(line, known, submitter),
+    ...(known.length > 0 ? valueChecks(script, known) : []),
     // An exported function may contain a placeholder.
     ...(/\bexport\s+-f\b/.test(line) ? known.map((_, i) => `export _${i + 1}`) : []),
-    ...setup,
   ];
-  return wrapLine("bash", script, { known, checks });
+  return wrapLine(script, { known, checks });
 }
 
 /** Refuses the ways in which a line for another tool refers to its input, because here they would be empty or literal. */
-function checkInputReferences(line: string, known: readonly string[], submitter: Submitter): void {
+function checkInputReferences(line: string, known: readonly string[]): void {
   const [unknown] = unknownPlaceholders(line, known);
   if (unknown !== undefined)
     throw usageError(`--bash: ${unknown} names no input or column.`, unknownHint(unknown));
-  const isForeign = (name: string) => ofOtherTools.has(name) && !submitter.passed?.includes(name);
-  const [foreign] = usedVariables(line, known, isForeign);
-  if (foreign !== undefined)
-    throw usageError(`--bash: Skein does not set $${foreign}.`, ofOtherTools.get(foreign));
   const { only } = scanLine(line, known);
   const setsArguments = /\(\s*\)|\bfunction\s|\bset\s+(?![-+]\w+(?:\s+pipefail)?\s*[;&\n])/;
   const [, number] = /\$(?:\{(?=\d[^}]))?([1-9])/.exec(only(...expanding)) ?? [];
@@ -78,10 +46,12 @@ function unknownHint(placeholder: string): string {
 
 function withVariables(line: string, known: readonly string[]): string {
   const { syntax, isOpen } = scanLine(line, known);
-  if (isOpen)
+  // The wrapper's last command would complete a line that ends with an operator.
+  const code = line.replace(/./gs, (char, at: number) => (syntax[at] === "comment" ? " " : char));
+  if (isOpen || /(?<!\\)(?:\||&&)\s*$/.test(code))
     throw usageError(
       "--bash: the line is incomplete.",
-      "Close its quotes, parentheses and here-documents, and do not end it with a backslash.",
+      "Close its quotes, parentheses and here-documents, and do not end it with a backslash, | or &&.",
     );
   return line.replace(/\{([^{}]*)\}/g, (all, mark: string, at: number) => {
     const number = known.indexOf(mark) + 1;
@@ -121,23 +91,4 @@ function refusalAt(
   return kind === "command" && isBound
     ? ["in a range of braces", "Use $(seq FIRST LAST)."]
     : undefined;
-}
-
-/** Only the worker knows which names the command has. It reports all missing variables together. */
-function nameChecks(line: string, known: readonly string[], submitter: Submitter): string[] {
-  const functions = sourcesFile(line) ? [] : exportedFunctions(line, submitter.exported);
-  const variables = [...neededVariables(line, known, submitter)].map(([name, subject]) => {
-    const message = `${subject} $${name}, which the submitter has exported but the command lacks. ${variableRemedy(name)}`;
-    return `[ "\${${name}+y}" ] || { ${complaint(message)}; _skein_lacks=y; }`;
-  });
-  return [
-    ...variables,
-    ...functions.map((name) =>
-      required(
-        `declare -F ${name} >/dev/null`,
-        `The line calls the exported function ${name}. ${functionRemedy}`,
-      ),
-    ),
-    ...(variables.length > 0 ? ['[ -z "${_skein_lacks-}" ] || exit 2'] : []),
-  ];
 }

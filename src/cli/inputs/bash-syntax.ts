@@ -24,8 +24,6 @@ export const expanding: readonly Syntax[] = [
 
 export interface ScannedLine {
   readonly syntax: readonly Syntax[];
-  /** The line's structure, at the same positions. Quoted text and expansions become x, and comments and here-documents blanks. */
-  readonly outline: string;
   /** Whether a quote, a substitution or a here-document is still open at the end. */
   readonly isOpen: boolean;
   /** The line, with a NUL for each character of another syntax. */
@@ -35,8 +33,6 @@ export interface ScannedLine {
 interface Frame {
   readonly syntax: Syntax;
   readonly end?: RegExp;
-  /** Set for a subshell and a case, whose text is not part of a word. */
-  readonly isBlock?: boolean;
 }
 
 const expansions = /^(?:\$\$|\$\(\(|\$[({[]|`)/;
@@ -60,14 +56,13 @@ const frames: Readonly<Record<string, Frame>> = {
   "${": { syntax: "parameter", end: /^\}/ },
   "#": { syntax: "comment", end: /^(?=\n)/ },
   // Its patterns end with an unmatched parenthesis.
-  case: { syntax: "command", end: /^esac\b/, isBlock: true },
+  case: { syntax: "command", end: /^esac\b/ },
 };
 const keywords = /^(?:#|case(?=\s.*\sin\s.*\besac\b))/s;
 const hereDocument = /^<<(-?)[ \t]*((?:'[^']*'|"[^"]*"|[^\s;&|<>()])+)/;
 
 export function scanLine(line: string, known: readonly string[]): ScannedLine {
   const syntax: Syntax[] = [];
-  let outline = "";
   const open: Frame[] = [];
   const documents: Frame[] = [];
   while (syntax.length < line.length) {
@@ -75,7 +70,6 @@ export function scanLine(line: string, known: readonly string[]): ScannedLine {
     const inner: Frame = open.at(-1) ?? { syntax: "command" };
     const take = (length: number, kind = inner.syntax) => {
       syntax.push(...Array.from({ length }, () => kind));
-      outline += outlineOf(rest.slice(0, length), kind, open);
     };
     const isCommand = inner.syntax === "command";
     const mark = known.find((one) => rest.startsWith(`{${one}}`));
@@ -96,28 +90,19 @@ export function scanLine(line: string, known: readonly string[]): ScannedLine {
       const beginsWord =
         isCommand && syntax.at(-1) !== "escaped" && /[\s;&|(]/.test(line[syntax.length - 1] ?? " ");
       const token = (beginsWord ? keywords.exec(rest)?.[0] : undefined) ?? openerOf(rest, inner);
-      const isBlock = !/[<>=@!?*+]/.test(line.charAt(syntax.length - 1));
-      const frame = token === "(" ? { syntax: inner.syntax, end: /^\)/, isBlock } : frames[token];
+      const frame = token === "(" ? { syntax: inner.syntax, end: /^\)/ } : frames[token];
       if (frame) open.push(frame);
       take(token.length || 1, token === "#" ? "comment" : inner.syntax);
     }
   }
   return {
     syntax,
-    outline,
     isOpen:
       syntax.length > line.length ||
       [...open, ...documents].some((one) => one.syntax !== "comment"),
     only: (...kept) =>
       syntax.map((kind, at) => (kept.includes(kind) ? line.charAt(at) : "\0")).join(""),
   };
-}
-
-function outlineOf(text: string, kind: Syntax, open: readonly Frame[]): string {
-  const outer = open.find((frame) => !frame.isBlock)?.syntax;
-  if (!outer && kind === "command") return text;
-  const isBlank = outer ? ["comment", "document", "literal"].includes(outer) : text === "\\\n";
-  return (isBlank ? " " : "x").repeat(text.length);
 }
 
 /** Returns "" for an ordinary character. */
@@ -137,17 +122,6 @@ function beginsArithmetic(rest: string): boolean {
 
 function documentFrame([, dash, word = ""]: RegExpExecArray): Frame {
   const name = word.replace(/['"\\]/g, "");
-  const end = new RegExp(`^\\n${dash ? "\\t*" : ""}${literalPattern(name)}(?=\\n|$)`);
+  const end = new RegExp(`^\\n${dash ? "\\t*" : ""}${RegExp.escape(name)}(?=\\n|$)`);
   return { syntax: name === word ? "document" : "literal", end };
 }
-
-export function literalPattern(text: string): string {
-  return text.replace(/\W/g, "\\$&");
-}
-
-/** A pattern for what precedes the name of a command. */
-export const commandStart =
-  "(?:^|[;&|(){!`\\n]|\\b(?:if|elif|then|else|do|while|until|time)\\s)\\s*";
-
-/** A pattern for what precedes the text that another shell, or the same one, runs later. */
-export const innerShell = "\\b(?:(?:ba)?sh\\s+(?:-\\w+\\s+)*-\\w*c|eval|trap)\\s+";

@@ -1,9 +1,9 @@
 // Refuses the values that bash could run as code. A value is an argument of the script, so that happens only where bash
 // reads the result of an expansion again. Values may get there through variables, so any expansion counts.
 
+import { shellWord } from "../../protocol/command-line.ts";
 import { usageError } from "../text/errors.ts";
 import { expanding, scanLine } from "./bash-syntax.ts";
-import { required } from "./line-checks.ts";
 
 const remedy = "Pass such values to a program after --, which uses no shell.";
 
@@ -37,6 +37,11 @@ export function valueChecks(script: string, known: readonly string[]): string[] 
       ),
     );
   return checks;
+}
+
+/** A command that fails the task unless the condition holds on the worker. */
+function required(condition: string, message: string): string {
+  return `if ! ${condition}; then echo ${shellWord(`skein: ${message}`)} >&2; exit 2; fi`;
 }
 
 /** Bash expands a subscript wherever it evaluates arithmetic. The [ may also come from another value, or from the line. */
@@ -75,4 +80,54 @@ function runsExpansion(script: string): boolean {
     return expanding.includes(kind) && "$`".includes(char) ? char : "\0";
   });
   return scriptSources.some((source) => source.test(code));
+}
+
+const quotedText = /\\.|'[^']*'|"(?:\\.|[^"\\])*"/.source;
+const openQuote = /'[^']*|"(?:\\.|[^"\\])*/.source;
+const ofBuiltin = `\\b(?:eval|trap)\\s(?:${quotedText}|[^;&|\\n'"\\\\])*`;
+const ofShell = `${shell} +-\\w*c\\w* +(?:-- +)?(?:${quotedText}|[^;&|\\s'"\\\\])*`;
+const endsInScript = new RegExp(`(?:${ofBuiltin}|${ofShell})(?:${openQuote})?$`, "s");
+
+/** Finds the placeholders that a line hands to `eval`, to `trap` or to another shell. */
+export function nestedPlaceholders(line: string, known: readonly string[]): string[] {
+  return [...line.matchAll(/\{([^{}]*)\}/g)].flatMap(({ 1: mark = "", index }) =>
+    known.includes(mark) && endsInScript.test(line.slice(0, index)) ? [mark] : [],
+  );
+}
+
+/** Refuses a value that would change the script in which its placeholder stands. */
+export function checkNestedValue(mark: string, value: string, input: number): void {
+  if (!/[\s|&;<>()$`\\"'*?[]|^[#~]|\{.*(?:,|\.\.).*\}/.test(value)) return;
+  const shown = shellWord(value.length > 60 ? `${value.slice(0, 60)}…` : value);
+  throw usageError(
+    `For input ${input}, {${mark}} is ${shown}, which an inner sh -c, eval or trap would read as part of its script.`,
+    `Begin the line with \`export value={${mark}};\`, and use "$value" in the script, in single quotes.`,
+  );
+}
+
+/** Refuses a placeholder in the script of `-- sh -c`. A script that is only a placeholder is meant to be run. */
+export function checkShellScripts(argv: readonly string[], known: readonly string[]): void {
+  for (const script of shellScripts(argv)) {
+    const mark = known.map((one) => `{${one}}`).find((one) => script.includes(one));
+    if (mark === undefined || script === mark) continue;
+    throw usageError(
+      `${mark} cannot be used inside the script of a shell's -c, which would run its value as code.`,
+      `Use --bash ${shellWord(script)}, which passes values safely. Or write "$1" in the script, and append: sh ${mark}`,
+    );
+  }
+}
+
+/** The operands of -c, also for a shell behind a program such as `env` or `timeout`. */
+export function shellScripts(argv: readonly string[]): string[] {
+  return argv.flatMap((word, at) => {
+    if (!/(?:^|[/\\])(?:a|r?ba|da|m?k|z|t?c|fi|ya)?sh(?:\.exe)?$/.test(word)) return [];
+    const rest = argv.slice(at + 1);
+    const takesValue = /^(?:[-+]\w*[oO]|--(?:rcfile|init-file))$/;
+    const first = rest.findIndex(
+      (one, i) => !/^[-+]/.test(one) && !takesValue.test(rest[i - 1] ?? ""),
+    );
+    const isScript =
+      first > 0 && rest.slice(0, first).some((one) => /^-(?:\w*c|-command$)/.test(one));
+    return isScript ? rest.slice(first, first + 1) : [];
+  });
 }

@@ -29,7 +29,3 @@ export function commandsOf(line: string): string[][] {
   }
   return [...commands, ...substituted].filter((words) => words.length > 0);
 }
-
-export function takesOnlyData(words: readonly string[]): boolean {
-  return utilities.test(words.find((word) => !prefixes.test(word)) ?? "");
-}

@@ -14,20 +14,16 @@ import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
 import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
 import { bashCommand } from "./bash-line.ts";
-import { checkBashValue } from "./bash-values.ts";
-import type { Submitter } from "./exported-names.ts";
+import {
+  checkBashValue,
+  checkNestedValue,
+  checkShellScripts,
+  nestedPlaceholders,
+} from "./bash-values.ts";
 import { unknownPlaceholders } from "./line-checks.ts";
-import { unknownNotices } from "./line-notices.ts";
 import { asArgument, InputFile } from "./input-file.ts";
 import { checkColumns, noColumn } from "./near-columns.ts";
 import { type FilledInput, ownFilesOf, type OwnPath, type PlaceholderValue } from "./own-files.ts";
-import {
-  changedScriptWarning,
-  nestedPlaceholders,
-  type ScriptPlaceholder,
-  scriptPlaceholders,
-  shellCommand,
-} from "./shell-line.ts";
 
 export interface FilledCommand {
   readonly argv: readonly [string, ...string[]];
@@ -41,8 +37,6 @@ export interface FilledCommand {
 }
 
 export interface FillOptions {
-  /** Set if the line is for bash. */
-  readonly bash?: Submitter | undefined;
   /** Whether the inputs come from --rows or --grid. */
   readonly hasColumns?: boolean;
   readonly hasOut?: boolean;
@@ -52,8 +46,6 @@ export interface FillOptions {
   /** The values of --in that have placeholders. */
   readonly ownPaths?: readonly OwnPath[];
   readonly cwd?: string;
-  /** Gets the warnings that depend on an input. */
-  readonly warn?: (text: string) => void;
 }
 
 type Items = Iterable<unknown> | AsyncIterable<unknown>;
@@ -80,7 +72,7 @@ const aheadChars = 4 * 2 ** 20;
 /**
  * Prepares the command and its inputs. The first inputs determine which columns exist, and their order.
  *
- * @param typed a program and its arguments, or the line of --shell or --bash
+ * @param typed a program and its arguments, or the line of --bash
  */
 export async function fillCommand(
   typed: readonly [string, ...string[]] | string,
@@ -103,21 +95,17 @@ export async function fillCommand(
   const notices = hasRows ? checkColumns(words, { known: used, unknown: left, columns }) : [];
   notices.push(...doubtsAbout(words, used, columns));
   const known = used.length > 0 ? used : appended;
-  if (options.bash && options.hasColumns) checkColumnsNamed(known, ahead[0]);
+  if (isLine && options.hasColumns) checkColumnsNamed(known, ahead[0]);
   const [program = "", ...args] = [
     ...(usesOut ? words.map((word) => word.replace(outMarks, outFolder)) : words),
     ...(used.length > 0 ? [] : appended.map((mark) => `{${mark}}`)),
   ];
   const line = isLine ? joinedLine(program, args) : undefined;
   const hasInputs = ahead.length > 0;
-  if (hasInputs) notices.push(...unknownNotices(line ?? words, known, notices));
   const argv =
-    line === undefined
-      ? ([program, ...args] as const)
-      : lineCommand(line, known, hasInputs, options);
-  const scripted =
-    line === undefined ? scriptPlaceholders(argv, known) : nestedPlaceholders(line, known);
-  // A worker replaces any name that a row has, which must never happen in the script of --shell.
+    line === undefined ? ([program, ...args] as const) : lineCommand(line, known, hasInputs);
+  if (line === undefined) checkShellScripts(argv, known);
+  // A worker replaces any name that a row has, which must never happen in the script of --bash.
   const absent = isLine ? marksIn(argv.slice(2, 3)) : hasCells(ahead[0]) ? unknown : [];
   const rows = again(ahead, items);
   const all = absent.length > 0 ? checked(rows, absent) : rows;
@@ -125,7 +113,7 @@ export async function fillCommand(
   const isWhole = [...known, ...appended].every((mark) => mark === "");
   const isPlain = isWhole && !hasFiles && ownPaths.length === 0;
   const command = { argv, notices, usesOut };
-  const watch = options.bash ? bashWatch(known, scripted) : scriptWatch(scripted, options.warn);
+  const watch = line === undefined ? undefined : bashWatch(line, known);
   if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
   const filling = { ...options, known, columns, watch };
   return { ...command, fill: "fields", items: filled(all, filling) };
@@ -157,16 +145,10 @@ function joinedLine(line: string, appended: readonly string[]): string {
   );
 }
 
-function lineCommand(
-  line: string,
-  known: readonly string[],
-  hasInputs: boolean,
-  { bash }: FillOptions,
-) {
-  if (!bash) return shellCommand(line, known);
+function lineCommand(line: string, known: readonly string[], hasInputs: boolean) {
   // Without inputs, any name could be a column, and nothing runs.
   const assumed = hasInputs ? [] : marksIn(unknownPlaceholders(line, known));
-  return bashCommand(line, [...known, ...assumed], bash);
+  return bashCommand(line, [...known, ...assumed]);
 }
 
 async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]) {
@@ -219,26 +201,11 @@ function doubtsAbout(
 type ScriptWatch = (input: number, textAt: (mark: string) => string) => void;
 
 /** Refuses a value that bash could run, or that would change the script of an inner shell. */
-function bashWatch(known: readonly string[], nested: readonly ScriptPlaceholder[]): ScriptWatch {
+function bashWatch(line: string, known: readonly string[]): ScriptWatch {
+  const nested = nestedPlaceholders(line, known);
   return (input, textAt) => {
     for (const mark of known) checkBashValue(mark, textAt(mark), input);
-    const found = nested.find(({ mark, unsafe }) => unsafe.test(textAt(mark)));
-    if (found) throw usageError(changedScriptWarning(found.mark, textAt(found.mark), input));
-  };
-}
-
-/** Warns of the first value that would change a script. */
-function scriptWatch(
-  placeholders: readonly ScriptPlaceholder[],
-  warn: FillOptions["warn"],
-): ScriptWatch | undefined {
-  if (placeholders.length === 0 || !warn) return undefined;
-  let isTold = false;
-  return (input, textAt) => {
-    const found = !isTold && placeholders.find(({ mark, unsafe }) => unsafe.test(textAt(mark)));
-    if (!found) return;
-    isTold = true;
-    warn(changedScriptWarning(found.mark, textAt(found.mark), input));
+    for (const mark of nested) checkNestedValue(mark, textAt(mark), input);
   };
 }
 
@@ -265,8 +232,8 @@ async function* filled(items: AsyncIterable<unknown>, filling: Filling): AsyncGe
     const textAt = (mark: string) => {
       const { text, part } = input.valueOf(mark);
       const value = own?.moved.get(text) ?? text;
-      // The folder of "d/e/" is "d" in GNU parallel, but "d/e" in the released forms.
-      return part(filling.bash && part === folderOf ? value.replace(/(?<=.)\/+$/, "") : value);
+      // The folder of "d/e/" is "d", as in GNU parallel.
+      return part(part === folderOf ? value.replace(/(?<=.)\/+$/, "") : value);
     };
     watch?.(number, textAt);
     const sent = own ? own.files : input.file;

@@ -10,9 +10,7 @@ import { shownInput } from "../../protocol/data/decode.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
 import { parseExact } from "../../protocol/data/exact-json.ts";
 import { plural } from "../../protocol/text.ts";
-import { lineOf } from "../../protocol/wrapped-line.ts";
 import type { Task } from "../../sdk/task.ts";
-import { commandStart, expanding, scanLine } from "../inputs/bash-syntax.ts";
 import { filesIn, replaceFiles } from "../inputs/input-file.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { type Cli, jsonLineOf } from "../invocation/cli.ts";
@@ -47,34 +45,11 @@ export async function printDryRun(
       text = `${jsonLineOf({ ...(command ? { command } : { input: parseExact(input) }), files })}\n`;
     } else {
       const lines = own.map((file) => fileLine(file, "  sends"));
-      text = `${command ? scriptLine(command) : input}\n${lines.join("")}`;
+      text = `${command ? shownCommand(command, { isFilled: true }) : input}\n${lines.join("")}`;
     }
     if (!cli.print(text)) await cli.io.stdout.drained();
   }
   if (cli.io.stderr.isTTY) cli.say(`${plural(tasks, "task")} would run. Nothing was submitted.`);
-}
-
-/** Builtins count wherever they stand, because a redirection or `command` may precede them. */
-const changesShell =
-  /(?<![^\s;&|(){])\w+=|\(\)|(?<![^\s;&|(){])(?::|alias|cd|eval|exec|exit|export|for|getopts|read|readonly|set|shift|source|trap|ulimit|umask|unalias|unset|wait)(?![^\s;&|()])/;
-const sourcesOrAssigns = new RegExp(`${commandStart}\\.\\s|\\$\\(\\(|\\$\\{\\w+:?[=?]`);
-/** A name that is quoted or computed may be any builtin. */
-const hidesCommand = new RegExp(`${commandStart}[^\\s;&|()]*[\\0\\\\$\`]`);
-/** A subshell shares these with its parent, and a comment would swallow its parenthesis. */
-const needsProcess = /#|\$\{?[$?!]|\breturn\b/;
-
-/** Released scripts pipe the lines of --shell into one shell, where a `cd` or an `exit` must not affect the next line. */
-function scriptLine(argv: readonly string[]): string {
-  const shown = shownCommand(argv, { isFilled: true });
-  if (argv[0] !== "sh" || shown !== lineOf(argv, { isFilled: true })) return shown;
-  const { only } = scanLine(shown, []);
-  const expanded = only(...expanding);
-  const code = only("command");
-  const isIsolated =
-    changesShell.test(code) || hidesCommand.test(code) || sourcesOrAssigns.test(expanded);
-  const isProcess = needsProcess.test(isIsolated ? shown : expanded);
-  if (isProcess) return `sh -c ${shellWord(shown)}`;
-  return isIsolated ? `( ${shown} )` : shown;
 }
 
 function sharedFiles({ in: paths = [], dir }: CommandFlags): ListedFile[] {

@@ -2,7 +2,6 @@ import { chmod } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
 import { bashCommand } from "../inputs/bash-line.ts";
-import { shellCommand } from "../inputs/shell-line.ts";
 import { localScripts } from "./local-scripts.ts";
 
 const files = {
@@ -29,10 +28,8 @@ test.each([
 ])("the scripts of %s are %j", async (line, names) => {
   const at = await folderWith(files);
   await chmod(at("bin/fit"), 0o755);
-  for (const argv of [shellCommand(line, [""]), bashCommand(line, [""], { exported: {} })]) {
-    const found = localScripts({ argv, cwd: at(), env: { PATH: "bin" } });
-    expect(found.map(({ name }) => name)).toEqual(names);
-  }
+  const found = localScripts({ argv: bashCommand(line, [""]), cwd: at(), env: { PATH: "bin" } });
+  expect(found.map(({ name }) => name)).toEqual(names);
 });
 
 test("a command that runs in its own directory reaches a local script only by its absolute path", async () => {

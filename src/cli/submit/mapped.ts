@@ -4,7 +4,6 @@ import { existsSync } from "node:fs";
 import { plural } from "../../protocol/text.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
-import { exportedFunctions, functionRemedy } from "../inputs/exported-names.ts";
 import { checkGrid, crossed, parseGrid } from "../inputs/grid.ts";
 import {
   allOf,
@@ -13,7 +12,6 @@ import {
   readRowFiles,
   type RowOptions,
 } from "../inputs/inputs.ts";
-import { shellNotices, withLineNotices } from "../inputs/line-notices.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
 import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
 import { withoutClashes } from "../inputs/shared-files.ts";
@@ -21,15 +19,14 @@ import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { type CommandFlags, commandTask } from "./command-options.ts";
 import { loadTask } from "./load-task.ts";
+import { checkVariables } from "./missing-variables.ts";
 import { checkNotShellLine } from "./one-argument.ts";
 import { inOwnDirectory } from "./out-advice.ts";
-import { slurmNotices, submitterOf } from "./submitter.ts";
 
 export interface MapFlags extends CommandFlags {
   readonly input?: readonly string[];
   readonly rows?: readonly string[];
   readonly grid?: readonly string[];
-  readonly shell?: string;
   readonly bash?: string;
   readonly resume?: boolean;
   readonly text?: boolean;
@@ -56,14 +53,10 @@ export async function mapped(
   options: MapFlags,
   cli: Cli,
 ): Promise<Mapped> {
-  if (options.bash !== undefined && options.shell !== undefined)
-    throw usageError("--bash cannot be combined with --shell.", "Specify only one of them.");
-  const script = options.bash ?? options.shell;
-  if (script !== undefined) {
-    const flag = options.bash === undefined ? "--shell" : "--bash";
-    if (words.length === 0) return mappedCommand(script, options, cli);
+  if (options.bash !== undefined) {
+    if (words.length === 0) return mappedCommand(options.bash, options, cli);
     throw usageError(
-      `${flag} cannot be combined with a task module or a command, but "${words[0]}" follows.`,
+      `--bash cannot be combined with a task module or a command, but "${words[0]}" follows.`,
       "Quote the entire line, and any pattern: --input '*.txt' --bash 'sort {} | uniq'",
     );
   }
@@ -98,11 +91,6 @@ export async function mapped(
   }
   const doubt = checkNotShellLine([program, ...args], (line) => `--bash ${line}`);
   if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
-  // This is no error, because a function may wrap a program of the same name, as `which` does.
-  if (exportedFunctions(program, cli.io.env).includes(program))
-    cli.say(
-      `${program} is an exported function, but the tasks look for a program. ${functionRemedy}`,
-    );
   return mappedCommand([program, ...args], options, cli);
 }
 
@@ -111,6 +99,7 @@ async function mappedCommand(
   options: MapFlags,
   cli: Cli,
 ): Promise<Mapped> {
+  checkVariables(typed, options, cli.io.env);
   // A file whose name has braces is meant literally.
   const isOwn = (path: string) => marksIn([path]).length > 0 && !existsSync(path);
   const templates = options.in?.filter(isOwn) ?? [];
@@ -127,17 +116,13 @@ async function mappedCommand(
   const ownPaths = [...linesToSend(options, read, templates), ...templates.map(asOwnPath)];
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
-  const { env: exported } = cli.io;
   const say = (text: string) => cli.say(text);
-  const noticed = withLineNotices(inputs.items, typed, { flags: options, exported, say });
-  const { argv, fill, items, notices, usesOut } = await fillCommand(typed, noticed, {
-    bash: options.bash === undefined ? undefined : submitterOf(options.bash, options, cli.io.env),
+  const { argv, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
     hasColumns: (options.rows ?? options.grid) !== undefined,
     hasOut: sends,
     hasFiles: Boolean(inputs.files?.length),
     appended: appendedMarks(options),
     ownPaths,
-    warn: (text) => cli.say(`${cli.err.symbols.warn} ${text}`),
   });
   if (usesOut && options.cwd !== undefined) {
     throw usageError(
@@ -147,8 +132,6 @@ async function mappedCommand(
   }
   // The SDK would otherwise repeat those about ambiguous placeholders.
   for (const notice of notices) warnOnce(notice, say);
-  if (options.bash === undefined)
-    [...shellNotices(typed, options, exported), ...slurmNotices(typed, options)].forEach(say);
   const mayClash = sends && (options.in ?? options.dir) !== undefined;
   const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;
@@ -168,7 +151,7 @@ function checkFitsModule({ env, name, cwd, out, here }: MapFlags): void {
     : (Object.entries(given).find(([, one]) => one !== undefined) ?? []);
   if (flag === undefined) return;
   throw usageError(
-    `${flag} is only for a command after --, or for --bash or --shell.`,
+    `${flag} is only for a command after --, or for --bash.`,
     "Omit it. A task's module defines its name, and its input has what it needs.",
   );
 }

@@ -24,7 +24,7 @@ const shownMax = 3;
 /** `argv` has its placeholders filled in. */
 export function sayUnsent(
   argv: readonly string[],
-  flags: FileFlags & { readonly shell?: string; readonly bash?: string },
+  flags: FileFlags & { readonly bash?: string },
   cli: Cli,
   input?: unknown,
 ): void {
@@ -34,8 +34,7 @@ export function sayUnsent(
     // A file that is here may be an input, or the output of an earlier run.
     if (!argv.slice(1).some((word) => existsSync(word))) return;
   }
-  const line = flags.bash ?? flags.shell;
-  const typed = line === undefined ? (cli.flags.behindDashes ?? []) : [line];
+  const typed = flags.bash === undefined ? (cli.flags.behindDashes ?? []) : [flags.bash];
   // The words of the wrapper's messages are not the user's paths.
   const advice = unsentAdvice(
     argv.map((word, i) => (i === 2 ? (lineOf(argv) ?? word) : word)),
