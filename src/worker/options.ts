@@ -17,6 +17,7 @@ import {
   type Labels,
   computeLabel,
   stepsLabel,
+  variablesLabel,
   prepareLabel,
 } from "../protocol/model.ts";
 import type { Devices, Takes } from "../protocol/model/workers.ts";
@@ -142,8 +143,11 @@ export function labelsOf({ labels, sandbox, toolsPath, prepare }: Offer): Labels
     .map(toolLabel)
     .filter(({ name }) => !(name in all));
   const builds = prepare === false || isWindows ? [] : [prepareLabel, ...tools];
-  const more = [filesLabel, sharingLabel, computeLabel, stepsLabel, ...builds].slice(0, room);
-  return { ...all, ...Object.fromEntries(more.map(({ name, value }) => [name, value])) };
+  const more = [filesLabel, sharingLabel, computeLabel, stepsLabel, ...builds, variablesLabel];
+  return {
+    ...all,
+    ...Object.fromEntries(more.slice(0, room).map(({ name, value }) => [name, value])),
+  };
 }
 
 function checkName(what: string, name: string): void {

@@ -2,7 +2,7 @@
 
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { chmod, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { fakeIo, run, wordsOf, type FakeOptions } from "../../src/cli/fakes.fixture.ts";
@@ -10,6 +10,7 @@ import { runCli } from "../../src/cli/program.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
 
 let cluster: TestCluster;
+let XDG_STATE_HOME = "";
 const root = process.cwd();
 
 beforeAll(async () => {
@@ -24,6 +25,7 @@ while [ -e wait-$1 ]; do sleep 0.05; done
 echo note $1 >&2; echo out $1`;
 
 beforeEach(async () => {
+  XDG_STATE_HOME = (await folderWith({}))();
   const at = await folderWith({ "job.sh": script, ran: "" });
   process.chdir(at());
   return () => process.chdir(root);
@@ -31,7 +33,7 @@ beforeEach(async () => {
 
 function envOf(more: FakeOptions["env"] = {}) {
   const PATH = process.env["PATH"] ?? "";
-  return { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token, PATH, ...more };
+  return { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token, PATH, XDG_STATE_HOME, ...more };
 }
 
 const skein = (line: string, env?: FakeOptions["env"]) => run(line, { env: envOf(env) });
@@ -46,20 +48,6 @@ function start(flags: string) {
   const io = fakeIo({ env: envOf() });
   return { io, code: runCli(wordsOf(`map --here ${flags} -- sh job.sh`), io) };
 }
-
-test("--here passes the directory, PATH and the active environment, and no other variable", async () => {
-  const at = await folderWith({ "bin/tool": '#!/bin/sh\necho "$PWD $VIRTUAL_ENV $CONDA_PREFIX"' });
-  await chmod(at("bin/tool"), 0o755);
-  process.chdir(at());
-  for (const PATH of ["bin", "~/bin"]) {
-    const env = { PATH, HOME: at(), VIRTUAL_ENV: "/venv", CONDA_PREFIX: "/conda", API_KEY: "k" };
-    const { stdout } = await skein("run --here --env CONDA_PREFIX=/own -- tool", env);
-    expect(stdout).toBe(`${process.cwd()} /venv /own\n`);
-  }
-  const [job] = await newestJobs(1);
-  const { env } = await cluster.skein.client.job(job?.id ?? "");
-  expect(env).toEqual(["PATH", "VIRTUAL_ENV", "CONDA_PREFIX"]);
-});
 
 test("-j limits the tasks of its own job only", async () => {
   for (const input of [1, 2, 3]) await writeFile(`wait-${input}`, "");

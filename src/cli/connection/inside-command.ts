@@ -6,6 +6,7 @@
 // - The other commands use the user's own token for that cluster, if there is one. It may do more than a pass.
 
 import { existsSync } from "node:fs";
+import { savedStateHomeName } from "../../protocol/compute/saved-variables.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandPass } from "../../sdk/command-pass.ts";
 import { dialerFor } from "../../sdk/locate.ts";
@@ -40,7 +41,8 @@ export async function findClusterInside(
   if ((tokenFile ?? options.database) !== undefined) return findCluster(options, env);
   if (url === pass.url) return byPass;
   if (url !== undefined || !pass.isDefault) return findCluster(options, env);
-  const isNamed = Boolean(data ?? (env["SKEIN_DATA"] || env["XDG_STATE_HOME"]));
+  const ownState = env["XDG_STATE_HOME"] !== env[savedStateHomeName] && env["XDG_STATE_HOME"];
+  const isNamed = Boolean(data ?? (env["SKEIN_DATA"] || ownState));
   const mayMeanAnother = isNamed || existsSync(ownClusterFile(env));
   if (!mayMeanAnother && submitsOrWaits.test(command)) return byPass;
   const known = await findCluster(options, env).catch((error: unknown) => {

@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { isPostgresUrl, postgresUrlParts, readJournalUrl } from "../../lib/journal-file.ts";
 import { stateDirsName } from "../../lib/project-data.ts";
+import { variablesFolderName } from "../../lib/variables-file.ts";
 import { configDir, defaultDataDir, type Environment } from "../../sdk/locate.ts";
 import type { SandboxOptions } from "../../worker/slots/parent/sandbox.ts";
 import { collected } from "../invocation/options.ts";
@@ -47,10 +48,11 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   }
   // A master of the same user may keep its data in a default place, whatever this worker was told.
   const usual = defaultDataDir({ ...env, SKEIN_DATA: "" });
-  const projectsBeside = (dir: string) => join(dir, "..", stateDirsName);
+  const beside = (dir: string) =>
+    [stateDirsName, variablesFolderName].map((name) => join(dir, "..", name));
   const defaults = [usual, defaultDataDir({})];
-  const dataDirs = [data, defaultDataDir(env), ...defaults, ...defaults.map(projectsBeside)];
-  for (const dir of [usual, projectsBeside(usual), configDir(env)]) makeEarly(dir);
+  const dataDirs = [data, defaultDataDir(env), ...defaults, ...defaults.flatMap(beside)];
+  for (const dir of [usual, ...beside(usual), configDir(env)]) makeEarly(dir);
   const keys = dataDirs.flatMap((dir) => journalKeys(readJournalUrl(dir)));
   const files = [...(tokenFile === undefined ? [] : [tokenFile]), ...keys];
   return {

@@ -1,4 +1,4 @@
-// The paths that a pattern gives under `--bash --here`, which are those of the submitter's shell.
+// The paths that a pattern gives under `--here`, which are those of the submitter's shell.
 
 import { spawnSync } from "node:child_process";
 import { spelledGlob } from "./glob.ts";

@@ -80,11 +80,12 @@ test.each([
   },
 );
 
-test("only --bash with --here keeps paths relative", async () => {
+test("only --here keeps paths relative", async () => {
   const lines = async (flags: string) =>
     (await run(`map --dry-run --input ./LICEN*E --input LICENSE ${flags} wc`)).stdout;
-  expect(await lines("--here --bash")).toBe("wc ./LICENSE\nwc LICENSE\n");
-  for (const flags of ["--bash", "--here --shell", "--here --"])
+  for (const flags of ["--here --bash", "--here --"])
+    expect(await lines(flags)).toBe("wc ./LICENSE\nwc LICENSE\n");
+  for (const flags of ["--bash", "--cwd . --"])
     expect(await lines(flags)).toBe(`wc ${process.cwd()}/LICENSE\n`.repeat(2));
 });
 

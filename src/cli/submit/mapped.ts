@@ -238,7 +238,7 @@ async function inputsOf(
     text: options.text ?? options.null ?? false,
     null: options.null,
     sends: sends && options.cwd === undefined,
-    bashEnv: isBash && options.here ? cli.io.env : undefined,
+    bashEnv: options.here ? cli.io.env : undefined,
   };
   const parts = [
     ...(input.length > 0 ? [await readInputs(input, lines)] : []),

@@ -24,6 +24,7 @@ import { loadApp, takeAppOrder } from "./child/slot-app.ts";
 import { skeinOf } from "./child/slot-attempt.ts";
 import { serveProducers } from "./child/slot-producers.ts";
 import { ProcessCensus } from "./commands/process-census.ts";
+import { hereCommand } from "./commands/here-command.ts";
 import { CommandPerformer } from "./commands/slot-command.ts";
 import { processScope, slotEnd } from "./child/process-scope.ts";
 import { Unanswered } from "./calls/attempt-over.ts";
@@ -154,7 +155,11 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
     if (pid === 0) outbox.sendSoon({ kind: "group", pid });
     else outbox.send({ kind: "group", pid });
   };
-  return new CommandPerformer(job, code, of, { print, pipes, census, onGroup, onBroken: leave });
+  const options = { print, pipes, census, onGroup, onBroken: leave };
+  if (!job.here) return new CommandPerformer(job, code, of, options);
+  const here = hereCommand(code, job.here);
+  if ("error" in here) return { perform: (one) => of.end(one, here.reason, errorJson(here.error)) };
+  return new CommandPerformer(job, here.code, of, { ...options, saved: here.saved });
 }
 
 function isLoading(): boolean {

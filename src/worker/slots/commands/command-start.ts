@@ -5,10 +5,16 @@ import { isAbsolute, join, sep } from "node:path";
 import { isWindows } from "../../../lib/platform.ts";
 import { withSlashes } from "../../../lib/platform/paths.ts";
 import { mergeVariables, temporaryVariables } from "../../../lib/platform/variables.ts";
+import { savedStateHomeName } from "../../../protocol/compute/saved-variables.ts";
 import { passUrlName } from "../../../protocol/access/token.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { assignedVariables } from "../common/device-variables.ts";
-import { defaultPath, keptEnvironment, namesCluster } from "../common/kept-environment.ts";
+import {
+  defaultPath,
+  gpuNames,
+  keptEnvironment,
+  namesCluster,
+} from "../common/kept-environment.ts";
 import { cookieName } from "../common/process-tree.ts";
 import { shortPathTo } from "../common/short-folder.ts";
 import type { RunnerAttempt } from "../child/slot-attempt.ts";
@@ -18,11 +24,19 @@ import { firstLineOf, whyNoInterpreter } from "./shebang.ts";
 /** Reading all of `process.env` is slow, and nothing changes it in a process that runs commands. */
 let inherited: Labels | undefined;
 
+const cleanDefaults = {
+  PATH: defaultPath,
+  LANG: "C.UTF-8",
+  // Python holds back its output to a pipe, and loses it when a timeout or a cancel ends the process.
+  PYTHONUNBUFFERED: "1",
+};
+
 /**
  * Builds a command's environment.
  *
  * A command inherits only some of the worker's variables (kept-environment.ts) and gets its own TMPDIR. The
- * job's `env` overrides those, and SKEIN_* overrides everything.
+ * job's `env` overrides those, and SKEIN_* overrides everything. With --here, the submitter's `saved` variables
+ * replace the worker's.
  *
  *   SKEIN_JOB, SKEIN_TASK, SKEIN_ATTEMPT, SKEIN_FENCE   identify the attempt
  *   SKEIN_INPUT   a file with the input as JSON
@@ -40,20 +54,18 @@ export function commandEnvironment(
     Partial<Pick<RunnerAttempt, "member" | "pass">>,
   folder: string,
   cpus?: number,
+  saved?: Labels,
 ): Record<string, string> {
   inherited ??= keptEnvironment(process.env);
   const defaults = {
-    PATH: defaultPath,
-    LANG: "C.UTF-8",
-    // Python holds back its output to a pipe, and loses it when a timeout or a cancel ends the process.
-    PYTHONUNBUFFERED: "1",
     // Otherwise each command would start a thread for every CPU of the machine. OpenBLAS, MKL and NumExpr fall back
     // to this variable. Setting theirs too would override a job that sets only this one.
     ...(cpus !== undefined && { OMP_NUM_THREADS: String(cpus) }),
-    ...inherited,
+    ...(saved ? ofSubmitter(saved, inherited) : { ...cleanDefaults, ...inherited }),
     ...temporaryVariables(shortPathTo(pathIn(folder, "tmp"))),
     ...(attempt.trace && { TRACEPARENT: attempt.trace.traceparent }),
     ...attempt.member?.environment,
+    ...(saved?.["OMP_NUM_THREADS"] !== undefined && { OMP_NUM_THREADS: saved["OMP_NUM_THREADS"] }),
   };
   const own = mergeVariables<string>(defaults, env, {
     ...assignedVariables,
@@ -75,6 +87,19 @@ export function commandEnvironment(
   });
 }
 
+/** The worker still chooses the devices, and the cluster if its operator has named one. */
+function ofSubmitter(saved: Labels, ofWorker: Labels): Labels {
+  const winning = Object.entries(ofWorker).filter(
+    ([name]) => gpuNames.includes(name) || /^(?:SKEIN|NVIDIA)_/.test(name),
+  );
+  const stateHome = saved["XDG_STATE_HOME"];
+  return {
+    ...saved,
+    ...Object.fromEntries(winning),
+    ...(stateHome && { [savedStateHomeName]: stateHome }),
+  };
+}
+
 interface StartFailure {
   readonly message: string;
   /** 127 if the program does not exist, 126 if it cannot be executed. */
@@ -83,12 +108,16 @@ interface StartFailure {
 
 const pathCharsMax = 200;
 
-/** Explains why a command could not start, with the exit code that shells, env, and xargs would use. */
+/**
+ * Explains why a command could not start, with the exit code that shells, env, and xargs would use. The message
+ * is journaled, so it must not show a PATH that `isSaved`.
+ */
 export function startFailure(
   program: string,
   error: NodeJS.ErrnoException,
   folder?: string,
   path = process.env["PATH"] ?? "",
+  isSaved = false,
 ): StartFailure {
   const failed = `the command "${program}" could not be started`;
   if (folder !== undefined && !existsSync(folder)) {
@@ -102,10 +131,15 @@ export function startFailure(
       : "Check its permissions (chmod +x)";
     return { message: `${failed}: ${why}. ${hint}`, exitCode: 126 };
   }
-  return { message: `${failed}: ${whyMissing(program, folder, path)}`, exitCode: 127 };
+  return { message: `${failed}: ${whyMissing(program, folder, path, isSaved)}`, exitCode: 127 };
 }
 
-function whyMissing(program: string, folder: string | undefined, path: string): string {
+function whyMissing(
+  program: string,
+  folder: string | undefined,
+  path: string,
+  isSaved: boolean,
+): string {
   const line = firstLineOf(program, folder ?? ".", path);
   if (line !== undefined) return whyNoInterpreter(line);
   // Spaces alone are common in a path.
@@ -116,6 +150,8 @@ function whyMissing(program: string, folder: string | undefined, path: string): 
   if (!withSlashes(program).includes("/")) {
     if (folder !== undefined && existsSync(join(folder, program)))
       return `it is in the working directory, but not on the PATH. Write .${sep}${program}`;
+    if (isSaved)
+      return "program not found on your PATH. Install it on this worker, or specify its path";
     const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
     const other = isWindows ? "put `cmd /c` before a built-in command" : "add --conda PACKAGE";
     const hint = `Install it on this worker, ${other}, or specify its path (PATH is ${shown})`;

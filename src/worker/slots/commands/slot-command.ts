@@ -8,6 +8,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { isWindows } from "../../../lib/platform.ts";
 import { invocationOf, ownGroup } from "../../../lib/platform/programs.ts";
 import { mergeVariables, variableIn } from "../../../lib/platform/variables.ts";
+import type { SavedVariables } from "../../../lib/variables-file.ts";
 import { commandArguments } from "../../../protocol/data/command-input.ts";
 import { isFullTail, outputTailBytes } from "../../../protocol/data/command-result.ts";
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
@@ -32,6 +33,7 @@ import { createFolder, pathIn, removeFolder } from "./command-folder.ts";
 import { awaitLeftovers, findLeftovers, isOfCommand, type Leftovers } from "./command-leftovers.ts";
 import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
+import { asInShell, withUmask } from "./here-command.ts";
 import { watchForWrites } from "./discarded-files.ts";
 import type { AttemptMirrors } from "./mirror-input.ts";
 import type { ProcessCensus } from "./process-census.ts";
@@ -64,6 +66,8 @@ export interface CommandRunOptions {
   readonly onGroup: (group: number) => void;
   /** Called if the slot cannot run anything more. Its attempts are dropped, not failed. */
   readonly onBroken: (reason: string) => void;
+  /** The submitter's variables, with --here. */
+  readonly saved?: SavedVariables;
 }
 
 export class CommandPerformer implements AttemptPerformer {
@@ -78,7 +82,7 @@ export class CommandPerformer implements AttemptPerformer {
     this.#code = code;
     this.#runner = runner;
     this.#options = options;
-    this.#mask = maskWith({ ...job.variables, ...code.env });
+    this.#mask = maskWith({ ...options.saved?.variables, ...job.variables, ...code.env });
   }
 
   perform(attempt: RunnerAttempt): void {
@@ -175,9 +179,10 @@ class CommandRun {
   }
 
   start(job: SlotJob, code: Command, plainInput: string, mirrors?: AttemptMirrors): void {
-    const [program = "", ...args] = commandArguments(code, plainInput);
+    const { saved } = this.#options;
+    const [program = "", ...args] = asInShell(commandArguments(code, plainInput), saved);
     const env = mergeVariables(job.variables, code.env);
-    this.#path = variableIn(env, "PATH");
+    this.#path = variableIn(env, "PATH") ?? (saved && variableIn(saved.variables, "PATH"));
     this.#cwd = code.cwd;
     this.#mirrors = mirrors;
     const refusal = commandRefusal();
@@ -193,19 +198,28 @@ class CommandRun {
       if (file !== undefined) stdin = openSync(file, "r");
       // A build serves many jobs, and has no reservation of its own.
       const cpus = code.isBuild ? undefined : job.cpus;
-      const variables = commandEnvironment(job.job, env, this.#attempt, this.#folder, cpus);
+      const variables = commandEnvironment(
+        job.job,
+        env,
+        this.#attempt,
+        this.#folder,
+        cpus,
+        saved?.variables,
+      );
       if (code.cwd === undefined && !code.isBuild)
         this.#findWrites = watchForWrites(pathIn(this.#folder, "work"), mirrors);
       this.#options.census.begin();
       const place = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
       const invocation = invocationOf(program, args, place);
-      piped = this.#options.pipes.spawn(invocation.file, invocation.args, {
-        ...place,
-        ...ownGroup,
-        windowsVerbatimArguments: invocation.windowsVerbatimArguments,
-        folder: this.#folder,
-        stdin,
-      });
+      piped = withUmask(saved, () =>
+        this.#options.pipes.spawn(invocation.file, invocation.args, {
+          ...place,
+          ...ownGroup,
+          windowsVerbatimArguments: invocation.windowsVerbatimArguments,
+          folder: this.#folder,
+          stdin,
+        }),
+      );
     } catch (error) {
       return this.#cannotStart(program, error as NodeJS.ErrnoException);
     } finally {
@@ -406,7 +420,13 @@ class CommandRun {
       return this.#options.onBroken(`the machine cannot start more processes: ${error.message}`);
     }
     const work = this.#hasFiles ? pathIn(this.#folder, "work") : undefined;
-    const { message, exitCode } = startFailure(program, error, this.#cwd ?? work, this.#path);
+    const { message, exitCode } = startFailure(
+      program,
+      error,
+      this.#cwd ?? work,
+      this.#path,
+      this.#options.saved !== undefined,
+    );
     this.fail(endReasons.load, message, { exitCode });
   }
 

@@ -7,6 +7,7 @@
 
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
+import type { readVariables } from "../../../lib/variables-file.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type {
   Amounts,
@@ -45,6 +46,11 @@ export interface SlotJob {
   readonly answers?: true;
   /** Those of the job's environment. The process does not start with them, or they would reach its sandbox's programs. */
   readonly variables?: Labels;
+  /** Set for a command of --here, and then `code.argv` is void. The worker reads the variables for a slot in a sandbox. */
+  readonly here?: {
+    readonly argv: readonly string[];
+    readonly saved?: ReturnType<typeof readVariables>;
+  };
   /** The full CPUs that a command reserves. */
   readonly cpus?: number;
   /** It holds for all jobs of a slot, or for none. */

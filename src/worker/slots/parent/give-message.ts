@@ -1,5 +1,7 @@
 // Builds the messages that tell a slot's process what to run.
 
+import { readVariables } from "../../../lib/variables-file.ts";
+import { savedVariablesName } from "../../../protocol/compute/saved-variables.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { historyLevel, type JobDescriptor } from "../../../protocol/messages.ts";
 import { fullCpus } from "../common/kept-environment.ts";
@@ -21,7 +23,7 @@ const shortInputBytes = 64;
 export function jobMessage(
   job: JobDescriptor,
   code: SlotCode,
-  support: Pick<SlotSupport, "workerId" | "environmentOf">,
+  support: Pick<SlotSupport, "workerId" | "environmentOf" | "sandbox">,
 ): SlotJob {
   const { workerId: worker, environmentOf } = support;
   const variables = environmentOf(job)?.variables;
@@ -40,6 +42,20 @@ export function jobMessage(
     ...(code.kind === "command" && { cpus: fullCpus(job.needs.amounts), queue: job.queue }),
     ...(job.cache && { isCached: true }),
     ...(variables && { variables }),
+    ...hereFields(code, support.sandbox !== undefined),
+  };
+}
+
+/**
+ * The slot reads the saved variables, because a shared disk may hang, unless its sandbox hides them. A slot of 0.11.0
+ * would run the command without them, so it finds none in the usual place.
+ */
+function hereFields(code: SlotCode, isSandboxed: boolean): Partial<SlotJob> {
+  const reference = code.kind === "command" ? code.env[savedVariablesName] : undefined;
+  if (code.kind !== "command" || reference === undefined) return {};
+  return {
+    code: { ...code, argv: ["/restart this worker, whose Skein has been downgraded"] },
+    here: { argv: code.argv, ...(isSandboxed && { saved: readVariables(reference) }) },
   };
 }
 

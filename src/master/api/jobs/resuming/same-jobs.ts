@@ -1,6 +1,7 @@
 // Finds the jobs that a resumed map continues: those with its owner, directory, command, files and environment (K17).
 
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
+import { savedVariablesName } from "../../../../protocol/compute/saved-variables.ts";
 import { isSentLayout } from "../../../../protocol/data/layout.ts";
 import { fieldIs } from "../../../../protocol/filter.ts";
 import { labelPrefix } from "../../../../protocol/filter-fields.ts";
@@ -31,13 +32,13 @@ export async function* sameJobs(
 
 /**
  * Leaves out what only decides where and when the command runs, so a resume may have more memory or time. On a shared
- * disk it also leaves out PATH, which `--here` copies from the shell, and which often differs in the next terminal.
+ * disk it also leaves out PATH and the saved variables, which differ in the next terminal. The CLI compares those.
  */
 function commandOf(spec: JobSpec): string | undefined {
   if (spec.code.kind !== "command") return undefined;
   const { argv, fill, cwd, stdin, pieces, env, files = [] } = spec.code;
   const variables = Object.entries(env)
-    .filter(([name]) => name !== "PATH" || cwd === undefined)
+    .filter(([name]) => (name !== "PATH" && name !== savedVariablesName) || cwd === undefined)
     .sort(([a], [b]) => (a < b ? -1 : 1));
   const contents = files.filter((file) => !isSentLayout(file)).map((one) => [one.name, one.hash]);
   const environment = environmentHash(spec);

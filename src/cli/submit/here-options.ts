@@ -1,0 +1,70 @@
+// Saves the submitter's variables for --here, and returns the options by which its job gets them (K11).
+
+import type { Client } from "../../client/index.ts";
+import { savedVariablesName } from "../../protocol/compute/saved-variables.ts";
+import { limits } from "../../protocol/limits.ts";
+import { type Labels, variablesLabel } from "../../protocol/model.ts";
+import { ms } from "../../protocol/policy/policy-spec.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { usageError } from "../text/errors.ts";
+import type { CommandFlags } from "./command-options.ts";
+import type { JobOptions } from "./job-options.ts";
+import { dayMs, deleteExpired, saveVariables, variablesFolder } from "./save-variables.ts";
+import { shellVariables } from "./shell-variables.ts";
+
+/** A job can be retried for as long as it is archived, and the retry may wait for as long again. */
+const jobDays = (2 * limits.archiveMs) / dayMs;
+/** A schedule may run only once a year. */
+const scheduleDays = 400;
+
+export async function hereOptions(
+  cli: Cli,
+  flags: ClusterOptions & CommandFlags & JobOptions,
+  schedule: string | undefined,
+): Promise<{ readonly env: Labels; readonly require: Labels }> {
+  const { env } = cli.io;
+  const delayDays = Math.ceil((ms(flags.delay, "--delay") ?? 0) / dayMs);
+  const saving = {
+    variables: shellVariables(env, process.cwd()),
+    umask: currentUmask(),
+    days: (schedule === undefined ? jobDays : scheduleDays) + delayDays,
+    repeatedAs: schedule ?? flags.key,
+  };
+  const folder = variablesFolder(env);
+  let reference: string;
+  try {
+    reference = saveVariables(folder, saving);
+  } catch (error) {
+    throw usageError(
+      `--here cannot save your variables in ${folder}: ${(error as Error).message}.`,
+      "Set XDG_STATE_HOME to a directory that you can write and the workers can read, or use --cwd . with --env.",
+    );
+  }
+  // The submit reports a cluster that cannot be reached, and the next day's command deletes the files.
+  await deleteExpired(folder, Date.now(), async () => hasOldJob(await cli.client(flags))).catch(
+    () => {},
+  );
+  return {
+    env: { ...flags.env, [savedVariablesName]: reference },
+    require: { ...flags.require, [variablesLabel.name]: variablesLabel.value },
+  };
+}
+
+/** The system can only exchange it. */
+function currentUmask(): number {
+  const umask = process.umask(0o077);
+  process.umask(umask);
+  return umask;
+}
+
+/** Whether a job of --here has been unfinished for so long that its file may have expired. */
+async function hasOldJob(client: Client): Promise<boolean> {
+  const before = new Date(Date.now() - limits.archiveMs + 2 * dayMs).toISOString();
+  const filter = `state:unfinished created<${before}`;
+  const { items, nextCursor } = await client.jobs({ filter, limit: 1_000 });
+  for (const { id, kind } of items) {
+    if (kind === "command" && (await client.job(id)).env?.includes(savedVariablesName)) return true;
+  }
+  return nextCursor !== null;
+}

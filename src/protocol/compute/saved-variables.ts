@@ -1,0 +1,7 @@
+// How a job of --here refers to its submitter's variables, whose values stay in a file (K11).
+
+/** The job's variable that holds the reference. The API never returns the values of a job's variables. */
+export const savedVariablesName = "SKEIN_VARIABLES";
+
+/** In a task, the submitter's XDG_STATE_HOME. Unlike one that the task's script sets, it names no other cluster. */
+export const savedStateHomeName = "SKEIN_SAVED_STATE_HOME";
