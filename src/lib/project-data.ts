@@ -14,6 +14,8 @@ export const pointerName = "location";
 export const statePointerName = "state-location";
 /** It is beside the default data directory, which a restore needs empty and a user may delete. */
 export const stateDirsName = "skein-projects";
+/** The files of --here are there too, so that no copy or backup of a data directory contains them. */
+export const variablesFolderName = "skein-variables";
 
 /** The folder and its ancestors, up to the root of its repository. */
 export function upwardFrom(start: string | undefined): string[] {

@@ -7,9 +7,7 @@
 import { createHmac, hash } from "node:crypto";
 import { closeSync, constants, fstatSync, futimesSync, openSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-
-/** It is beside the default data directory, so no copy or backup of that contains it. */
-export const variablesFolderName = "skein-variables";
+import { variablesFolderName } from "./project-data.ts";
 
 type Variables = Readonly<Record<string, string>>;
 

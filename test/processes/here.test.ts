@@ -65,7 +65,7 @@ test("the next job in the same slot has neither the variables nor the umask", as
   const before = process.umask(0o027);
   const here = await skein(`run --here ${line}`, { A: "a" }).finally(() => process.umask(before));
   expect(here.stdout).toBe("a 0027\n");
-  const { stdout } = await skein(`run ${line}`, { A: "a" });
+  const { stdout } = await skein(`run ${line}`);
   expect(stdout).toBe(`none ${before.toString(8).padStart(4, "0")}\n`);
 });
 

@@ -7,8 +7,8 @@ import { homedir } from "node:os";
 import { isAbsolute, join } from "node:path";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { makeWholeSync, renameOverSync, syncFolderSync } from "../../lib/files/whole-file.ts";
-import { daysKept, placeOf, variablesFolderName } from "../../lib/variables-file.ts";
-import type { SavedVariables } from "../../lib/variables-file.ts";
+import { variablesFolderName } from "../../lib/project-data.ts";
+import { daysKept, placeOf, type SavedVariables } from "../../lib/variables-file.ts";
 import type { Environment } from "../../sdk/locate.ts";
 import { isOfSession } from "./shell-variables.ts";
 

@@ -2,22 +2,26 @@
 
 import { readVariables, type SavedVariables } from "../../../lib/variables-file.ts";
 import { savedVariablesName } from "../../../protocol/compute/saved-variables.ts";
-import { endReasons } from "../../../protocol/model.ts";
+import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { SlotCode, SlotJob } from "../common/wire.ts";
 
 type Command = Extract<SlotCode, { kind: "command" }>;
+
+type HereCommand =
+  | { readonly code: Command; readonly saved: SavedVariables }
+  | { readonly reason: number; readonly error: TaskError };
 
 const remedy =
   "Submit it again, for workers that run as you and share your home directory (--require). For other workers, use --cwd . with --env instead of --here";
 
 /** Returns the command without the reference, which would let it read the variables again later, or why it cannot run. */
-export function hereCommand(code: Command, here: NonNullable<SlotJob["here"]>) {
+export function hereCommand(code: Command, here: NonNullable<SlotJob["here"]>): HereCommand {
   const { [savedVariablesName]: reference = "", ...env } = code.env;
   const saved = here.saved ?? readVariables(reference);
-  if (!("problem" in saved)) return { code: { ...code, argv: here.argv, env }, saved } as const;
+  if (!("problem" in saved)) return { code: { ...code, argv: here.argv, env }, saved };
   const message = `the command was not started, because the variables of --here are unavailable: ${saved.problem}. ${remedy}`;
   const error = { name: "CommandFailed", message, exitCode: 126 };
-  return { reason: endReasons.load.code, error } as const;
+  return { reason: endReasons.load.code, error };
 }
 
 /** An exported function takes precedence over a program, and only bash can call it. */
