@@ -15,29 +15,38 @@ const versionCheck = `
   fi;`;
 
 /**
- * Takes an exit code and a message. The enclosing shells may ignore a subshell's exit code, as in `echo "$(false)"`, so
- * they get a signal. SIGURG is one that lines do not trap, and that harms no program which has replaced a shell.
+ * The enclosing shells may ignore a subshell's exit code, as in `echo "$(false)"`, so they get a signal. SIGURG is one
+ * that lines do not trap, and that harms no program which has replaced a shell. It interrupts `wait` with a code of its own.
+ * The line's EXIT trap runs to its end, and cannot turn the failure into a success.
  */
-const fail = `
+const failing = `
   _skein_fail() {
-    trap - DEBUG ERR RETURN;
-    _skein_failed=$1;
-    echo "skein: $2" >&2;
+    [[ $_skein_why ]] || return 0;
+    echo "skein: $_skein_why" 2>/dev/null >&97 || echo "skein: $_skein_why" >&2 || :;
     kill -s URG $_skein_outer 2>/dev/null || :;
-    exit "$1";
+    _skein_exit "$_skein_code";
   };
-  _skein_stop() {
+  _skein_exit() {
     trap - DEBUG ERR RETURN;
-    for _skein_failed in "$@" 1; do ((_skein_failed == 0)) || exit "$_skein_failed"; done;
+    set +eu;
+    for _skein_code in "$@" 1; do
+      ((_skein_code == 0 || _skein_code == 128 + $(kill -l URG))) || break;
+    done;
+    exit() { builtin exit "$_skein_code"; };
+    exit;
   };`;
 
-/** In `{ cat big; touch done; } | head -1`, bash continues after the SIGPIPE, so `set -e` pauses for one command. */
+/**
+ * Takes $?, PIPESTATUS and $_. In `{ cat big; touch done; } | head -1`, bash continues after the SIGPIPE, so the trap
+ * then suspends `set -e` until the next command.
+ */
 const onError = `
   _skein_error() {
-    if [[ $- != *e* || $_skein_failed ]]; then :;
-    elif (($1 == 141 && BASH_SUBSHELL)) && [[ ! -o pipefail ]]; then set +e; _skein_paused=y;
-    else _skein_fail "$1" "\\\`$_skein_last\\\` failed with exit code $1. To tolerate that, write: COMMAND || true";
-    fi;
+    [[ $- == *e* ]] || return 0;
+    if (($1 == 141 && BASH_SUBSHELL)) && [[ ! -o pipefail ]]; then _skein_ready=paused; return 1; fi;
+    _skein_code=$1 _skein_why="\\\`$_skein_last\\\` failed with exit code $1. To tolerate that, write: COMMAND || true";
+    (($# == 3)) || _skein_why="The pipeline with $_skein_why";
+    _skein_fail;
   };`;
 
 /**
@@ -46,6 +55,7 @@ const onError = `
  */
 const findUnset = `
   _skein_unset() {
+    [[ $- == *u* && $_skein_last != "$_skein_returned" ]] || return 0;
     local _skein_rest=\${_skein_last%%[\\$<>][(<]*} _skein_seen= _skein_name _skein_quotes;
     while [[ $_skein_rest == *\\$* ]]; do
       _skein_seen+=" \${_skein_rest%%\\$*}";
@@ -55,54 +65,62 @@ const findUnset = `
       _skein_name=\${_skein_name%%[^[:alnum:]_]*};
       [[ $_skein_name == [[:alpha:]]* && $_skein_seen != *\\\\ && ! -v $_skein_name ]] || continue;
       [[ $_skein_rest != \\{* || $_skein_rest == \\{$_skein_name[\\}/%#]* ]] || continue;
-      ((\${#_skein_quotes} % 2)) || { _skein_why="\\$$_skein_name is not set."; return 1; };
+      ((\${#_skein_quotes} % 2)) || { _skein_code=1 _skein_why="\\$$_skein_name is not set."; return 1; };
     done;
   };`;
 
-/** Takes the event, PIPESTATUS, and $_, which bash restores from the last argument. With `pipefail`, the line has taken over. */
+/**
+ * Takes the event, PIPESTATUS, and $_, which bash restores from the last argument. Bash copies a function's body for each
+ * call, so the common case has a short one. A line that sets `pipefail` handles its pipelines itself. Without -T, its
+ * own RETURN trap applies to one function, as in bash.
+ */
 const check = `
   _skein_check() {
-    [[ ! $_skein_failed ]] || return 0;
-    if [[ $_skein_paused ]]; then set -e; _skein_paused=; fi;
+    [[ $1$# == command3 && $_skein_ready == "$BASHPID" && $BASH_COMMAND != trap* ]] || _skein_inspect "$@" || return;
+    _skein_last=$BASH_COMMAND;
+  };
+  _skein_inspect() {
+    [[ \${FUNCNAME[2]-} != _skein_* ]] || return 0;
     if [[ $_skein_shell != "$BASHPID" ]]; then
       _skein_outer+=" $_skein_shell"; _skein_shell=$BASHPID;
-      trap "$_skein_on_signal" URG; trap "$_skein_on_exit" EXIT;
+      trap "$_skein_on_signal" URG; trap "$_skein_on_error" ERR; trap "$_skein_on_exit" EXIT;
     fi;
-    if [[ $2 == *[1-9]* && $- == *e* ]]; then
-      _skein_code=1;
-      if [[ $- == *u* && $2 != *[^0-9]0 && ($1 == exit || $2 == *[^0-9]*) ]]; then _skein_unset || return; fi;
-      _skein_why="A member of a pipeline failed, at or after \\\`$_skein_last\\\`. Exit codes: $2. To tolerate that, write: { COMMAND || true; } | ...";
-      [[ -o pipefail ]] || _skein_members "$2" || return;
-    fi;
-    if [[ $1 == return ]]; then _skein_last=;
-    elif [[ $BASH_COMMAND != "$_skein_next" ]]; then _skein_last=$BASH_COMMAND _skein_next=$BASH_COMMAND;
-    fi;
+    if [[ $_skein_ready == paused ]]; then [[ $- != *e* ]] || return 0; set -e; fi;
+    _skein_ready=$BASHPID;
     [[ $BASH_COMMAND != trap\\ *\\ RETURN ]] || set +T;
-  };
-  _skein_members() {
-    local IFS=' ';
-    set -- \${1//[^0-9]/ };
-    while (($# > 1)); do _skein_code=$1; (($1 == 0 || $1 == 141)) || return 1; shift; done;
+    [[ $1 != return ]] || _skein_returned=$BASH_COMMAND;
+    [[ $- == *e* ]] || return 0;
+    local _skein_codes=("\${@:2:$# - 2}") IFS=' ';
+    if [[ \${_skein_codes[-1]} != 0 && ($1 == exit || $# != 3) ]]; then _skein_unset || return; fi;
+    [[ ! -o pipefail ]] || return 0;
+    for _skein_code in "\${@:2:$# - 3}"; do
+      ((_skein_code != 0 && _skein_code != 141)) || continue;
+      _skein_why="A member of the pipeline with \\\`$_skein_last\\\` failed. Exit codes: \${_skein_codes[*]}. To tolerate that, write: { COMMAND || true; } | ...";
+      return 1;
+    done;
   };`;
 
-/** The redirections keep the checks out of the trace of `set -x`. */
-function checkOn(event: string): string {
-  return `'{ _skein_check ${event} "\${PIPESTATUS[*]}" "$_"; } 2>/dev/null || _skein_fail "$_skein_code" "$_skein_why"'`;
+/** The redirection hides the check from `set -x`. The DEBUG trap also runs inside the others, and finds stderr at 97. */
+function checkOn(event: "command" | "return" | "exit"): string {
+  const saved = event === "command" ? "" : "97>&2 ";
+  return `'{ _skein_check ${event} "\${PIPESTATUS[@]}" "$_"; } ${saved}2>/dev/null || _skein_fail'`;
 }
 
 const setup = `
-  _skein_failed= _skein_paused= _skein_last= _skein_next= _skein_outer= _skein_shell=$$;
-  _skein_on_signal='_skein_stop "\${PIPESTATUS[@]}"' _skein_on_exit=${checkOn("exit")};
+  _skein_why= _skein_last= _skein_returned= _skein_outer= _skein_shell=$$ _skein_ready=$$;
+  _skein_on_signal='_skein_exit "\${PIPESTATUS[@]}"';
+  _skein_on_error='_skein_error "$?" "\${PIPESTATUS[@]}" "$_" || set +e';
+  _skein_on_exit=${checkOn("exit")};
   export -n SHELLOPTS BASHOPTS;
   set -euET;
   shopt -s inherit_errexit;
   trap "$_skein_on_signal" URG;
-  trap '_skein_error "$?" "$_"' ERR;
+  trap "$_skein_on_error" ERR;
   trap ${checkOn("return")} RETURN;
   trap ${checkOn("command")} DEBUG`;
 
 /** One line of bash. */
-export const strictPrelude = [versionCheck, fail, onError, findUnset, check, setup]
+export const strictPrelude = [versionCheck, failing, onError, findUnset, check, setup]
   .join("")
   .replace(/\n */g, " ")
   .trim();

@@ -4,9 +4,9 @@
 import { shellWord } from "./command-line.ts";
 import { strictPrelude } from "./strict-bash.ts";
 
-const checksEnd = "; : skein-line\n";
-/** Gives the prelude a command before which to check the last pipeline, ahead of the line's own EXIT trap. */
-const lineEnd = "\n\nexit # skein-line";
+const lineEnd = "\n\nexit # skein-line: ";
+const evaluation = /^eval "\$\{BASH_EXECUTION_STRING: -\d+\}"; /;
+const oldChecksEnd = "; : skein-line\n";
 const insertions = /(?:; | && )\{ _skein=\("\$\?".*?"\$_skein"\) && :; \} (?:3>&2 )?2>\/dev\/null/g;
 const assignments = /^(?:_1=\$1(?: _\d+=[^\s;]+)*; )?set --; /;
 const variables = /'"\$_\d+"\$?'|(?<![^\\]\\)"\$_\d+"|\$_\d+(?:""(?=\w))?|\$\{_\d+-\}/g;
@@ -14,21 +14,26 @@ const variables = /'"\$_\d+"\$?'|(?<![^\\]\\)"\$_\d+"|\$_\d+(?:""(?=\w))?|\$\{_\
 interface Wrapping {
   /** The placeholders, whose values the script finds in $_1, $_2 and so on. */
   readonly known?: readonly string[];
-  /** Commands that run before the script is parsed. */
+  /** Commands that run before the script. They are ASCII, without line breaks. */
   readonly checks?: readonly string[];
 }
 
-/** Cache keys and `--resume` depend on every byte of the result. */
+/**
+ * Cache keys depend on every byte of the result.
+ *
+ * The prelude is kept in a comment at the end. In front, it would shift the line numbers of errors, or be quoted in a
+ * syntax error. The `exit` gives it a command before which to check the last pipeline, ahead of the line's own EXIT trap.
+ */
 export function wrapLine(
   script: string,
   { known = [], checks = [] }: Wrapping = {},
 ): [string, ...string[]] {
   // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
   const values = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
-  // Errors count lines from the start of the user's text.
-  const before = [...checks, strictPrelude, "LINENO=1"].join("; ") + checksEnd;
+  const prelude = [...checks, strictPrelude].join("; ");
+  const before = `eval "\${BASH_EXECUTION_STRING: -${prelude.length}}"; `;
   const saved = values.length > 0 ? `${values.join(" ")}; ` : "";
-  const whole = `${saved}set --; ${before}${script}${lineEnd}`;
+  const whole = `${saved}set --; ${before}${script}${lineEnd}${prelude}`;
   return ["bash", "-c", whole, "bash", ...known.map((mark) => `{${mark}}`)];
 }
 
@@ -39,8 +44,9 @@ export function withoutChecks(argv: readonly string[]): readonly string[] {
 }
 
 function scriptIn(whole: string): string {
-  const script = whole.replace(assignments, "").split(checksEnd).at(-1) ?? "";
-  return script.replace(lineEnd, "").replace(insertions, "");
+  const script = whole.replace(assignments, "");
+  if (evaluation.test(script)) return script.replace(evaluation, "").split(lineEnd)[0] ?? "";
+  return (script.split(oldChecksEnd).at(-1) ?? "").replace(insertions, "");
 }
 
 /** Returns the user's line for display, with its placeholders or their quoted values. Undefined for any other command. */
@@ -80,5 +86,5 @@ function quotedValue(value: string, variable: string, before: string, after: str
 /** Whether the wrapper does more than pass values. */
 export function hasChecks(argv: readonly string[]): boolean {
   const [, , whole = ""] = argv;
-  return whole.includes(checksEnd) && lineOf(argv) !== undefined;
+  return (whole.includes(lineEnd) || whole.includes(oldChecksEnd)) && lineOf(argv) !== undefined;
 }

@@ -37,7 +37,7 @@ export function environmentOptions(command: Command): Command {
     .addOption(
       option(
         "--prepare <command>",
-        "shell command that builds the environment; bin/ is added to PATH",
+        "bash line that builds the environment; bin/ is added to PATH",
       ).argParser(once("--prepare", "Join the commands with &&.")),
     )
     .addOption(

@@ -8,6 +8,7 @@ import { limits } from "../../protocol/limits.ts";
 import { checkObject, ms } from "../../protocol/policy/policy-spec.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 import { listed } from "../../protocol/text.ts";
+import { wrapLine } from "../../protocol/wrapped-line.ts";
 import { warnOnce } from "../warn-once.ts";
 import { condaLayer } from "./conda.ts";
 import { checkExists, checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
@@ -79,6 +80,8 @@ function ownLayer(command: string, paths: readonly string[]): LayerPlan {
       `Two prepare inputs are named ${twice.name}.`,
       "Specify their directories instead.",
     );
+  if (/(?<!\\)(?:\||&&)\s*$/.test(command))
+    throw invalid("The prepare command is incomplete.", "Do not end it with | or &&.");
   const [, script] = /^\s*(?:(?:ba)?sh +(?:\.\/)?|\.\/)(\w[\w.-]*)(?:[\s/;]|$)/.exec(command) ?? [];
   if (script !== undefined && existsSync(script) && !files.some(({ name }) => name === script)) {
     const hint = `Add --prepare-in ${script}, or prepareIn in the SDK.`;
@@ -87,5 +90,5 @@ function ownLayer(command: string, paths: readonly string[]): LayerPlan {
       hint,
     );
   }
-  return { name: "prepare", files, prepare: ["sh", "-ec", command] };
+  return { name: "prepare", files, prepare: wrapLine(command) };
 }
