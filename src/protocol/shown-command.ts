@@ -23,6 +23,11 @@ export function listedCommand(argv: readonly string[]): string {
   return hasChecks(argv) ? shortLine(shownCommand(argv)) : shortCommandLine(argv);
 }
 
+/** Like `listedCommand`, but not truncated. */
+export function fullCommand(argv: readonly string[], { isFilled = false } = {}): string {
+  return hasChecks(argv) ? shownCommand(argv, { isFilled }) : commandLine(argv);
+}
+
 /** Like `shownCommand`, for the `command` of a view. */
 export function shownLine(command: string, { isFilled = false } = {}): string {
   if (!/^(?:ba)?sh -c /.test(command)) return command;

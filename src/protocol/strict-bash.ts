@@ -5,7 +5,8 @@
 // so the line either does what bash would do or fails. Options and traps do not reach the programs that it starts.
 //
 // Like `set -e`, this misses `a && b; c`, `a & wait` and inner shells, and also a pipeline that ends an `eval`.
-// A line that sets its own DEBUG, RETURN or ERR trap keeps it, and loses some of the checks in subshells and pipelines.
+// A command whose argument is a failed `$(…)` still runs, because bash delivers no signal to a trap before it. A line
+// that sets its own DEBUG or RETURN trap keeps it, and loses checks of its pipelines.
 
 /** `inherit_errexit` came with 4.4. macOS ships 3.2. */
 const versionCheck = `
@@ -22,6 +23,7 @@ const versionCheck = `
 const failing = `
   _skein_fail() {
     [[ $_skein_why ]] || return 0;
+    set +x;
     echo "skein: $_skein_why" 2>/dev/null >&97 || echo "skein: $_skein_why" >&2 || :;
     kill -s URG $_skein_outer 2>/dev/null || :;
     _skein_exit "$_skein_code";
@@ -42,6 +44,7 @@ const failing = `
  */
 const onError = `
   _skein_error() {
+    local -; set +x;
     [[ $- == *e* ]] || return 0;
     if (($1 == 141 && BASH_SUBSHELL)) && [[ ! -o pipefail ]]; then _skein_ready=paused; return 1; fi;
     _skein_code=$1 _skein_why="\\\`$_skein_last\\\` failed with exit code $1. To tolerate that, write: COMMAND || true";

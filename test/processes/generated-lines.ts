@@ -4,7 +4,7 @@ import * as fc from "fast-check";
 
 export interface GeneratedLine {
   readonly line: string;
-  /** The task's exit code after a failed member of the last pipeline, which bash ignores. It is 0 if there is none. */
+  /** The task's exit code after a failed member of its pipeline, which bash ignores. It is 0 if the line tolerates that. */
   readonly hiddenCode: number;
 }
 
@@ -60,8 +60,8 @@ const condition = withValue(
   "(( {#} % 2 ))",
   "[[ {#} -gt 2 ]]",
   "yes | grep -q y",
-  "(echo y; exit 3) | grep -q y",
-  "! false | cat",
+  "echo y | grep -q n",
+  "! true | cat",
 );
 const variable = withValue(
   'v=VALUE; echo "${v%.*}" ${#v} "${v// /_}"',
@@ -79,26 +79,23 @@ const statements = fc.tuple(
   fc.tuple(condition, source).map(([test, body]) => `${test} && ${body}; echo $?`),
 );
 
-/** The positions of the last pipeline. */
-const ofShell = [
+/** After a failure of LAST, nothing more is written, so the output of a failed task is that of bash. */
+export const checkedEndings = [
   "LAST",
   "LAST > {#}.last # it's the end",
   "f() { LAST; }; f {}",
   "while read -r _; do LAST; done <<< once",
   "if [ -e {} ]; then LAST; fi",
-  "exec 2>&1; LAST; exit $?",
-  "LAST > {#}.tmp && mv {#}.tmp {#}.last && echo done || exit 9",
+  "LAST; exit $?",
   "LAST && exit 0",
+  "LAST; true",
+  "LAST || true",
   "for round in 1 2; do [ $round = 2 ] || LAST; done",
-];
-/** These fail with exit code 1. */
-const ofSubshell = [
-  "(cd . && LAST) 2>&1",
-  "(LAST) &> {#}.last && touch {#}.done || echo failed",
+  "(cd . && LAST)",
+  "v=$(LAST) && : $v",
   "echo once | while read -r _; do LAST; done",
 ];
-export const checkedEndings = [...ofShell, ...ofSubshell];
-export const uncheckedEndings = ["LAST || true", "LAST; echo $?", "LAST | (cat; exit {#})"];
+export const uncheckedEndings = ["set +e; LAST; echo $?"];
 
 /** A member of the pipeline LAST fails for the inputs with odd numbers. */
 export function linesEndingWith(ending: string): fc.Arbitrary<GeneratedLine> {
@@ -113,7 +110,7 @@ export function linesEndingWith(ending: string): fc.Arbitrary<GeneratedLine> {
     const failing = `${first} | (cat; exit $(({#} % 2 * ${code}))) | ${last}`;
     return {
       line: [...before, ending.replace("LAST", () => failing)].join(separator),
-      hiddenCode: ofShell.includes(ending) ? code : Number(ofSubshell.includes(ending)),
+      hiddenCode: checkedEndings.includes(ending) ? code : 0,
     };
   });
 }

@@ -87,13 +87,13 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
 
   test("a shell line prints the same, with --tag", async () => {
     const line = `printf '<%s>\\n' ${placeholders.join(" ")} x{/.}y | cat; v={}; printf '%s\\n' "$v" "$(printf %s {/})"`;
-    await expectEqual(["--tag", line], ["--tag", "--input", "-", "--shell", line], lines);
+    await expectEqual(["--tag", line], ["--tag", "--input", "-", "--bash", line], lines);
   });
 
   test("a line without a placeholder gets the same argument, also with line breaks in it", async () => {
     const line = "printf '<%s>\\n'";
     const stdin = (await some(path(["\n"]), 20)).join("\0");
-    await expectEqual(["-0", line], ["-0", "--input", "-", "--shell", line], stdin);
+    await expectEqual(["-0", line], ["-0", "--input", "-", "--bash", line], stdin);
   });
 
   test("files that are sent have the same paths and contents", async () => {
@@ -102,7 +102,7 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
       .toSorted();
     const at = await folderWith(Object.fromEntries(names.map((one, i) => [one, `${i}\n`])));
     const line = `printf '<%s>\\n' ${placeholders.join(" ")}; cat {}`;
-    const ours = ["--tag", "--input", "*/*", "--send", "--shell", line];
+    const ours = ["--tag", "--input", "*/*", "--send", "--bash", line];
     await expectEqual(["--tag", "-0", line], ours, [...new Set(names)].join("\0"), at());
   });
 
@@ -128,7 +128,7 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
       "1.1",
     ];
     const grid = ["--grid", `word=${list}`, "--grid", "rate=0.9..1.1..0.1"];
-    const ours = ["--tag", "--input", "-", ...grid, "--shell", line];
+    const ours = ["--tag", "--input", "-", ...grid, "--bash", line];
     // --header would split values at tabs. No generated value has an @.
     const header = ["--header", ":", "--colsep", "@", "--trim", "n"];
     await expectEqual(["--tag", ...header, line, ...sources], ours, inputs.join("\n"));
@@ -136,13 +136,11 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
 
   test.each([
     ["echo {.} {/.}", "d/.profile\n", "d/ \n", "d/.profile .profile\n"],
-    ["echo {//}", "d/e/\n", "d\n", "d/e\n"],
     ["echo {#}", "a\n\nb\n", "1\n2\n3\n", "1\n2\n"],
     ["printf '<%s>' {}", "a\r\n", "<a\r>", "<a>"],
     ['echo "{}"', "a b\n", "'a b'\n", "a b\n"],
     ["true{#} || echo {}", "a;echo b\n", "a\nb\n", "a;echo b\n"],
-    ["echo {} {%}", "a\n", "a 1\n", "a {%}\n"],
   ])("the manual lists how %s differs for %j", async (line, stdin, ...printed) => {
-    expect(await both([line], ["--input", "-", "--shell", line], stdin)).toEqual(printed);
+    expect(await both([line], ["--input", "-", "--bash", line], stdin)).toEqual(printed);
   });
 });

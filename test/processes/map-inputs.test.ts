@@ -1,4 +1,4 @@
-// skein map with placeholders in --in, with --grid and with --shell, on real workers and in real shells.
+// skein map with placeholders in --in, with --grid and with --bash, on real workers and in real shells.
 
 import { execFileSync } from "node:child_process";
 import { appendFile, writeFile } from "node:fs/promises";
@@ -29,7 +29,7 @@ async function skein(line: string, { code = 0, stdin = "" } = {}) {
 test("each task of a sample sheet gets only its own files, and the cache sees only those", async () => {
   const at = await folderWith({ "a/r": "1", "b/r": "2", "c/r": "3", "d/r": "4" });
   await writeFile(at("sheet"), `r1,r2\n${at("a/r")},${at("b/r")}\n${at("c/r")},${at("c/r")}\n`);
-  const line = `map --rows ${at("sheet")} --in {r1} --in {r2} --cache --shell 'cat {r1} {r2}; find . -type f | wc -l'`;
+  const line = `map --rows ${at("sheet")} --in {r1} --in {r2} --cache --bash 'cat {r1} {r2}; find . -type f | wc -l'`;
   expect((await skein(line)).stdout).toBe("122\n331\n");
   await appendFile(at("sheet"), `${at("d/r")},${at("a/r")}\n`);
   await writeFile(at("b/r"), "5");
@@ -41,7 +41,7 @@ test("each task of a sample sheet gets only its own files, and the cache sees on
 
 test("an index lies beside its file in each task of a grid, and a folder can be searched", async () => {
   const at = await folderWith({ "x.bam": "b", "x.bam.bai": "i", "x/in": "" });
-  const line = `map --input ${at("*.bam")} --grid k=1,2 --in {}.bai --in {.} --tag --shell 'cat {} {}.bai; find {.} -type f'`;
+  const line = `map --input ${at("*.bam")} --grid k=1,2 --in {}.bai --in {.} --tag --bash 'cat {} {}.bai; find {.} -type f'`;
   expect((await skein(line)).stdout).toBe("x.bam 1\tbix/in\nx.bam 2\tbix/in\n");
 });
 

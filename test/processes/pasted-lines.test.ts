@@ -1,5 +1,5 @@
 // Runs generated lines through GNU parallel with bash, and through `skein map --here --bash` on a real cluster. Stdout, files
-// and exit codes must be equal, except that Skein fails a task if a member of its last pipeline has failed.
+// and exit codes must be equal, except that Skein fails a task if a member of a pipeline has failed.
 
 import { existsSync, readFileSync } from "node:fs";
 import * as fc from "fast-check";
@@ -125,9 +125,11 @@ test.each([
     "a {2}\n",
     /0 7 0/,
   ],
-  ["PASSED=mine skein run --bash 'echo $PASSED'", 0, "of the worker\n", /^$/],
-  ["OTHER=mine skein run --bash 'echo ran $OTHER'", 2, "", /--pass-env OTHER/],
-  ["OTHER=mine skein run -- sh -c 'echo ran $OTHER'", 0, "ran\n", /--pass-env OTHER/],
+  ["PASSED=mine env -u PASSED skein run --bash 'echo $PASSED'", 0, "of the worker\n", /^$/],
+  ["OTHER=mine skein run --bash 'echo ran $OTHER'", 2, "", /--env OTHER/],
+  ["OTHER=mine skein run -- sh -c 'echo ran $OTHER'", 2, "", /--env OTHER/],
+  ["skein run --bash 'echo ran $OTHER'", 1, "", /line 1: OTHER: unbound/],
+  ["skein run --prepare 'false | cat' -- echo ran", 1, "", /Exit codes: 1 0/],
   ["skein map --grid a=1 --bash 'echo {}'", 2, "", /must name the columns/],
   ["echo a,b | skein map --rows - --no-header --bash echo", 2, "", /must name the columns/],
   ["skein map --input 1..1 --grid a=x --bash 'echo {}'", 2, "", /must name the columns/],
@@ -138,49 +140,12 @@ test.each([
   expect(await run(script)).toMatchObject({ code, stdout, stderr: expect.stringMatching(stderr) });
 });
 
-describe("an exported variable that the line does not name", () => {
-  const files = {
-    "fit.py": 'import os\nprint(os.environ.get("LIMIT", 0))',
-    "work.sh": 'work() { echo "${LIMIT:-0}"; }',
-    "limit.sh": "export LIMIT=7",
-    ".profile": "echo ${LIMIT:+}",
-  };
-
-  test.for([
-    ["LIMIT", "python3 fit.py"],
-    ["LIMIT", "source work.sh; work"],
-    ["TZ", "date -d @0 +%H"],
-    ["LC_COLLATE", "ls"],
-  ])("$0 stops $1 until it is passed", async ([name, LINE]) => {
-    const env = { LINE, [name ?? ""]: name === "TZ" ? "UTC-9" : "C" };
-    const plain = await run('bash -c "$LINE"', env, files);
-    expect(await run('skein run --here --bash "$LINE"', env, files)).toMatchObject({
-      code: 2,
-      stdout: "",
-      stderr: expect.stringContaining(`--env ${name}="$${name}"`),
-    });
-    const passed = await run(
-      `skein run --here --env ${name}="$${name}" --bash "$LINE"`,
-      env,
-      files,
-    );
-    expect(passed).toMatchObject({ code: 0, stdout: plain.stdout });
-  });
-
-  test.for([
-    "LIMIT=7 python3 fit.py",
-    "source limit.sh; python3 fit.py; : $LIMIT",
-    "source .profile >/dev/null; echo 7",
-  ])("is not needed by %s", async (LINE) => {
-    const result = await run('skein run --here --bash "$LINE"', { LINE, LIMIT: "9" }, files);
-    expect(result).toMatchObject({ code: 0, stdout: "7\n" });
-  });
-});
-
-test("--resume continues a job from a shell that exports other names", async () => {
-  const map = `skein map --here --resume --input 1..2 --bash 'echo {} $PASSED >> ran'`;
-  const { files } = await run(`PASSED=mine ${map} && ${map}`);
-  expect(files["ran"]?.match(/worker/g)).toHaveLength(2);
+test("a schedule runs a strict line, with its input as a value", async () => {
+  const { stdout } = await run(`skein schedule set strict --cron '0 0 1 1 *' --input '"a;  b"' \\
+      --bash 'echo {}; false | cat; echo on'
+    skein schedule run strict > /dev/null; skein schedule get strict | grep -o 'echo {}; false'
+    skein logs -f "$(skein job list --json --limit 1 | grep -Eom1 '[0-9a-f]{16}')" 2>&1`);
+  expect(stdout).toMatch(/^echo \{\}; false\n.*a; {2}b\n.*Exit codes: 1 0/s);
 });
 
 test("the advice after a failure names the unsent files of the line, and no word of its wrapper", async () => {

@@ -192,20 +192,18 @@ test("tags, the job log and --resume use the spelled paths, and pages show the l
 });
 
 test.each([
-  `echo {} "{}" '{}' "a{}b" "\\"{}" $none{} "$none{}" {}>&1`,
-  "pwd; cd ..; echo {}",
-  "echo $n {}; n=1",
-  "echo {}; exit # done",
-])("a shell that reads the dry run of --shell `%s` prints what the tasks print", async (line) => {
+  `echo {} "{}" '{}' "a{}b" "\\"{}" $HOME{} "$HOME{}" {}>&1`,
+  "echo {} # done",
+])("a shell that reads the dry run of --bash `%s` prints what the tasks print", async (line) => {
   const output = async (...flags: string[]) => {
     const io = fakeIo({ env: envOf(), stdin: '2\nit\'s\n{a  b}\n"$(echo x)" *\n' });
-    expect(await runCli(["map", "--here", "--input", "-", ...flags, "--shell", line], io)).toBe(0);
+    expect(await runCli(["map", "--here", "--input", "-", ...flags, "--bash", line], io)).toBe(0);
     return io.text.stdout;
   };
-  expect(String(execFileSync("sh", { input: await output("--dry-run") }))).toBe(await output());
+  expect(String(execFileSync("bash", { input: await output("--dry-run") }))).toBe(await output());
 });
 
-test.each(["-- sh job.sh {} ran", "--shell 'sh job.sh {} ran'", "--bash 'sh job.sh {} ran'"])(
+test.each(["-- sh job.sh {} ran", "--bash 'sh job.sh {} ran'"])(
   "a chain of resumes of %s counts the results of other versions of the script",
   async (command) => {
     const resume = async (version: number, inputs: number) => {

@@ -14,7 +14,7 @@ test("what-if replays what real workers did, and asking changes nothing", async 
   await expect(client.whatIf()).rejects.toMatchObject({ code: "not_found" });
   await promisify(execFile)(process.execPath, [
     cli,
-    ...["map", "--data", cluster.dir, "--input", "1..6", "--", "sh", "-c", "sleep 0.2 # {}"],
+    ...["map", "--data", cluster.dir, "--input", "1..6", "--", "sh", "-c", "sleep 0.2"],
   ]);
 
   const view = await client.whatIf({ queues: { default: { runningMax: 1 } } });

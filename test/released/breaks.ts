@@ -15,6 +15,7 @@ const ofSkein = (start: string) => ["sdk/skein.d.ts", new RegExp(`^ +${start}.*`
 
 export const breaks: readonly Break[] = [
   { name: "--silence", offers: / --silence / },
+  { name: "--shell", offers: /^skein map --shell\b/ },
   { name: "skein job retry --failed", offers: /^skein job retry --failed$/ },
   { name: "skein map --stop", offers: /^skein map --stop$/ },
   { name: "skein worker drain --undo", offers: /^skein worker drain --undo$/ },

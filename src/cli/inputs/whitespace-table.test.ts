@@ -19,7 +19,7 @@ test("--separator whitespace splits at runs of blanks outside double quotes", as
 
 test.each([
   ["0.1 32\n0.2 64\n", "--no-header -- fit {1} {2}"],
-  ["0.1 32\n0.2 64\n", "--no-header --shell 'fit {1} {2/.}|wc'"],
+  ["0.1 32\n0.2 64\n", "--no-header --bash 'fit {1} {2/.}|wc'"],
   ["0.1 32\n0.2 64\n", `--no-header --bash 'fit {1} "{2}"'`],
   ["0.1 a\n0.2 b\n", "--no-header --in {2} -- fit {1}"],
   ["rate batch\n# old\n0.1 32\n", "-- fit {rate}"],

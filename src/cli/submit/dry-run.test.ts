@@ -47,8 +47,13 @@ test("a command without placeholders gets the input and the values of the grid",
 
 test.each([
   ["map --input 1..2 -- 'seq {} > log'", "--bash 'seq {} > log'"],
-  ["schedule set a --every 1h -- 'job >> log 2>&1'", "-- sh -c 'job >> log 2>&1'"],
-  ["map --input 1..2 --shell echo {}", "Quote the entire line"],
+  ["schedule set a --every 1h -- 'job >> log 2>&1'", "--bash 'job >> log 2>&1'"],
+  ["map --input 1..2 --bash echo {}", "Quote the entire line"],
+  ["map --input 1..2 --shell 'echo {}'", "Use skein map --bash 'LINE'"],
+  ["schedule set a --every 1h --bash echo a", "Quote the entire line"],
+  ["schedule set a --every 1h --bash true --task b", "--bash applies to a command"],
+  ["schedule set a --every 1h --input 1 -- sh -c 'echo {}'", "inside the script"],
+  ["serve --bash 'npm start'", "requires --name"],
   ["map --grid a=LICENSE,none --in {a} -- wc", 'input 2: there is no file or directory "none"'],
   ["map --grid a=LICENSE --in {a} --cwd . -- wc", "--cwd cannot be combined with --in"],
   ["map --grid a=x,LICEN* --bash 'wc {a}'", "--input 'LICEN*'"],
@@ -89,16 +94,8 @@ test("only --here keeps paths relative", async () => {
     expect(await lines(flags)).toBe(`wc ${process.cwd()}/LICENSE\n`.repeat(2));
 });
 
-test("under --bash, {//} ignores the final slash of a directory", async () => {
+test("{//} ignores the final slash of a directory", async () => {
   const line = (flag: string) => run(`map --dry-run --grid a=d/e/,d/,/ ${flag} 'ls {a//}'`);
   expect((await line("--bash")).stdout).toBe("ls d\nls .\nls /\n");
-  expect((await line("--shell")).stdout).toBe("ls d/e\nls d\nls /\n");
-});
-
-test("a program that has the name of an exported function gets a notice", async () => {
-  const env = { "BASH_FUNC_fit%%": "() { :; }" };
-  const said = async (command: string) =>
-    (await run(`map --dry-run --input 1..2 -- ${command}`, { env })).stderr;
-  expect(await said("fit {}")).toContain("fit is an exported function");
-  expect(await said("./fit fit")).toBe("");
+  expect((await run("map --dry-run --grid a=d/e/ -- ls {a//}")).stdout).toBe("ls d\n");
 });

@@ -17,7 +17,7 @@ interface Source {
 
 /** Workers and shells set these, or they describe a login and not the work. */
 const unneeded =
-  /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|TMPDIR|HOSTNAME|(?:OLD)?PWD|SHLVL|_|PS\d|(?:COLOR)?TERM|DISPLAY|COLUMNS|LINES|(?:SKEIN|XDG|LS)_\w+)$/;
+  /^(?:PATH|HOME|USER|LOGNAME|SHELL|LANG|TMPDIR|HOSTNAME|(?:OLD)?PWD|SHLVL|_|PS\d|(?:COLOR)?TERM|DISPLAY|COLUMNS|LINES|OMP_NUM_THREADS|\w+_VISIBLE_DEVICES|(?:SKEIN|XDG|LS)_\w+)$/;
 /** Without these, tasks would share a shard or a scratch directory. The exceptions configure Slurm's own commands. */
 const ofOtherTools = /^(?:SLURM_(?!CONF|CLUSTERS|JWT|TIME_FORMAT)|PARALLEL_(?:SEQ|JOBSLOT)$)/;
 /** A default lets a script run outside Slurm. That of an array's variable would still choose the wrong share of the work. */

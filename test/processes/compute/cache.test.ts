@@ -14,10 +14,10 @@ const printed = async (line: string) => (await typed(line)).stdout;
 test("one changed input of many runs alone, and then the join", async () => {
   const count = 100;
   const ran = `${terminal.home}/ran`;
-  const convert = `sh -c 'echo {/} | tee -a ${ran}; tr a-z A-Z < {} > {out}/{/}'`;
+  const convert = `--bash 'echo {/} | tee -a ${ran}; tr a-z A-Z < {} > {out}/{/}'`;
   const join = `sh -c 'echo join >> ${ran}; cat small/* > $SKEIN_OUT/all; echo joined'`;
   const joining = `skein run -n --in small --out . --cache -- ${join}`;
-  const both = `: > ${ran} && skein map --input 'segs/*' --out small --cache -- ${convert} && ${joining}`;
+  const both = `: > ${ran} && skein map --input 'segs/*' --out small --cache ${convert} && ${joining}`;
   await typed(`mkdir segs; for n in $(seq 100 ${99 + count}); do echo part $n > segs/$n; done`);
   const first = await typed(both);
   expect(first.stderr).toContain(`0 reused, ${count} computed`);
@@ -44,7 +44,7 @@ test("one changed input of many runs alone, and then the join", async () => {
 test("the cache sees stdin, {#}, and the content of an input without --out", async () => {
   const run = "skein run --cache-age 1h -- cat";
   expect(await printed(`echo a | ${run}; echo b | ${run}`)).toBe("a\nb\n");
-  const map = "skein map --cache --input '*.txt' -- sh -c 'echo {#} $(cat {})'";
+  const map = "skein map --cache --input '*.txt' --bash 'echo {#} $(cat {})'";
   expect(await printed(`echo x > b.txt; ${map}; echo y > b.txt; ${map}`)).toBe("1 x\n1 y\n");
   expect(await printed(`echo z > a.txt; ${map}`)).toBe("1 z\n2 y\n");
 });

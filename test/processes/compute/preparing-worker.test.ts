@@ -142,9 +142,7 @@ test("when the registry goes down in a job, a prepared worker goes on and a new 
     "1..9",
     "--prepare",
     `cat ${at("registry")}`,
-    "--",
-    "sh",
-    "-c",
+    "--bash",
     script,
   );
   await expect.poll(() => existsSync(at("began-3"))).toBe(true);

@@ -82,7 +82,7 @@ function textsIn(folder: string): Record<string, string> {
 const resumeIn = (stderr: string) => /skein (data get .*? -f)/.exec(stderr)?.[1] ?? stderr;
 const newestJob = async (): Promise<string> =>
   JSON.parse((await skein("job list --json")).stdout).items[0]?.id;
-const smallAndLarge = "--input 9..3000000..2999991 -- sh -c 'head -c {} /dev/zero > {out}/{#}'";
+const smallAndLarge = "--input 9..3000000..2999991 --bash 'head -c {} /dev/zero > {out}/{#}'";
 
 test("files with odd names reach their tasks by relative paths, and come home", async () => {
   const names = ["-n.x", "a b'\"$.x", "d/Zoë.x", "new\nline.x", "{out}{#}\\.x"];
@@ -143,7 +143,7 @@ test("of two different files with one name, the later one goes aside, in each do
   const at = await folderWith();
   const script = `until [ {} = 2 -o -e ${at("got/log")} ]; do sleep 0.02; done
     cd {out}; printf {} > log; printf {} > own{}; printf x > same; ln -s log last`;
-  const { stderr } = await skein(`map --input 1..2 --out ${at("got")} -- sh -c '${script}'`, 1);
+  const { stderr } = await skein(`map --input 1..2 --out ${at("got")} --bash '${script}'`, 1);
   const all = {
     log: "2",
     last: "2",
@@ -164,7 +164,7 @@ test("a failed task leaves nothing, and its retry fills its own folder", async (
   const at = await folderWith({ 1: "" });
   const out = at("got/{#}");
   await skein(
-    `map --input 1..2 --out ${out} -- sh -c 'printf {} > {out}/n; test -e ${at()}/{}'`,
+    `map --input 1..2 --out ${out} --bash 'printf {} > {out}/n; test -e ${at()}/{}'`,
     1,
   );
   const job = await newestJob();
@@ -179,7 +179,7 @@ test("a failed task leaves nothing, and its retry fills its own folder", async (
 test("--detach prints the command that waits, and that fetches only what differs", async () => {
   const at = await folderWith();
   const script = `until [ -e ${at("go")} ]; do sleep 0.02; done; printf {} > {out}/{}`;
-  const map = await skein(`map -d --input 1..2 --out '${at("my files")}' -- sh -c '${script}'`);
+  const map = await skein(`map -d --input 1..2 --out '${at("my files")}' --bash '${script}'`);
   const get = resumeIn(map.stderr);
   expect((await skein(get.replace(/ -f$/, ""))).stderr).toContain("has not finished");
   const following = skein(`${get} --json`);
@@ -228,7 +228,7 @@ test.skipIf(!mayMount)(
     const filler = join(disk.path, "filler");
     fs.writeFileSync(filler, Buffer.alloc(3e6));
     const script = `while [ {} = 9 -a -e ${filler} ]; do sleep 0.02; done; head -c {} /dev/zero > {out}/{#}`;
-    const line = `map --out ${disk.path} --input 3000000..3000000 --input 9..9 -- sh -c '${script}'`;
+    const line = `map --out ${disk.path} --input 3000000..3000000 --input 9..9 --bash '${script}'`;
     const { stderr } = await skein(line, exitCodes.limit);
     expect(stderr).toContain(`${disk.path}/1: no space left`);
     expect(fs.readdirSync(disk.path)).toEqual(["filler"]);
@@ -242,7 +242,7 @@ test("no link leads a file out of the folder, and the other tasks are saved", as
   const at = await folderWith({ "got/old": "", "else/old": "" });
   fs.symlinkSync(at("else"), at("got/1"));
   const script = "cd {out}; mkdir {}; printf {} > {}/f; ln -s ../else away";
-  const { stderr } = await skein(`map --input 1..2 --out ${at("got")} -- sh -c '${script}'`, 1);
+  const { stderr } = await skein(`map --input 1..2 --out ${at("got")} --bash '${script}'`, 1);
   expect(stderr).toContain("which is a link");
   expect(fs.readdirSync(at("else"))).toEqual(["old"]);
   expect(fs.readdirSync(at("got"))).toEqual(["1", "2", "old"]);

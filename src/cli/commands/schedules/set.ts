@@ -28,6 +28,7 @@ import { checkAmountNames } from "../../submit/amount-names.ts";
 import type { CommandFlags } from "../../submit/command-options.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../../submit/job-options.ts";
 import { checkNotShellLine } from "../../submit/one-argument.ts";
+import { commandOf } from "../../submit/one-command.ts";
 import { usageError } from "../../text/errors.ts";
 import { nextSentence } from "./schedule-text.ts";
 
@@ -43,6 +44,7 @@ interface SetOptions
   readonly start?: string;
   readonly end?: string;
   readonly runs?: number;
+  readonly bash?: string;
   readonly task?: string;
   readonly input?: string;
   readonly gang?: number;
@@ -66,7 +68,7 @@ export function defineSet(set: Command, cli: Cli): void {
     "skein schedule set digest --every 1d --task sendDigest",
   ]);
   set
-    .usage("<schedule> [options] (FILE[#export] | -- COMMAND...)")
+    .usage("<schedule> [options] (FILE[#export] | -- COMMAND... | --bash LINE)")
     .argument("<schedule>", "the schedule's name")
     .argument("[work...]", "a module that defines a task, or a command after --")
     .option("--cron <text>", "cron expression: minute, hour, day, month and weekday")
@@ -85,6 +87,7 @@ export function defineSet(set: Command, cli: Cli): void {
       "if the previous run is unfinished: follow (default) or replace it, skip this one, or allow both",
       oneOf("follow", "replace", "skip", "allow"),
     )
+    .option("--bash <line>", "run this line with bash, instead of a command after --")
     .option("--task <name>", "an app's task; each run uses the current code")
     .option("--input <json>", "input for each run")
     .option("--gang <n>", "run n copies concurrently, as a gang", wholeNumber(2, limits.gangMax));
@@ -99,7 +102,7 @@ export function defineSet(set: Command, cli: Cli): void {
       const wanted = { ...toSubmitOptions(ofJob), gangSize, signal: cli.io.signal };
       const task = await taskOf(words, options, cli);
       const module = typeof task === "string" ? undefined : task;
-      const doubt = checkNotShellLine(module?.command?.argv ?? [], (line) => `-- sh -c ${line}`);
+      const doubt = checkNotShellLine(module?.command?.argv ?? [], (line) => `--bash ${line}`);
       if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
       const reading = {
         isCommand: module?.kind === "command",
@@ -158,14 +161,15 @@ async function taskOf(
     checkNoCommandFlags(options, "--task");
     return options.task;
   }
+  const command = (argv: readonly string[]) => commandTask(commandOf(argv, options, cli), options);
+  if (options.bash !== undefined) return command(words);
   const behind = cli.flags.behindDashes?.length ?? 0;
-  if (first !== undefined && behind === words.length) return commandTask([first, ...rest], options);
+  if (first !== undefined && behind === words.length) return command(words);
   // A name that begins with a dash has used the first `--`.
-  const [program, ...args] = rest;
-  if (first === "--" && program !== undefined) return commandTask([program, ...args], options);
+  if (first === "--" && rest.length > 0) return command(rest);
   if (first === undefined || rest.length > 0) {
     const hint = "Put a cron expression in quotes: --cron '30 2 * * *' -- /srv/nightly.sh";
-    throw usageError("Specify one task module, or a command after --.", hint);
+    throw usageError("Specify one task module, a command after --, or --bash LINE.", hint);
   }
   if (!/\.[cm]?[jt]sx?(#|$)/.test(first)) {
     throw usageError(`${first} is not a task module.`, `To run it as a command: -- ${first}`);
@@ -175,7 +179,7 @@ async function taskOf(
 }
 
 function checkNoCommandFlags(options: SetOptions, what: string): void {
-  const flag = (["in", "dir", "cwd", "env", "name"] as const).find((one) => one in options);
+  const flag = (["bash", "in", "dir", "cwd", "env", "name"] as const).find((one) => one in options);
   if (flag === undefined) return;
   const hint = "Pass what the task needs with --input.";
   throw usageError(`--${flag} applies to a command, not to ${what}.`, hint);

@@ -7,6 +7,7 @@ import { checkServiceName } from "../../../protocol/services/names.ts";
 import { nameOfModule, sendCode } from "../../../sdk/services/code.ts";
 import type { CommandFolder } from "../../../sdk/services/code.ts";
 import { Transfer } from "../../data/transfer.ts";
+import { bashCommand } from "../../inputs/bash-line.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, excludeOption } from "../../invocation/options.ts";
 import { changeOptions, followChange, type ChangeOptions } from "../../services/follow-change.ts";
@@ -22,6 +23,7 @@ import {
 
 interface ServeOptions extends ChangeOptions, ServiceFlags, CommandFolder, EnvironmentFlags {
   readonly name?: string;
+  readonly bash?: string;
 }
 
 type Served = { readonly name: string } & (
@@ -41,7 +43,7 @@ export function defineServe(serve: Command, cli: Cli): void {
     "skein serve ./web.ts --route /",
     "skein serve ./square.ts --replicas 0..8",
     "skein serve --name shop --route / --dir . -- npm start",
-    "skein serve --name ml --dir . -- sh -c 'uvicorn app:api --port $PORT'",
+    "skein serve --name ml --dir . --bash 'uvicorn app:api --port $PORT'",
     "skein serve ./web.ts --env DATABASE_URL --health /healthz --replicas 2..10",
   ]);
   serve
@@ -52,6 +54,7 @@ export function defineServe(serve: Command, cli: Cli): void {
       "--dir <dir>",
       "run the command in a copy of this directory, without .git and Skein's data",
     )
+    .option("--bash <line>", "run this line with bash, instead of a command after --")
     .option("--npm", "install --dir's dependencies on workers instead of sending node_modules")
     .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax))
     .addOption(new Option("--cache").hideHelp().argParser(refuseCache));
@@ -91,7 +94,14 @@ function servedOf(
   options: ServeOptions,
   argv: readonly string[],
 ): Served {
-  const { name, dir, exclude } = options;
+  const { name, bash, dir, exclude } = options;
+  if (bash !== undefined) {
+    if (name !== undefined && words.length === 0) return { kind: "command", name, argv: bashCommand(bash) };
+    throw usageError(
+      "--bash requires --name, and cannot be combined with a module or a command.",
+      "Quote the entire line: skein serve --name web --bash 'cd api; npm start'",
+    );
+  }
   const [file, ...more] = words.slice(0, words.length - argv.length);
   const asCommand = (line: string) => `skein serve --name ${name ?? "web"} --dir . -- ${line}`;
   if (file === undefined) {

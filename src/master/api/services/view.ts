@@ -5,7 +5,7 @@ import { isHealthy, jobOf, replicasOf } from "../../../core/services/replicas.ts
 import { servesOf, takesCalls, zoneOf, type Replica } from "../../../core/services/replicas.ts";
 import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
-import { commandLine } from "../../../protocol/command-line.ts";
+import { fullCommand } from "../../../protocol/shown-command.ts";
 import type { AnyItem } from "../../../protocol/past/moment-views.ts";
 import { replicaId } from "../../../protocol/services/calls.ts";
 import { routeText } from "../../../protocol/services/names.ts";
@@ -90,7 +90,7 @@ function versionView(state: State, service: Service, version: Version): ServiceV
     wasCurrent: version.wasCurrent,
     by: version.by,
     created: new Date(job.createdWall).toISOString(),
-    command: code.kind === "command" ? commandLine(code.argv) : null,
+    command: code.kind === "command" ? fullCommand(code.argv) : null,
     bundle: code.kind === "function" ? code.bundle : null,
     env: Object.keys(env).toSorted(),
     needs: { ...needs, required: Object.fromEntries(required) },

@@ -1,10 +1,10 @@
 // Builds the command line of a task from its job's command and its own input.
 
-import { commandLine } from "../../../protocol/command-line.ts";
 import { commandArguments } from "../../../protocol/data/command-input.ts";
 import { shownInput } from "../../../protocol/data/decode.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { Code } from "../../../protocol/model.ts";
+import { fullCommand } from "../../../protocol/shown-command.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { specOfRow } from "../jobs/view.ts";
@@ -21,7 +21,7 @@ export function taskCommandOf(code: Code, line: Uint8Array): CommandField {
   const argv = isKnown
     ? commandArguments(code, shownInput(Buffer.from(line).toString().trimEnd()))
     : code.argv;
-  return { command: commandLine(argv) };
+  return { command: fullCommand(argv, { isFilled: isKnown }) };
 }
 
 export async function taskCommand(
