@@ -16,7 +16,8 @@ test("a list shows a stored line of --shell, while its JSON keeps the wrapper", 
 });
 
 test("a stored line of 0.11.0 is shown without its checks and insertions", () => {
-  const inserted = '; { _skein=("$?" "${PIPESTATUS[@]}"); ((!_skein)) || (exit "$_skein") && :; } 2>/dev/null';
+  const inserted =
+    '; { _skein=("$?" "${PIPESTATUS[@]}"); ((!_skein)) || (exit "$_skein") && :; } 2>/dev/null';
   const script = `_1=$1; set --; true; : skein-line\ncat "$_1" | wc${inserted}`;
   expect(shownCommand(["bash", "-c", script, "bash", "{}"])).toBe("cat {} | wc");
 });

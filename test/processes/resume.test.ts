@@ -191,17 +191,17 @@ test("tags, the job log and --resume use the spelled paths, and pages show the l
     expect((await skein(`${page} ${job?.id}/1`)).stdout).toContain("cat 'b c.x' | sort\n");
 });
 
-test.each([
-  `echo {} "{}" '{}' "a{}b" "\\"{}" $HOME{} "$HOME{}" {}>&1`,
-  "echo {} # done",
-])("a shell that reads the dry run of --bash `%s` prints what the tasks print", async (line) => {
-  const output = async (...flags: string[]) => {
-    const io = fakeIo({ env: envOf(), stdin: '2\nit\'s\n{a  b}\n"$(echo x)" *\n' });
-    expect(await runCli(["map", "--here", "--input", "-", ...flags, "--bash", line], io)).toBe(0);
-    return io.text.stdout;
-  };
-  expect(String(execFileSync("bash", { input: await output("--dry-run") }))).toBe(await output());
-});
+test.each([`echo {} "{}" '{}' "a{}b" "\\"{}" $HOME{} "$HOME{}" {}>&1`, "echo {} # done"])(
+  "a shell that reads the dry run of --bash `%s` prints what the tasks print",
+  async (line) => {
+    const output = async (...flags: string[]) => {
+      const io = fakeIo({ env: envOf(), stdin: '2\nit\'s\n{a  b}\n"$(echo x)" *\n' });
+      expect(await runCli(["map", "--here", "--input", "-", ...flags, "--bash", line], io)).toBe(0);
+      return io.text.stdout;
+    };
+    expect(String(execFileSync("bash", { input: await output("--dry-run") }))).toBe(await output());
+  },
+);
 
 test.each(["-- sh job.sh {} ran", "--bash 'sh job.sh {} ran'"])(
   "a chain of resumes of %s counts the results of other versions of the script",

@@ -73,7 +73,11 @@ describe(`with ${previousRelease}`, () => {
     const map = (last: number) =>
       `skein map --cwd . --resume --input 1..${last} --bash 'echo {} | tee -a ran'`;
     await runScript(map(2), { cli: old.cli, cluster: today, cwd });
-    const resumed = await runScript(`${map(3)} > /dev/null; sort ran`, { cli, cluster: today, cwd });
+    const resumed = await runScript(`${map(3)} > /dev/null; sort ran`, {
+      cli,
+      cluster: today,
+      cwd,
+    });
     expect(resumed.stdout, resumed.stderr).toBe("1\n2\n3\n");
   });
 

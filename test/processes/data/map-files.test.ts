@@ -163,10 +163,7 @@ test("of two different files with one name, the later one goes aside, in each do
 test("a failed task leaves nothing, and its retry fills its own folder", async () => {
   const at = await folderWith({ 1: "" });
   const out = at("got/{#}");
-  await skein(
-    `map --input 1..2 --out ${out} --bash 'printf {} > {out}/n; test -e ${at()}/{}'`,
-    1,
-  );
+  await skein(`map --input 1..2 --out ${out} --bash 'printf {} > {out}/n; test -e ${at()}/{}'`, 1);
   const job = await newestJob();
   expect((await skein(`data get ${job} ${out}`, 1)).stderr).toContain("did not succeed");
   expect(fs.readdirSync(at("got"))).toEqual(["1"]);

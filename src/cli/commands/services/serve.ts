@@ -96,7 +96,8 @@ function servedOf(
 ): Served {
   const { name, bash, dir, exclude } = options;
   if (bash !== undefined) {
-    if (name !== undefined && words.length === 0) return { kind: "command", name, argv: bashCommand(bash) };
+    if (name !== undefined && words.length === 0)
+      return { kind: "command", name, argv: bashCommand(bash) };
     throw usageError(
       "--bash requires --name, and cannot be combined with a module or a command.",
       "Quote the entire line: skein serve --name web --bash 'cd api; npm start'",
