@@ -64,13 +64,24 @@ const findUnset = `
       _skein_seen+=" \${_skein_rest%%\\$*}";
       _skein_rest=\${_skein_rest#*\\$};
       _skein_quotes=\${_skein_seen//[^\\']};
-      _skein_name=\${_skein_rest#\\{};
+      _skein_name=\${_skein_rest#[{]};
       _skein_name=\${_skein_name%%[^[:alnum:]_]*};
       [[ $_skein_name == [[:alpha:]]* && $_skein_seen != *\\\\ && ! -v $_skein_name ]] || continue;
       [[ $_skein_rest != \\{* || $_skein_rest == \\{$_skein_name[\\}/%#]* ]] || continue;
       ((\${#_skein_quotes} % 2)) || { _skein_code=1 _skein_why="\\$$_skein_name is not set."; return 1; };
     done;
   };`;
+
+/**
+ * In a trap, a plain `exit` uses the status from before the trap, but a DEBUG or RETURN trap overwrites that. So that
+ * `trap 'rm x; exit' EXIT` does not hide a failure, the line's own EXIT and ERR traps begin by removing those two.
+ */
+const ownTraps = `
+  _skein_adopt() {
+    eval "set -- $(trap -p "$1")";
+    [[ $# != 4 || $3 == *_skein_* ]] || trap '_skein_leave "$?" "$_" && :; '"$3" "$4";
+  };
+  _skein_leave() { trap - DEBUG RETURN; return "$1"; };`;
 
 /**
  * Takes the event, PIPESTATUS, and $_, which bash restores from the last argument. Bash copies a function's body for each
@@ -89,7 +100,8 @@ const check = `
       trap "$_skein_on_signal" URG; trap "$_skein_on_error" ERR; trap "$_skein_on_exit" EXIT;
     fi;
     if [[ $_skein_ready == paused ]]; then [[ $- != *e* ]] || return 0; set -e; fi;
-    _skein_ready=$BASHPID;
+    if [[ $_skein_ready == trapped ]]; then _skein_adopt EXIT; _skein_adopt ERR; fi;
+    if [[ $BASH_COMMAND == trap\\ * ]]; then _skein_ready=trapped; else _skein_ready=$BASHPID; fi;
     [[ $BASH_COMMAND != trap\\ *\\ RETURN ]] || set +T;
     [[ $1 != return ]] || _skein_returned=$BASH_COMMAND;
     [[ $- == *e* ]] || return 0;
@@ -122,8 +134,8 @@ const setup = `
   trap ${checkOn("return")} RETURN;
   trap ${checkOn("command")} DEBUG`;
 
-/** One line of bash. */
-export const strictPrelude = [versionCheck, failing, onError, findUnset, check, setup]
+/** One line of bash. It must not contain `{}`, which a worker replaces with the input. */
+export const strictPrelude = [versionCheck, failing, onError, findUnset, ownTraps, check, setup]
   .join("")
   .replace(/\n */g, " ")
   .trim();

@@ -96,6 +96,7 @@ describe.skipIf(process.platform === "win32")("in bash", () => {
     "x=$(P) && :",
     "echo a | while read -r a; do P; done | cat",
     "trap 'exit 0' EXIT; P",
+    "trap ':; exit' ERR; (exit {})",
   ])("%j fails with the exit code of a member of the pipeline P", (line) => {
     expect(run(line.replace("P", "(exit {}) | cat")).status).toBe(3);
   });
@@ -110,6 +111,7 @@ describe.skipIf(process.platform === "win32")("in bash", () => {
     "trap : ERR USR1; : $(false); echo on",
     "{ seq 1000000; false; } | head -1 > /dev/null; echo on",
     "echo $U on",
+    "trap ':; exit' EXIT INT; echo $U on",
     ': "$(echo $U)"; echo on',
     'if true | grep -q "$U"; then :; else echo on; fi',
     "x=$(echo ${U}) || echo on",
@@ -184,6 +186,10 @@ test.each([
   "SLURM_ARRAY_TASK_ID={}; echo $SLURM_ARRAY_TASK_ID",
 ])("%j is accepted", (line) => {
   expect(lineOf(command(line))).toBe(line);
+});
+
+test("the wrapper has nothing that a worker would replace with the input", () => {
+  expect(command("echo {}")[2]).not.toContain("{}");
 });
 
 test("the line can be recovered from its wrapper", () => {

@@ -38,7 +38,7 @@ const lookups = /\b(?:env|environ|getenv)(?:\.get|\.fetch)?(?:\.|[[({]\s*\\?["']
 const expansions = /(?:(?<!\\)\$(?:\{#?)?|\(\([^()\n]{0,80}?\b(?=[A-Z]))(\w+):?[-=+]?/g;
 const assignments =
   /(?<![\w{$-])(\w+)=(?![^\s;]*\b\1\b)|\bfor\s+(\w+)|\bread\s+(?:-\w+\s+)*([\w ]+)/g;
-const fileNames = /(?<=["'])[\w./ -]+(?=["'])|[\w./+@-]+/g;
+const fileNames = /(?<=["'])[\w./][\w./ -]*(?=["'])|[\w./+@-]+/g;
 const runner = /(?:^|[\s;&|(])(?:(source|\.)|(?:ba|da|k|z)?sh|-f)\s+["']?$/;
 const otherLanguages = /\.(?:py|r|jl|pl|rb|php|lua|[cm]?[jt]s|awk)$/i;
 /** A larger file is a bundle, whose libraries mention many variables that the work does not need. */
@@ -51,7 +51,10 @@ export function checkVariables(
   exported: NodeJS.ProcessEnv,
 ): void {
   const isShell = typeof typed === "string" || shellScripts(typed).length > 0;
-  const text = typeof typed === "string" ? typed : typed.map((word) => `'${word}'`).join(" ");
+  const text =
+    typeof typed === "string"
+      ? typed
+      : typed.map((word) => (/\s/.test(word) ? `'${word}'` : word)).join(" ");
   const folders = [flags.cwd ?? flags.dir ?? ".", ...(flags.in ?? []).map((path) => dirname(path))];
   const given = Object.keys(flags.env ?? {});
   const reads = readsOf({ name: "The command", text, isShell }, given, folders, new Set());
@@ -118,7 +121,7 @@ function scriptsIn(text: string, folders: readonly string[], seen: Set<string>) 
     const [isRun, sources] =
       runner.exec(isComputed ? before.replace(/["']?\$.*$/, "") : before) ?? [];
     if (!isRun && !/[./]/.test(name)) return [];
-    const file = /-m'? '?$/.test(before) ? `${name.replaceAll(".", "/")}.py` : name;
+    const file = /-m $/.test(before) ? `${name.replaceAll(".", "/")}.py` : name;
     const path = folders
       .map((folder) => resolve(folder, isComputed ? file.replace(/^\w*\//, "") : file))
       .find(isSmallFile);
