@@ -74,7 +74,8 @@ const findUnset = `
 
 /**
  * In a trap, a plain `exit` uses the status from before the trap, but a DEBUG or RETURN trap overwrites that. So that
- * `trap 'rm x; exit' EXIT` does not hide a failure, the line's own EXIT and ERR traps begin by removing those two.
+ * `trap 'rm x; exit' EXIT` does not hide a failure, the line's own EXIT and ERR traps begin by removing those two. They are
+ * adopted before the next simple command, which is too late for `trap ':; exit' ERR; (exit 3)`.
  */
 const ownTraps = `
   _skein_adopt() {
