@@ -97,6 +97,8 @@ function callsOf(
     graph: () => client.graph("4f2a"),
     queue: () => client.queue("film"),
     jobCounts: () => client.jobCounts(),
+    earlierTasks: () =>
+      client.earlierTasks({ spec: { task: "echo", code: { kind: "command", argv: ["echo"] } } }),
     jobUse: () => client.jobUse("4f2a"),
     jobErrors: () => client.jobErrors(),
     queueActivity: () => client.queueActivity(),

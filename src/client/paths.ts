@@ -97,6 +97,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   putPayload: ["PUT", "/v1/payloads/:hash"],
   payload: ["GET", "/v1/payloads/:hash"],
   postPayload: ["POST", "/v1/payloads"],
+  earlierTasks: ["POST", "/v1/jobs:earlier"],
   findCached: ["POST", "/v1/cache:find"],
   putSmallPayloads: ["POST", "/v1/payloads:small"],
   smallPayloads: ["GET", "/v1/payloads:small"],

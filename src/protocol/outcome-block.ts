@@ -21,7 +21,13 @@ export type { AttemptFacts };
 
 export const storedBit = 0x80;
 /** What the facts of one attempt count for in the size of a report or a batch. */
-export const factsBytes = 256;
+export function factsBytes(facts: Pick<AttemptFacts, "named">): number {
+  return 256 + (facts.named ? JSON.stringify(facts.named).length : 0);
+}
+
+export function allFactsBytes(facts: readonly AttemptFacts[] = []): number {
+  return facts.reduce((sum, one) => sum + factsBytes(one), 0);
+}
 
 export interface OutcomeItem {
   readonly task: number;

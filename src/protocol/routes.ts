@@ -48,6 +48,7 @@ import { streamRoutes } from "./routes/stream-routes.ts";
 import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
 import { cacheRoutes } from "./compute/cache-routes.ts";
+import { resumeRoutes } from "./compute/resume-routes.ts";
 import { jobLogsSchema } from "./data/log-views.ts";
 import { bulkSchema } from "./routes/bulk-view.ts";
 
@@ -203,7 +204,7 @@ export const routes = {
         .optional()
         .meta({ description: "Also reports what deleting the job would remove." }),
       scripts: z.enum(["true", "false"]).optional().meta({
-        description: "Also counts a map's successes by the versions of its local scripts.",
+        description: "Has no effect. The CLI of 0.11.0 sends it when it resumes a map.",
       }),
       ...waiterQuery.shape,
     }),
@@ -633,6 +634,7 @@ export const routes = {
   ...enqueueRoutes,
   ...dataRoutes,
   ...cacheRoutes,
+  ...resumeRoutes,
   ...serviceRoutes,
   ...appRoutes,
   ...scheduleRoutes,

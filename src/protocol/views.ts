@@ -107,12 +107,6 @@ export const jobSchema = z.object({
   undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
   /** With `?deletion=true`: what deleting the job by its id would remove. */
   deletion: deletionPreviewSchema.optional(),
-  /** With `?scripts=true`: the successes of `skein map`, by the versions of its local scripts. */
-  scripts: z
-    .array(
-      z.object({ versions: z.string(), mayBeNewer: z.literal(true).optional(), results: z.int() }),
-    )
-    .optional(),
   /** For a failed or cancelled job: why a plain retry would be refused. Absent in lists. */
   retryWarning: z.string().optional(),
   /** Set if `retryWarning` rules out a retry for now, even with `force`. */

@@ -8,7 +8,6 @@ import type { GivenSpec } from "../protocol/policy/policy-spec.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
-import { warnOfUntrackedPaths } from "./submit/untracked-paths.ts";
 
 /** The options of each run. Aborting `signal` cancels only the request. */
 export type ScheduleOptions = Omit<SubmitOptions, "key" | "after" | "overlap"> & {
@@ -43,7 +42,6 @@ export async function setSchedule(
       },
     );
   }
-  if ("code" in spec) warnOfUntrackedPaths(spec, part);
   const { signal } = options;
   const { task, ...given } = spec;
   const lines = Buffer.from(part.body)

@@ -1,7 +1,7 @@
 // Refuses a resume that would mix results from before and after a change (K17).
 
 import { shellWord } from "../../protocol/command-line.ts";
-import { count, listed } from "../../protocol/text.ts";
+import { listed } from "../../protocol/text.ts";
 import { usageError } from "../text/errors.ts";
 
 export interface Changes {
@@ -16,8 +16,7 @@ const shownMax = 10;
 export function refuseChanges({ files = [], variables = [] }: Changes): void {
   const names = [...files.map((name) => shellWord(name)), ...variables.map((name) => `$${name}`)];
   if (names.length === 0) return;
-  const more = names.length > shownMax ? [`${count(names.length - shownMax)} more`] : [];
-  const subject = listed([...names.slice(0, shownMax), ...more]);
+  const subject = listed(names, shownMax);
   throw usageError(
     `Cannot resume, because ${subject} ${names.length === 1 ? "has" : "have"} changed since the earlier results.`,
     "To run all inputs again, omit --resume. To keep those results and run only the rest, add --allow-changes.",

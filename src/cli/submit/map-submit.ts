@@ -3,20 +3,20 @@
 import { hash, randomUUID } from "node:crypto";
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { mapKey } from "../../protocol/model/map-key.ts";
-import { resumeLabel, scriptsLabel } from "../../protocol/compute/resume.ts";
+import { changesLabel, resumeLabel } from "../../protocol/compute/resume.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { wholeNumber } from "../invocation/options.ts";
 import { jobsHint } from "../invocation/parallel-flags.ts";
 import { usageError } from "../text/errors.ts";
 import type { JobOptions } from "./job-options.ts";
-import { localScripts } from "./local-scripts.ts";
 import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
 
 export interface SubmitFlags extends JobOptions {
   readonly jobs?: number;
   readonly resume?: boolean;
   readonly allowChanges?: boolean;
+  readonly joblog?: string | undefined;
 }
 
 /** A resume must not take the submitter of an open job for dead, so several of these fit into its patience. */
@@ -48,12 +48,9 @@ export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Pr
   if (flags.allowChanges && !flags.resume)
     throw usageError("--allow-changes requires --resume.", "Add --resume, or omit this option.");
   const label = labelOf(work, flags);
-  const scripts = label !== undefined && work.task.command ? localScripts(work.task.command) : [];
-  const versions = scripts.map(({ id, version }) => `${id}:${version}`).join(" ");
-  const hasRoom = Object.keys(flags.label ?? {}).length + 2 <= limits.labelsMax;
-  const versioned = hasRoom && versions !== "" && { [scriptsLabel]: versions };
+  const allowing = flags.allowChanges && { [changesLabel]: "allowed" };
   const submit: MapSubmit = flags.resume
-    ? await (await import("./resume-map.ts")).resumingSubmit(cli, work, scripts)
+    ? await (await import("./resume-map.ts")).resumingSubmit(cli, work, flags)
     : (settings) => work.skein.map(work.task, work.sending.items, settings);
   return async (given) => {
     const settings = { ...given, ...limitOf(work, given, flags) };
@@ -63,7 +60,7 @@ export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Pr
     try {
       return await submit({
         ...settings,
-        labels: { ...settings.labels, ...versioned, [resumeLabel]: label },
+        labels: { ...settings.labels, ...allowing, [resumeLabel]: label },
         onJob: (job) => {
           // The requests that send the inputs report any lasting error.
           const beat = () => void job.view({ signal: sent.signal }).catch(() => {});
@@ -93,7 +90,7 @@ export function labelOf(
   if (skein.client.hasPass)
     return without("cannot be used inside a task", "Omit it. A retried task resumes its children.");
   if (flags.key !== undefined) return undefined;
-  if (Object.keys(flags.label ?? {}).length >= limits.labelsMax)
+  if (Object.keys(flags.label ?? {}).length + (flags.allowChanges ? 2 : 1) > limits.labelsMax)
     return without("needs one of the job's labels", "Remove a label.");
   return digest([process.cwd(), task.command.argv[0]]);
 }

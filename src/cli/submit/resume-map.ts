@@ -2,14 +2,14 @@
 // it returns that job instead, and this file attaches to it, waits for it or cancels it.
 
 import { createHash } from "node:crypto";
-import type { Client, JobView, SubmittedView } from "../../client/index.ts";
+import type { Client, JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
-import { shellWord } from "../../protocol/command-line.ts";
 import { resumeLabel } from "../../protocol/compute/resume.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
 import type { Resume } from "../../protocol/job-spec.ts";
 import { limits } from "../../protocol/limits.ts";
+import { splitLines } from "../../protocol/lines.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
 import { fileMaker } from "../../sdk/results/outcomes.ts";
 import { Skein } from "../../sdk/skein.ts";
@@ -17,7 +17,7 @@ import { PartBuilder } from "../../sdk/submit/inputs.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { watchAttention } from "../task-output/attention.ts";
 import { usageError } from "../text/errors.ts";
-import type { LocalScript } from "./local-scripts.ts";
+import { checkResume } from "./check-resume.ts";
 import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
 
 const lookMs = 500;
@@ -26,7 +26,10 @@ const lookMs = 500;
 export async function resumingSubmit(
   cli: Cli,
   given: MapWork,
-  scripts: readonly LocalScript[],
+  {
+    allowChanges,
+    joblog,
+  }: { readonly allowChanges?: boolean; readonly joblog?: string | undefined },
 ): Promise<MapSubmit> {
   const startedAt = performance.now();
   const items: unknown[] = [];
@@ -44,25 +47,28 @@ export async function resumingSubmit(
       elapsedMs: Math.floor(performance.now() - startedAt),
       inputsHash: hash,
     });
-    const saySkipped = async (job: JobView) => {
-      cli.say(skippedText(job));
-      if (scripts.length === 0 || job.counts.succeeded === 0) return;
-      const counted = await skein.client.job(job.id, { scripts: true, signal });
-      for (const script of scripts) warnIfChanged(cli, script, counted);
+    let isChecked = false;
+    const check = async (spec: JobSpecInput) => {
+      if (allowChanges ?? isChecked) return;
+      const lines = () => inputLines(work, signal);
+      await checkResume(cli, { client: skein.client, spec, lines, joblog, signal });
+      isChecked = true;
     };
     for (;;) {
-      const job = await submitOnce(cli, work, settings, resume);
+      const job = await submitOnce(cli, work, settings, resume, check);
       if (!job.skipped) {
-        await saySkipped(job);
+        cli.say(skippedText(job));
         return skein.job(job.id);
       }
       if (job.hasSameInputs) {
         if (job.state !== "succeeded") cli.say(attachedText(job));
-        await saySkipped(job);
+        cli.say(skippedText(job));
         const same = skein.job(job.id);
         onJob?.(same);
         return same;
       }
+      // The job that it waits for adds results.
+      isChecked = hash === undefined;
       if (hash === undefined) hash = await inputsHash(work, signal);
       else if (job.hasSameInputs === undefined) await awaitInputs(cli, skein.client, job, settings);
       else if (job.ended === null) await awaitEnd(cli, skein, job, signal);
@@ -76,6 +82,7 @@ async function submitOnce(
   work: MapWork,
   settings: SubmitSettings,
   resume: () => Resume,
+  check: (spec: JobSpecInput) => Promise<void>,
 ): Promise<SubmittedView> {
   const { client } = work.skein;
   let job: SubmittedView | undefined;
@@ -83,6 +90,7 @@ async function submitOnce(
     ...client,
     submit: async (body, options) => {
       if (!("head" in body)) throw new TypeError("a map sends its inputs as lines");
+      await check(body.head.spec);
       const head = { ...body.head, resume: resume() };
       return (job = await client.submit({ ...body, head }, options));
     },
@@ -135,15 +143,28 @@ async function awaitInputs(
   }
 }
 
-async function inputsHash({ skein, task, inputs, send }: MapWork, signal: AbortSignal) {
+async function* inputParts({ skein, task, inputs, send }: MapWork, signal: AbortSignal) {
   const builder = new PartBuilder(task, fileMaker(skein.client));
-  const hash = createHash("sha256");
   for await (const item of (await send(inputs)).items) {
     signal.throwIfAborted();
     await builder.add(item);
-    while (builder.full) hash.update(builder.take().body);
+    while (builder.full) yield builder.take();
   }
-  return hash.update(builder.take().body).digest("hex");
+  yield builder.take();
+}
+
+async function inputsHash(work: MapWork, signal: AbortSignal): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const { body } of inputParts(work, signal)) hash.update(body);
+  return hash.digest("hex");
+}
+
+async function* inputLines(work: MapWork, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  for await (const { body, tasks } of inputParts(work, signal)) {
+    const bytes = Buffer.from(body);
+    const offsets = splitLines(bytes, tasks);
+    for (let i = 0; i < tasks; i++) yield bytes.subarray(offsets[i], (offsets[i + 1] ?? 1) - 1);
+  }
 }
 
 async function awaitEnd(cli: Cli, skein: Skein, job: JobView, signal: AbortSignal): Promise<void> {
@@ -164,17 +185,6 @@ function sayWaiting(cli: Cli, { id }: JobView, why: string): void {
     ["state", `skein job get ${job}`],
     ["cancel", `skein job cancel ${job}`],
   );
-}
-
-function warnIfChanged(cli: Cli, { name, id, version }: LocalScript, { scripts = [] }: JobView) {
-  const earlier = scripts.filter(
-    ({ versions }) => versions.includes(`${id}:`) && !versions.includes(`${id}:${version}`),
-  );
-  const total = earlier.reduce((sum, { results }) => sum + results, 0);
-  if (total === 0) return;
-  const bound = earlier.some(({ mayBeNewer }) => mayBeNewer) ? "Up to " : "";
-  const found = `${bound}${plural(total, "reused result is", "reused results are")} from an earlier version of ${shellWord(name)}`;
-  cli.say(`${cli.err.symbols.warn} ${found}. To run all inputs again, omit --resume.`);
 }
 
 function attachedText({ id, ended }: JobView): string {

@@ -101,6 +101,7 @@ import { handleSteps } from "./steps/list.ts";
 import { handleAppActivity } from "./apps/activity.ts";
 import { handleNamedStream, handleTaskStream } from "./logs/task-stream.ts";
 import { handleApps } from "./apps/list.ts";
+import { handleEarlierTasks } from "./jobs/resuming/earlier-tasks.ts";
 import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
 import { handleDeclareTasks, handleRemoveApp } from "./apps/change.ts";
@@ -162,6 +163,7 @@ const handlers = {
   tasks: handleTasks,
   findTasks: handleFindTasks,
   task: handleTask,
+  earlierTasks: handleEarlierTasks,
   findCached: handleFindCached,
   taskImage: handleTaskImage,
   cancelTask: handleCancelTask,

@@ -5,7 +5,7 @@ import type { OutcomeBlock, WorkerReport } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
 import {
   decodeOutcomes,
-  factsBytes,
+  allFactsBytes,
   hasOnlyInlineSuccesses,
   outcomeItem,
 } from "../../protocol/outcome-block.ts";
@@ -40,5 +40,5 @@ export function withSuspensions(block: OutcomeBlock): OutcomeBlock {
 }
 
 export function journalBytes({ bytes, facts }: OutcomeBlock): number {
-  return bytes.length + factsBytes * (facts?.length ?? 0);
+  return bytes.length + allFactsBytes(facts);
 }

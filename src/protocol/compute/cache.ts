@@ -24,10 +24,10 @@ export function checkCache({ cache, gang, code }: Cacheable): void {
 }
 
 /**
- * The variables that differ between otherwise equal tasks. If they were always in the key, one inserted input would
- * invalidate all later ones. So each is in the key only if the command, its variables or its input mention it.
+ * If a task's number were always in the key, one inserted input would invalidate all later ones. So it is in the key
+ * only if the command, its variables or its input mention it.
  */
-export const varyingVariables = ["SKEIN_TASK", "SKEIN_SCHEDULED"] as const;
+export const varyingVariables = ["SKEIN_TASK"] as const;
 export type VaryingVariable = (typeof varyingVariables)[number];
 
 /** The variables that hold the number of reserved CPUs, which is in the key on the same condition. */
@@ -40,8 +40,8 @@ export const keyedVariablesName = "SKEIN_CACHE_KEY";
 export const reuseWarningMark = "skein: Reusing results ";
 
 /**
- * What keeps a result out of the cache: the members of `ctx` that no key covers, output that cannot be replayed, and a
- * request to stop, after which a task may return half of its work.
+ * What keeps a result out of the cache: the members of `ctx` that no key covers, output that cannot be replayed, a
+ * request to stop, after which a task may return half of its work, and directories or written files of the worker.
  */
 export const unstoredReasons = [
   "kept",
@@ -51,5 +51,6 @@ export const unstoredReasons = [
   "stepKey",
   "stdout",
   "stopped",
+  "files",
 ] as const;
 export type UnstoredReason = (typeof unstoredReasons)[number];

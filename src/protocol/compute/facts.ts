@@ -5,7 +5,6 @@ import { z } from "zod";
 import { devicesSchema, hash } from "../fields.ts";
 import { jobIdPattern } from "../ids.ts";
 import { unstoredReasons } from "./cache.ts";
-import type { ScriptOrigin } from "./resume.ts";
 import { attemptUseSchema } from "./use-view.ts";
 
 const whole = z.int().min(0);
@@ -26,6 +25,29 @@ export const missSchema = z.strictObject({
 });
 export type CacheMiss = z.infer<typeof missSchema>;
 
+const namedFileSchema = z.strictObject({
+  /** As the command spells it. The values of its variables may be secret. */
+  name: z.string(),
+  isOnPath: z.literal(true).optional(),
+  /** Other tasks name it too. */
+  isShared: z.literal(true).optional(),
+  /** Absent if the task has deleted the file. */
+  stamp: z.string().optional(),
+  hash: z.string().optional(),
+  /** An `output` was created during the task or follows `>`. Any other file can have `changed` during the task. */
+  write: z.enum(["output", "changed"]).optional(),
+});
+export type NamedFile = z.infer<typeof namedFileSchema>;
+
+export const namedFilesSchema = z.strictObject({
+  host: z.string(),
+  files: z.array(namedFileSchema),
+});
+export type NamedFiles = z.infer<typeof namedFilesSchema>;
+
+/** Older masters reject `named`, and the reason "files" for a result that is not cached. */
+export const namedFilesLevel = 12;
+
 export const factsSchema = z.strictObject({
   task: whole,
   attempt: whole,
@@ -33,6 +55,8 @@ export const factsSchema = z.strictObject({
   devices: devicesSchema.optional(),
   /** The leader adds this, so that the archive finds such an attempt without reading all failures. */
   outOfMemory: z.literal(true).optional(),
+  /** For a success of a map: the worker's files that its command names (K17). */
+  named: namedFilesSchema.optional(),
   /** A success of a cached job has either `origin` or `miss`. */
   cache: z
     .strictObject({
@@ -46,6 +70,4 @@ export const factsSchema = z.strictObject({
 export type AttemptFacts = z.infer<typeof factsSchema> & {
   /** For an input that a resumed map has skipped: the task that ran it. No worker may report this. */
   readonly reusedFrom?: { readonly job: string; readonly task: number };
-  /** With `reusedFrom`, from feature level 11. It is a copy, because that job may expire first. */
-  readonly scripts?: ScriptOrigin;
 };

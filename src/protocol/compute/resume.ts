@@ -8,18 +8,12 @@ import type { Labels } from "../model.ts";
  */
 export const resumeLabel = "skein.resume";
 
-/** A hidden label with an ID:VERSION for each local script of the command. It has no effect on what is reused. */
-export const scriptsLabel = "skein.scripts";
+/** A hidden label of a resume with --allow-changes, which also reuses the results of other versions of sent files. */
+export const changesLabel = "skein.changes";
 
-export interface ScriptOrigin {
-  /** The `scriptsLabel` of the job that produced a result. */
-  readonly versions: string;
-  /** Set if the task may have started after the scripts were edited. */
-  readonly mayBeNewer?: true;
-}
-
+/** Maps of 0.11.0 also have the label `skein.scripts`. */
 export function withoutResumeLabels<View extends { readonly labels: Labels }>(view: View): View {
   if (!(resumeLabel in view.labels)) return view;
-  const { [resumeLabel]: _resume, [scriptsLabel]: _scripts, ...labels } = view.labels;
+  const { [resumeLabel]: _a, [changesLabel]: _b, "skein.scripts": _c, ...labels } = view.labels;
   return { ...view, labels };
 }

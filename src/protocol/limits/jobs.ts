@@ -251,6 +251,16 @@ export const jobLimits = {
    */
   resumeTasksMax: 1_000_000,
   /**
+   * Maximum size of a file whose content `skein map --resume` compares.
+   * @reached Its size and times are compared, so touching it counts as a change.
+   */
+  resumeHashBytesMax: 32 * 2 ** 20,
+  /**
+   * Maximum length of the record of the files that one task of a map names. That is enough for about 300 files.
+   * @reached `--resume` looks for files that are newer than the result.
+   */
+  resumeRecordCharsMax: 32_768,
+  /**
    * How long a caller waits for an unresolved append, so that an unresponsive journal does not block it indefinitely.
    * @reached `outcome_unknown`; retry with the same key.
    */

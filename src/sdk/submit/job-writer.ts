@@ -23,7 +23,6 @@ import { multiplexed, type Receipt } from "../multiplexing/registry.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
 import { withEarlierRecipes, withoutCpuMentions } from "./same-environment.ts";
-import { warnOfUntrackedPaths } from "./untracked-paths.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
 
 export interface JobPlan {
@@ -116,7 +115,6 @@ export class JobWriter {
   /** Sends a part, opening the job before the first one; resolves when there is room for the next. */
   async write(part: InputPart, jobs: ReadonlySet<string>): Promise<void> {
     this.failed.throwIfAborted();
-    warnOfUntrackedPaths(this.#plan.spec, part);
     const { code, environment } = this.#plan.spec;
     const hasFiles = code.kind === "command" && code.files !== undefined;
     // The first part keeps the files of a command or a layer from being freed, so the master wants it with the job.
@@ -160,7 +158,6 @@ export class JobWriter {
   async whole(part: InputPart, jobs: ReadonlySet<string>, waitMs?: number) {
     const { bundle, options, traceparent, step } = this.#plan;
     const { signal } = options;
-    warnOfUntrackedPaths(this.#plan.spec, part);
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
     const submitter = multiplexed(this.#client) ?? this.#client;

@@ -15,26 +15,35 @@ import type { CacheKey } from "../../protocol/compute/facts.ts";
 import { environmentHash, type Labels } from "../../protocol/model.ts";
 import { fullCpus } from "../slots/common/kept-environment.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
+import { unsentFiles } from "./unsent-files.ts";
 
 /** Raise these when a fix changes what tasks compute, so that the results of older workers are not reused. */
-const versions = { function: 2, command: 3 };
+const versions = { function: 2, command: 4 };
 
 type Keyed = Pick<SlotAttempt, "job" | "task" | "attempt" | "input">;
 
-export function questionOf(given: Keyed): CacheQuestion {
-  return { job: given.job.number, task: given.task, attempt: given.attempt, key: cacheKey(given) };
+export function questionOf(given: Keyed, unsent = unsentFiles(given)): CacheQuestion {
+  const key = cacheKey(given, unsent);
+  return { job: given.job.number, task: given.task, attempt: given.attempt, key };
 }
 
-export function cacheKey(given: Keyed): CacheKey {
+export function cacheKey(given: Keyed, unsent = unsentFiles(given)): CacheKey {
   const { job, task, input } = given;
   const { code, needs, scratch } = job;
   const version = code.kind === "command" ? versions.command : versions.function;
   const unkeyed = unkeyedVariables(given);
   const runs = code.kind === "command" ? { ...code, env: sorted(code.env, unkeyed) } : code;
   // A scratch result has too few copies for a lasting job.
-  const settings = [version, runs, environmentHash(job), sorted(needs.required), scratch];
+  const settings: unknown[] = [
+    version,
+    runs,
+    environmentHash(job),
+    sorted(needs.required),
+    scratch,
+  ];
   if (textsOf(given).some((text) => cpuVariables.some((name) => text.includes(name))))
     settings.push(fullCpus(needs.amounts));
+  if (unsent.versions.length > 0) settings.push(unsent.versions);
   // With the name here, a miss never points to the job of an unrelated task.
   const whose = JSON.stringify([job.task, unkeyed.includes("SKEIN_TASK") ? null : task]);
   return {

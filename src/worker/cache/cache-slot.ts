@@ -2,12 +2,18 @@
 
 import type { CacheQuestion } from "../../protocol/compute/cache-routes.ts";
 import type { UnstoredReason } from "../../protocol/compute/cache.ts";
-import type { AttemptFacts, CacheMiss, CacheOrigin } from "../../protocol/compute/facts.ts";
+import {
+  type AttemptFacts,
+  type CacheMiss,
+  type CacheOrigin,
+  namedFilesLevel,
+} from "../../protocol/compute/facts.ts";
 import { limits } from "../../protocol/limits.ts";
 import { storedBit, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import { unstartedItem } from "../slots/parent/outcome-items.ts";
 import { questionOf } from "./cache-key.ts";
+import { type UnsentFiles, unsentFiles } from "./unsent-files.ts";
 
 /** `take` prints a hit's output and holds its files, so its outcome must then be reported. */
 export type CacheLookup =
@@ -32,6 +38,7 @@ export class CacheSlot implements Slot {
   readonly #real: Slot;
   readonly #asking = new Set<SlotAttempt>();
   readonly #missed = new WeakMap<SlotAttempt, CacheFacts>();
+  readonly #unsent = new WeakMap<SlotAttempt, UnsentFiles>();
   /** A process can remember what it has read, so this holds for its later attempts too. "" stands for all names. */
   readonly #unstoredByName = new Map<string, UnstoredReason>();
 
@@ -75,7 +82,11 @@ export class CacheSlot implements Slot {
   }
 
   async #ask(attempts: readonly SlotAttempt[]): Promise<void> {
-    const keyed = attempts.map((given) => [given, questionOf(given)] as const);
+    const keyed = attempts.map((given) => {
+      const unsent = unsentFiles(given);
+      this.#unsent.set(given, unsent);
+      return [given, questionOf(given, unsent)] as const;
+    });
     const answers = await this.#find(keyed.map(([, question]) => question));
     const hits: SlotOutcome[] = [];
     const misses: SlotAttempt[] = [];
@@ -103,6 +114,12 @@ export class CacheSlot implements Slot {
     const { given, code, facts } = outcome;
     const cache = this.#missed.get(given);
     if (!cache || (code & ~storedBit) !== 0) return outcome;
+    // A hit would not write the task's files again.
+    const { stamps, hasDirectory } = unsentFiles(given);
+    if (hasDirectory || stamps !== this.#unsent.get(given)?.stamps) {
+      if (given.job.featureLevel < namedFilesLevel) return outcome;
+      cache.unstored = "files";
+    }
     const unstored = this.#unstoredByName.get(given.job.task) ?? this.#unstoredByName.get("");
     return { ...outcome, facts: { ...facts, cache: { ...(unstored && { unstored }), ...cache } } };
   }

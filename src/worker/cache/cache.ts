@@ -102,9 +102,7 @@ function variableWarning(given: SlotAttempt, origin: CacheOrigin): string | unde
   const { job, task } = given;
   const { code } = job;
   if (code.kind !== "command") return undefined;
-  const name = unkeyedVariables(given).find((one) =>
-    one === "SKEIN_TASK" ? origin.task !== task : one in code.env,
-  );
+  const [name] = origin.task === task ? [] : unkeyedVariables(given);
   if (name === undefined || !isFirstWarning(job, name)) return undefined;
   return `${reuseWarningMark}that were computed with a different $${name}. If the program reads this variable, add --env ${keyedVariablesName}=${name}.\n`;
 }

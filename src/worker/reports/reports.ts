@@ -11,6 +11,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { AttemptRange, OutcomeBlock, WorkerReport } from "../../protocol/messages.ts";
 import {
   encodeOutcomes,
+  allFactsBytes,
   factsBytes,
   type OutcomeItem,
   storedHashes,
@@ -281,7 +282,7 @@ export function reportBytes(report: WorkerReport): number {
 }
 
 function blockBytes({ bytes, payloads = [], facts }: OutcomeBlock): number {
-  return 24 + bytes.length + 66 * payloads.length + factsBytes * (facts?.length ?? 0);
+  return 24 + bytes.length + 66 * payloads.length + allFactsBytes(facts);
 }
 
 /** The stored payloads that a report refers to, once per reference. */
@@ -293,7 +294,8 @@ function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Dra
   let from = 0;
   let bytes = 0;
   for (let i = 0; i <= items.length; i++) {
-    const size = 24 + (items[i]?.value.length ?? 0) + (items[i]?.facts ? factsBytes : 0);
+    const { value, facts } = items[i] ?? {};
+    const size = 24 + (value?.length ?? 0) + (facts ? factsBytes(facts) : 0);
     const full = i - from >= limits.blockTasksMax || bytes + size > blockBytesMax;
     // A result with files has its own block, so that the leader can tell whose files are gone.
     if (i > from && (full || items[i]?.payloads || items[from]?.payloads || i === items.length)) {

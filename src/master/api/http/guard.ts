@@ -63,6 +63,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   attemptSteps: "record steps without an attempt's pass",
   part: "add inputs to a job",
   close: "close a job",
+  earlierTasks: "resume a map",
   cancelJob: "cancel a job",
   retryJob: "retry a job",
   cancelJobs: "cancel jobs",

@@ -8,7 +8,6 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { withProgress } from "./progress.ts";
-import { scriptCounts } from "./resuming/script-counts.ts";
 import { retryWarningOf } from "./retrying/warning.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
 import { noteWaiting } from "./waiter.ts";
@@ -18,7 +17,7 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   const number = await findJob(context, call.params.job);
   noteWaiting(context.master, call, number);
   const ms = call.query.wait ?? 0;
-  const see = () => viewWithDetails(context, number, call.query.scripts === "true");
+  const see = () => viewWithDetails(context, number);
   if (ms === 0) return see();
   // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};
@@ -39,11 +38,7 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
 }
 
 /** The response carries the index at which it is sent (L5), so the state is read again if the details took a batch's time. */
-async function viewWithDetails(
-  context: ApiContext,
-  number: number,
-  withScripts: boolean,
-): Promise<JobView> {
+async function viewWithDetails(context: ApiContext, number: number): Promise<JobView> {
   const { master } = context;
   const found = await seeJob(context, number, liveView, wholeViewOfRow);
   const index = master.loop.durableIndex;
@@ -52,14 +47,13 @@ async function viewWithDetails(
     ...(progress && { progress }),
     ...(await retryWarningOf(context, found)),
     ...(await discardedBy(context, found)),
-    ...(withScripts && { scripts: await scriptCounts(context, found) }),
     ...(await undosOfJob(master, found)),
   };
   if (found.ended !== null || master.loop.durableIndex === index)
     return Object.assign(found, details);
   const fresh = await seeJob(context, number, liveView, wholeViewOfRow);
   // A job that has ended has other details.
-  if (fresh.ended !== null) return viewWithDetails(context, number, withScripts);
+  if (fresh.ended !== null) return viewWithDetails(context, number);
   return Object.assign(fresh, details);
 }
 

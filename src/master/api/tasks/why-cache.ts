@@ -9,7 +9,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 const misses: Record<CacheMiss["why"], (job: string) => string> = {
   input: () => "the cache had no result for this input",
   code: (job) =>
-    `the cache had no result for this input with the same code, uploaded files and settings (job ${job} used different ones). Modification times count unless files are sent with --ignore-mtimes`,
+    `the cache had no result for this input with the same code, files and settings (job ${job} used different ones). Modification times count unless files are sent with --ignore-mtimes`,
   age: (job) => `the result of job ${job} was older than --cache-age allows`,
   asked: () => "its job requested fresh results with --cache-age 0",
   files: (job) => `job ${job}'s result files were lost, freed or unreachable`,
@@ -25,6 +25,8 @@ const obstacles: Record<UnstoredReason, string> = {
   skein: "its function used ctx.skein, a step or a checkpoint. Cache its children instead",
   stdout:
     "its stdout was larger than 4 KiB or was not text. Write the output to a file in $SKEIN_OUT",
+  files:
+    "it names a directory on its worker, or a file there that changed while it ran. Send its inputs, and write its outputs to $SKEIN_OUT",
   stopped:
     "it was asked to stop while running, or left processes that were killed, so it may not have finished its work",
 };

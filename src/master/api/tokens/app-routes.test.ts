@@ -23,7 +23,7 @@ const admitted = {
   token: "setQueue setSchedule removeSchedule pushLogs",
   pass: "submit submitJobs part close waits passed attemptSteps undoWork hookWork saved save",
   neither: `probe openapi reference status overview series events incidents report whatIf
-    findTasks taskImage markTask abandonTask freeResults findCached stream grid graph
+    findTasks taskImage markTask abandonTask freeResults findCached earlierTasks stream grid graph
     queues queueActivity apps appActivity removeApp schedule pauseSchedule runSchedule
     payloadCopies blobs names kept nameInfo keep removeName
     workers worker workerAttempts cordonWorker forgetWorker drainWorker masters stepDown loss acknowledgeLoss

@@ -2,6 +2,7 @@
 // join them. Any other message flushes the rows and is sent immediately, unless it is passed to `sendSoon`.
 // Writes are synchronous while the pipe has room, so they work even while a task blocks the thread.
 
+import type { NamedFiles } from "../../../protocol/compute/facts.ts";
 import type { Writable } from "node:stream";
 import { setImmediate } from "node:timers";
 import { encodeSlotFrame } from "../common/frames.ts";
@@ -150,6 +151,12 @@ export class SlotOutbox {
   uncacheable(seq: number, why: UnstoredReason): void {
     this.#keepsOrder = true;
     this.send({ kind: "question", id: 0, seq, question: { kind: "uncacheable", why } });
+  }
+
+  /** No row may overtake this message, or its result would lack the record. */
+  named(seq: number, named: NamedFiles): void {
+    this.#keepsOrder = true;
+    this.send({ kind: "named", seq, named });
   }
 
   /** The bytes that the worker has not read yet. A command's output is paused while this is large. */

@@ -4,6 +4,7 @@
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { type FileRecorder, fileRecorder } from "../../../files/named/record-files.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { isWindows } from "../../../lib/platform.ts";
 import { invocationOf, ownGroup } from "../../../lib/platform/programs.ts";
@@ -68,6 +69,7 @@ export interface CommandRunOptions {
   readonly onBroken: (reason: string) => void;
   /** The submitter's variables, with --here. */
   readonly saved?: SavedVariables;
+  readonly recordFiles?: FileRecorder;
 }
 
 export class CommandPerformer implements AttemptPerformer {
@@ -81,7 +83,7 @@ export class CommandPerformer implements AttemptPerformer {
     this.#job = job;
     this.#code = code;
     this.#runner = runner;
-    this.#options = options;
+    this.#options = job.recordsFiles ? { ...options, recordFiles: fileRecorder(code) } : options;
     this.#mask = maskWith({ ...options.saved?.variables, ...job.variables, ...code.env });
   }
 
@@ -158,6 +160,7 @@ class CommandRun {
   #path: string | undefined;
   #findWrites: (() => string[]) | undefined;
   #mirrors: AttemptMirrors | undefined;
+  #namedFiles: ReturnType<FileRecorder> | undefined;
   #hasFiles = false;
   #isBuild = false;
   /** An abort has sent SIGTERM to its processes. */
@@ -208,6 +211,7 @@ class CommandRun {
       );
       if (code.cwd === undefined && !code.isBuild)
         this.#findWrites = watchForWrites(pathIn(this.#folder, "work"), mirrors);
+      this.#namedFiles = this.#options.recordFiles?.(plainInput, variables);
       this.#options.census.begin();
       const place = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
       const invocation = invocationOf(program, args, place);
@@ -366,6 +370,8 @@ class CommandRun {
     if (this.#isBuild) return endWithText(this.#runner, this.#attempt, "null");
     const stdout = this.#stdout.toString();
     const { job, seq } = this.#attempt;
+    const named = this.#namedFiles?.();
+    if (named) this.#runner.outbox.named(seq, named);
     if (job.isCached && !this.#stdout.isWhole) this.#runner.outbox.uncacheable(seq, "stdout");
     let left: Outputs;
     try {

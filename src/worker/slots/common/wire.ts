@@ -5,6 +5,7 @@
 // A running worker starts its slots from the files on disk, so either side may be of the previous release. No field
 // may move or disappear while that release reads it.
 
+import type { NamedFiles } from "../../../protocol/compute/facts.ts";
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
 import type { readVariables } from "../../../lib/variables-file.ts";
@@ -51,6 +52,8 @@ export interface SlotJob {
     readonly argv: readonly string[];
     readonly saved?: ReturnType<typeof readVariables>;
   };
+  /** The command can be resumed, so its successes need a record of the files that it names. */
+  readonly recordsFiles?: true;
   /** The full CPUs that a command reserves. */
   readonly cpus?: number;
   /** It holds for all jobs of a slot, or for none. */
@@ -261,6 +264,13 @@ export interface SlotUsed {
   readonly peakBytes: number;
 }
 
+/** Precedes a success of a map's command. */
+export interface SlotNamed {
+  readonly kind: "named";
+  readonly seq: number;
+  readonly named: NamedFiles;
+}
+
 /** The running attempt has used the CPU in the last few seconds. */
 export interface SlotComputing {
   readonly kind: "computing";
@@ -356,6 +366,7 @@ export type FromSlot =
   | SlotQuestion
   | SlotRead
   | SlotUsed
+  | SlotNamed
   | SlotComputing
   | SlotLog
   | SlotProgress

@@ -2,6 +2,7 @@
 // probably running. The rest are held here, where they can be dropped or cancelled immediately. Only enough
 // are sent to keep the process busy for a few milliseconds.
 
+import type { NamedFiles } from "../../../protocol/compute/facts.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason, endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { AttemptLog } from "../../logs/attempt-log.ts";
@@ -59,6 +60,7 @@ export interface SentAttempt {
   /** Set at the first output. The process may keep printing long after the attempt has ended. */
   log?: AttemptLog;
   used?: SlotUsed;
+  named?: NamedFiles | undefined;
   /** The most that the memory watch saw. Unlike the slot, it sees orphans, and it outlives a kill. */
   watchedBytes?: number;
   /** It has its pass, so it may be waiting for the cluster without having said so yet. */

@@ -2,6 +2,8 @@
 
 import { readVariables } from "../../../lib/variables-file.ts";
 import { savedVariablesName } from "../../../protocol/compute/saved-variables.ts";
+import { namedFilesLevel } from "../../../protocol/compute/facts.ts";
+import { resumeLabel } from "../../../protocol/compute/resume.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { historyLevel, type JobDescriptor } from "../../../protocol/messages.ts";
 import { fullCpus } from "../common/kept-environment.ts";
@@ -40,6 +42,7 @@ export function jobMessage(
     answers: slotFlags.answers,
     ...trace,
     ...(code.kind === "command" && { cpus: fullCpus(job.needs.amounts), queue: job.queue }),
+    ...(resumeLabel in labels && job.featureLevel >= namedFilesLevel && { recordsFiles: true }),
     ...(job.cache && { isCached: true }),
     ...(variables && { variables }),
     ...hereFields(code, support.sandbox !== undefined),

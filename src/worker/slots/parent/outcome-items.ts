@@ -39,10 +39,11 @@ function outcomeItem(
   micros: number,
   value: Uint8Array,
 ): SlotOutcome {
-  const { given, logBytes, used } = entry;
+  const { given, logBytes, used, named } = entry;
   const item = { task: given.task, attempt: given.attempt, code, micros, logBytes, value, given };
   const isMeasured = used ?? (code === endReasons.outOfMemory.code && entry.watchedBytes);
-  return isMeasured ? { ...item, facts: { use: useOf(entry) } } : item;
+  if (!isMeasured && !named) return item;
+  return { ...item, facts: { ...(isMeasured && { use: useOf(entry) }), ...(named && { named }) } };
 }
 
 /** A task can write to its slot's pipe, and the leader would refuse a whole report for one bad number. */

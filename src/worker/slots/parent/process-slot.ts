@@ -8,6 +8,7 @@
 // - The process has attempts of several jobs at once, unless their output could not be told apart.
 // - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
 
+import { namedFilesSchema } from "../../../protocol/compute/facts.ts";
 import type { LogEntry } from "../../../protocol/log-record.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
@@ -217,6 +218,12 @@ export class ProcessSlot implements Slot {
       case "interrupted": {
         const entry = this.#queue.find(message.seq);
         if (entry) entry.interrupted = true;
+        return;
+      }
+      case "named": {
+        const entry = this.#queue.find(message.seq);
+        // A task can write to its slot's pipe, and the leader would refuse a whole report for one bad record.
+        if (entry) entry.named = namedFilesSchema.safeParse(message.named).data;
         return;
       }
       case "used": {

@@ -1,4 +1,4 @@
-// Finds the jobs that a resumed map continues: those with its owner, directory, command, files and environment (K17).
+// Finds the jobs that a resumed map continues: those with its owner, directory, command and environment (K17).
 
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { savedVariablesName } from "../../../../protocol/compute/saved-variables.ts";
@@ -12,10 +12,12 @@ import type { ApiContext } from "../../http/handler.ts";
 import { matchingJobs } from "../list.ts";
 import { checkNotDeleted, isNotFound, storedJob } from "../lookup.ts";
 
+export type MapSpec = Pick<JobSpec, "by" | "labels" | "code" | "environment">;
+
 /** Yields the newest first. A manual retry is among them, because it has the spec of its job. */
 export async function* sameJobs(
   context: ApiContext,
-  spec: JobSpec,
+  spec: MapSpec,
   states: readonly JobState[],
   upTo?: number,
 ): AsyncGenerator<JobJson> {
@@ -34,16 +36,26 @@ export async function* sameJobs(
  * Leaves out what only decides where and when the command runs, so a resume may have more memory or time. On a shared
  * disk it also leaves out PATH and the saved variables, which differ in the next terminal. The CLI compares those.
  */
-function commandOf(spec: JobSpec): string | undefined {
+function commandOf(spec: MapSpec): string | undefined {
   if (spec.code.kind !== "command") return undefined;
-  const { argv, fill, cwd, stdin, pieces, env, files = [] } = spec.code;
+  const { argv, fill, cwd, stdin, pieces, env } = spec.code;
   const variables = Object.entries(env)
     .filter(([name]) => (name !== "PATH" && name !== savedVariablesName) || cwd === undefined)
     .sort(([a], [b]) => (a < b ? -1 : 1));
-  const contents = files.filter((file) => !isSentLayout(file)).map((one) => [one.name, one.hash]);
+  const names = sentContents(spec).map(([name]) => name);
   const environment = environmentHash(spec);
   const command = withoutChecks(argv);
-  return JSON.stringify([command, fill, cwd, stdin, pieces, variables, contents, environment]);
+  return JSON.stringify([command, fill, cwd, stdin, pieces, variables, names, environment]);
+}
+
+/** The name and the hash of each file of --in and --dir. */
+export function sentContents({ code }: MapSpec): [string, string][] {
+  const files = (code.kind === "command" && code.files) || [];
+  return files.filter((file) => !isSentLayout(file)).map((one) => [one.name, one.hash]);
+}
+
+export function hasSameContents(one: MapSpec, other: MapSpec): boolean {
+  return JSON.stringify(sentContents(one)) === JSON.stringify(sentContents(other));
 }
 
 async function unlessDeleted(context: ApiContext, number: number): Promise<JobJson | undefined> {

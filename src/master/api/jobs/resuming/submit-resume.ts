@@ -8,14 +8,14 @@ import type { Submitted } from "../../../../core/jobs/submit.ts";
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import type { Resume } from "../../../../protocol/job-spec.ts";
-import { jobStates } from "../../../../protocol/model.ts";
+import { jobStates, type JobSpec } from "../../../../protocol/model.ts";
 import { readState, type Accepted } from "../../../deciding/loop/propose.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { liveStates } from "../list.ts";
 import { closeResumed } from "./reuse-results.ts";
-import { sameJobs } from "./same-jobs.ts";
+import { hasSameContents, sameJobs } from "./same-jobs.ts";
 
 export type AcceptedJob = Accepted<Submitted> & { readonly hasSameInputs?: boolean };
 
@@ -45,7 +45,7 @@ export async function submitResume<Decision extends SubmitRequest>(
     const concurrent = [...jobs.values()].filter(isConcurrent);
     // Even a first job waits for all its inputs. If a failure stopped it sooner, no other resume could recognize it.
     const resumed = { ...spec, resumes: newest?.id ?? "", ifClientGone: "cancel" } as const;
-    const skipped = await skipFor(master.archive, concurrent, resume);
+    const skipped = await skipFor(master.archive, concurrent, spec, resume);
     return skipped ?? create({ ...decision, spec: resumed, open: true });
   };
   const accepted = await idLocks.holding(
@@ -60,6 +60,7 @@ export async function submitResume<Decision extends SubmitRequest>(
 async function skipFor(
   archive: Archive,
   jobs: readonly JobJson[],
+  spec: JobSpec,
   { inputsHash: wanted }: Resume,
 ): Promise<AcceptedJob | undefined> {
   const skip = ({ number }: JobJson) =>
@@ -69,7 +70,7 @@ async function skipFor(
   for (const job of jobs) {
     const mayShare =
       !job.open && !job.incomplete && (job.reason === null || job.state === "failed");
-    if (mayShare && (await inputsHash(archive, job)) === wanted)
+    if (mayShare && hasSameContents(job.spec, spec) && (await inputsHash(archive, job)) === wanted)
       return { ...skip(job), hasSameInputs: true };
   }
   const open = jobs.find((job) => job.open);

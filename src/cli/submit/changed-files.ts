@@ -1,0 +1,104 @@
+// Compares the files that a command names with the state in which its earlier results left them (K17).
+
+import { type BigIntStats, existsSync } from "node:fs";
+import { dirname, sep } from "node:path";
+import { contentHash, fileStats, hostId, stampOf } from "../../files/named/file-state.ts";
+import { isScript, namedPaths } from "../../files/named/record-files.ts";
+import { pathOf, type Place, scriptOnPath } from "../../files/named/word-paths.ts";
+import type { NamedFile, NamedFiles } from "../../protocol/compute/facts.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { CommandCode } from "../../protocol/model.ts";
+
+type Command = Pick<CommandCode, "argv" | "fill" | "env" | "cwd">;
+
+interface Recorded extends NamedFile {
+  readonly host: string;
+}
+
+export class ChangedFiles {
+  readonly #place: Place;
+  readonly #pathsOf: ReturnType<typeof namedPaths>;
+  readonly #isIgnored: (stats: BigIntStats) => boolean;
+  readonly #host = hostId();
+  readonly #programs = new Map<string, string | undefined>();
+  /** By path. */
+  readonly #recorded = new Map<string, Recorded[]>();
+  /** By path: the files of results without a record, and when they may last have changed. */
+  readonly #timed = new Map<string, { name: string; until: number }>();
+  #lastEnd = 0;
+
+  /** `own` are the files that the CLI itself writes. */
+  constructor(code: Command, env: Place["env"], own: readonly BigIntStats[] = []) {
+    this.#place = { cwd: code.cwd, env: { ...env, ...code.env } };
+    this.#pathsOf = namedPaths(code, { searchesPath: code.cwd !== undefined });
+    this.#isIgnored = ({ dev, ino }) => own.some((one) => one.dev === dev && one.ino === ino);
+  }
+
+  /** Call this for each earlier job. Until it ends, any of its tasks may write a shared file, also one that fails. */
+  addJob(ended: string | null): void {
+    this.#lastEnd = Math.max(this.#lastEnd, ended === null ? Infinity : Date.parse(ended));
+  }
+
+  addResult({ host, files }: NamedFiles): void {
+    for (const file of files) {
+      const path = file.isOnPath
+        ? this.#programs.getOrInsertComputed(file.name, (name) => scriptOnPath(name, this.#place))
+        : pathOf(file.name, this.#place);
+      if (path !== undefined) this.#recorded.getOrInsert(path, []).push({ ...file, host });
+    }
+  }
+
+  /** For a result from 0.11.0, whose files only times can judge. */
+  addUnrecorded(input: string, [start, end]: readonly [number, number]): void {
+    for (const one of this.#pathsOf(input, this.#place.env)) {
+      const known = this.#timed.get(one.path);
+      // Infinity stands for a file that the tasks may write, and spares reading it again.
+      if (known?.until === Infinity || (known && known.until <= start)) continue;
+      const until = !one.isShared ? end : isScript(one) ? start : Infinity;
+      if (!known || until < known.until) this.#timed.set(one.path, { name: one.name, until });
+    }
+  }
+
+  names(): string[] {
+    const names = new Set<string>();
+    for (const [path, records] of this.#recorded)
+      if (records[0] && this.#hasChanged(path, records)) names.add(records[0].name);
+    for (const [path, { name, until }] of this.#timed) {
+      const stats = fileStats(path);
+      const isNewer = stats && stats.ctimeMs > (until === Infinity ? this.#lastEnd : until);
+      if (isNewer && !this.#isIgnored(stats)) names.add(name);
+    }
+    return [...names];
+  }
+
+  #hasChanged(path: string, records: readonly Recorded[]): boolean {
+    const stats = fileStats(path);
+    if (stats ? this.#isIgnored(stats) : !this.#isVisible(path, records)) return false;
+    const stamp = stats && stampOf(stats);
+    let content: string | undefined;
+    const isCurrent = (record: NamedFile) => {
+      if (record.stamp === stamp) return true;
+      if (!stats || record.hash === undefined) return false;
+      content ??= contentHash(path, stats, limits.resumeHashBytesMax) ?? "";
+      return record.hash === content;
+    };
+    if (!isWrittenByMap(records)) return !records.every(isCurrent);
+    return !records.some(isCurrent) && (!stats || stats.ctimeMs > this.#lastEnd);
+  }
+
+  /** A file that is missing here may be on a disk that only the workers have. */
+  #isVisible(path: string, records: readonly Recorded[]): boolean {
+    const { cwd } = this.#place;
+    if (records.some(({ host }) => host === this.#host)) return true;
+    return existsSync(cwd !== undefined && path.startsWith(cwd + sep) ? cwd : dirname(path));
+  }
+}
+
+/**
+ * Whether several tasks write the file, as they do a log. One that changed during only some of its tasks, and that the
+ * command neither created nor redirects to, was probably edited while the map ran.
+ */
+function isWrittenByMap(records: readonly NamedFile[]): boolean {
+  if (records.length === 1 && !records[0]?.isShared) return false;
+  return records.some(({ write }) => write === "output") || records.every(({ write }) => write);
+}
