@@ -113,15 +113,17 @@ test("a resume says that it waits for a running job that has not received all it
   expect([second.io.text.stdout, await ran()]).toEqual([outOf(1, 2, 3), "1,2,3"]);
 });
 
-test("--out restores the files of skipped inputs, and a changed file runs again", async () => {
+test("--out restores the files of skipped inputs, and a changed input is refused", async () => {
   for (const name of ["a", "b", "c"]) await writeFile(`${name}.txt`, name);
   const line = "map --resume --input '*.txt' --out out -- cp {} {out}/{/}";
   expect((await skein(line)).stderr).toContain("Skipped 0 of 3 inputs");
   await rm("out", { recursive: true });
   await Promise.all([writeFile("a.txt", "a"), writeFile("b.txt", "new"), rm("c.txt")]);
-  expect((await skein(line)).stderr).toContain("Skipped 1 of 2 inputs");
+  expect((await skein(line)).stderr).toContain("because b.txt has changed");
+  const allowing = line.replace("--resume", "--resume --allow-changes");
+  expect((await skein(allowing)).stderr).toContain("Skipped 2 of 2 inputs");
   const saved = await Promise.all(["a", "b"].map((name) => readFile(`out/${name}.txt`, "utf8")));
-  expect([saved, existsSync("out/c.txt")]).toEqual([["a", "new"], false]);
+  expect([saved, existsSync("out/c.txt")]).toEqual([["a", "b"], false]);
 });
 
 test("another user's job with the same command is not resumed", async () => {
@@ -134,6 +136,7 @@ test("another user's job with the same command is not resumed", async () => {
 
 test.each([
   ["--here --cache -- true", "'--here' cannot be used with option '--cache'"],
+  ["--allow-changes -- true", "--allow-changes requires --resume"],
   ["--resume --key k -- true", "'--resume' cannot be used with option '--key"],
   ["-j 2 --concurrency db=1 -- true", "cannot be used with option '--concurrency"],
   ["--retries 3 -- true", "Use --attempts N."],
@@ -204,39 +207,35 @@ test.each([`echo {} "{}" '{}' "a{}b" "\\"{}" $HOME{} "$HOME{}" {}>&1`, "echo {} 
 );
 
 test.each(["-- sh job.sh {} ran", "--bash 'sh job.sh {} ran'"])(
-  "a chain of resumes of %s counts the results of other versions of the script",
+  "a chain of resumes of %s is refused while it has results of another version of the script",
   async (command) => {
-    const resume = async (version: number, inputs: number) => {
+    const resume = async (version: number, flags: string) => {
       await writeFile("job.sh", `${script} # ${version}`);
-      const { code, stderr } = await skein(`map --here --resume --input 1..${inputs} ${command}`);
-      expect(code, stderr).toBe(0);
-      return stderr
-        .match(/\d+ reused .*? version of \S+/g)
-        ?.join()
-        .replace(/ reused.* of/, "");
+      const { code, stderr } = await skein(`map --here --resume ${flags} ${command}`);
+      return code === 0 ? "resumed" : stderr.replaceAll(/\s+/g, " ");
     };
-    expect(await resume(1, 2)).toBeUndefined();
-    expect(await resume(1, 3)).toBeUndefined();
+    const refusal = /because job\.sh has changed.*omit --resume.*add --allow-changes/;
+    expect(await resume(1, "--input 1..2")).toBe("resumed");
+    expect(await resume(1, "--input 1..3")).toBe("resumed");
     const firstJobs = await newestJobs(2);
-    expect(await resume(2, 4)).toBe("3 job.sh.");
-    expect(await resume(2, 4)).toBe("3 job.sh.");
-    expect(await resume(1, 4)).toBe("1 job.sh.");
-    expect(await resume(1, 5)).toBe("1 job.sh.");
+    expect(await resume(2, "--input 1..3")).toMatch(refusal);
+    expect(await resume(2, "--input 1..4")).toMatch(refusal);
+    expect(await newestJobs(1)).toMatchObject([{ id: firstJobs[0]?.id }]);
+    expect(await resume(2, "--input 1..4 --allow-changes")).toBe("resumed");
     for (const { id } of firstJobs) await cluster.skein.client.deleteJob(id);
-    await writeFile("job.sh", script);
-    const last = await skein(`map -d --here --resume --input 2..5 ${command}`);
-    expect(last.stderr).toContain("4 reused results are");
+    expect(await resume(2, "--input 1..5")).toMatch(refusal);
+    expect(await resume(2, "--input 4..5")).toBe("resumed");
     expect(await ran()).toBe("1,2,3,4,5");
-    expect((await skein(`job get ${last.stdout.trim()} --json`)).stdout).not.toContain("scripts");
   },
 );
 
-test("the results of a manual retry may be from the fixed script, so their count is an upper bound", async () => {
+test("the result of a manual retry is compared with the script that it ran", async () => {
   await writeFile("fail-2", "");
   await map("--input 1..2");
   await writeFile("job.sh", "echo fixed");
   const [job] = await newestJobs(1);
   const retry = await cluster.skein.client.retryJob(job?.id ?? "");
   await cluster.skein.job(retry.id).wait();
-  expect((await map("--resume --input 1..2")).stderr).toContain("Up to 2 reused results");
+  expect((await map("--resume --input 1..2")).stderr).toContain("job.sh has changed");
+  expect((await map("--resume --input 2..3")).stderr).toContain("Skipped 1 of 2");
 });

@@ -9,6 +9,7 @@ import type { EarlierTasks } from "../../protocol/compute/resume-routes.ts";
 import { isSentLayout } from "../../protocol/data/layout.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
+import { isReferenceLine } from "../../protocol/lines.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { ChangedFiles } from "./changed-files.ts";
@@ -18,7 +19,7 @@ export interface PlannedResume {
   readonly client: Client;
   readonly spec: JobSpecInput;
   /** The inputs as they are submitted. */
-  readonly lines: () => AsyncIterable<Uint8Array>;
+  readonly lines: () => AsyncIterable<Buffer>;
   readonly joblog: string | undefined;
   readonly signal: AbortSignal;
 }
@@ -29,12 +30,13 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
   const { client, spec, signal } = resume;
   if (spec.code.kind !== "command") return;
   const code = { ...spec.code, env: spec.code.env ?? {} };
-  let page = await firstPage(resume);
+  let page: EarlierTasks = await firstPage(resume);
   if (!page.job) return;
 
-  const identify = inputIdentifier(code);
+  const identifier = inputIdentifier(code);
+  const identify = (line: Buffer) => identifier(line.toString(), isReferenceLine(line));
   const matcher = new InputMatcher();
-  const lines: Uint8Array[] = [];
+  const lines: Buffer[] = [];
   for await (const line of resume.lines()) {
     lines.push(line);
     matcher.add(identify(line));
@@ -46,7 +48,8 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
   const compare = (before: Sent = [], now: Sent = []) => {
     for (const name of differing(before, now)) changedSent.add(name);
   };
-  for (let { job } = page; job; { job } = page) {
+  while (page.job) {
+    const { job } = page;
     local.addJob(job.ended);
     let reuses = false;
     for (const { success, ...input } of page.tasks) {
@@ -57,7 +60,7 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
       reuses = true;
       if (!match.isExact) compare(input.sent, identify(line).sent);
       if (success.named) local.addResult(success.named);
-      else if (success.ran) local.addUnrecorded(Buffer.from(line).toString(), success.ran);
+      else if (success.ran) local.addUnrecorded(line.toString(), success.ran);
     }
     if (reuses) compare(job.sent, sentNow);
     if (page.next?.task === 0) matcher.endJob(job);

@@ -159,7 +159,7 @@ async function inputsHash(work: MapWork, signal: AbortSignal): Promise<string> {
   return hash.digest("hex");
 }
 
-async function* inputLines(work: MapWork, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* inputLines(work: MapWork, signal: AbortSignal): AsyncGenerator<Buffer> {
   for await (const { body, tasks } of inputParts(work, signal)) {
     const bytes = Buffer.from(body);
     const offsets = splitLines(bytes, tasks);

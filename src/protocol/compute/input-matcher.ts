@@ -8,25 +8,21 @@ import { commandArguments } from "../data/command-input.ts";
 import { toPlain } from "../data/decode.ts";
 import { withDatesAsText } from "../data/spellings.ts";
 import type { FileRef } from "../data/values.ts";
-import { isReferenceLine } from "../lines.ts";
 import type { CommandCode } from "../model.ts";
 import { lineOf } from "../wrapped-line.ts";
 import type { InputIdentity } from "./resume-routes.ts";
 
 type Filled = Pick<CommandCode, "argv" | "fill" | "cwd"> & { readonly stdin?: string | undefined };
 
-const decoder = new TextDecoder();
-
 /** Returns a function that identifies a line of input by its filled-in arguments and its files. */
 export function inputIdentifier({ argv, fill, cwd, stdin }: Filled) {
   // The wrapper of a line differs between releases.
   const marked =
     lineOf(argv) === undefined ? argv.filter((one) => /\{.*\}/s.test(one)) : argv.slice(4);
-  return (line: Uint8Array): InputIdentity => {
-    const json = decoder.decode(line);
+  return (json: string, isReference: boolean): InputIdentity => {
     const asText = () => ({ key: withDatesAsText(json) });
     // A stored input is known only by its hash.
-    if (stdin === "input" || isReferenceLine(line)) return asText();
+    if (stdin === "input" || isReference) return asText();
     const sent: [string, string][] = [];
     const nameOf = ({ name, hash }: FileRef) => {
       sent.push([name, hash]);

@@ -1,5 +1,7 @@
+import { writeFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
+import { folderWith } from "../../files/folder.fixture.ts";
 import { unlessAborted } from "../../lib/abort.ts";
 import { silentLog } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -22,6 +24,7 @@ test.each<Partial<JobDescriptor>>([
   { task: "other" },
   { code: { ...code, argv: ["x", ""] } },
   { code: { ...code, env: { ...env, B: "3" } } },
+  { code: { ...code, env: { ...env, SKEIN_SCHEDULED: "2027" } } },
   { code: { ...code, stdin: "input" } },
   { code: { ...code, files: [{ ...file, name: "b" }] } },
   { code: { ...code, files: [{ ...file, executable: true }] } },
@@ -48,10 +51,30 @@ test("the CPUs are in the key of a command that mentions their number", () => {
   expect(one).not.toEqual(two);
 });
 
+test.each([
+  ["AT/my data.txt", "1"],
+  ["--ref=AT/ref.fa", "1"],
+  ["-IAT/ref.fa", "1"],
+  ["wc <'AT/my data.txt' | sort", "1"],
+  ["file://AT/ref.fa", "1"],
+  ["AT/{}.fa", '"ref"'],
+  ["stdin", '{"path":"AT/ref.fa"}'],
+])("the key of `x %s` with the input %s covers the file's content", async (word, input) => {
+  const at = await folderWith();
+  const keyOf = (content: string) => {
+    for (const name of ["my data.txt", "ref.fa"]) writeFileSync(at(name), content);
+    const named = { ...job, code: { ...code, argv: ["x", word.replace("AT", at())] } };
+    return cacheKey({ ...given, job: named, input: Buffer.from(input.replace("AT", at())) });
+  };
+  const first = keyOf("1");
+  expect(keyOf("2")).not.toEqual(first);
+  expect(keyOf("1")).toEqual(first);
+});
+
 const found = { origin: { task: 0 }, code: 0, value: btoa("{}"), payloads: [] };
 
 /** A slot that has asked a leader. Without `lookUp`, the leader has not answered yet. */
-function asking(lookUp?: (question: string) => unknown) {
+function asking(lookUp?: (question: string) => unknown, attempt = given) {
   let answer: (response: unknown) => void = () => {};
   const answered = new Promise((resolve) => (answer = resolve));
   const after = vi.fn((_ms: number, _fire: () => void) => () => {});
@@ -73,7 +96,7 @@ function asking(lookUp?: (question: string) => unknown) {
   // A result without files or output needs no other part.
   const executor = withCache({ start }, parts as unknown as CacheParts);
   const slot = executor.start(job, 1, { ...others, onOutcomes, onDropped });
-  slot.give([given]);
+  slot.give([attempt]);
   const hit = () => {
     answer({ kind: "ok", value: { answers: [found] } });
     return nextTurn();
@@ -113,6 +136,23 @@ test("a command that misses is cached under its key", async () => {
   await nextTurn();
   inner?.onOutcomes([{ ...given, given, code: 0, value: given.input, micros: 0, logBytes: 0 }]);
   expect(onOutcomes.mock.calls).toMatchObject([[[{ facts: { cache: { key: cacheKey(given) } } }]]]);
+});
+
+test.each([
+  ["AT/in", undefined],
+  ["AT/out", "files"],
+  ["AT", "files"],
+  ["AT/*.csv", "files"],
+])("a command that names %s, and writes AT/out, is kept out by: %s", async (word, unstored) => {
+  const at = await folderWith({ in: "" });
+  const argv = ["x", word.replace("AT", at())];
+  const own = { ...given, job: { ...job, featureLevel: 12, code: { ...code, argv } } };
+  const { inner, onOutcomes } = asking(() => ({ miss: { why: "code" } }), own);
+  await nextTurn();
+  writeFileSync(at("out"), "");
+  inner?.onOutcomes([{ ...own, given: own, code: 0, value: own.input, micros: 0, logBytes: 0 }]);
+  const cache = { key: expect.anything(), miss: { why: "code" }, unstored };
+  expect(onOutcomes.mock.calls).toEqual([[[expect.objectContaining({ facts: { cache } })]]]);
 });
 
 test("without an answer in time the task runs, and a late hit is ignored", async () => {

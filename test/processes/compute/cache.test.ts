@@ -66,14 +66,17 @@ test("a script that reads its number of CPUs has them in its key", async () => {
   expect(said).toBe("1\nSKEIN_CACHE_KEY=SKEIN_CPUS\n");
 });
 
-test("a map names the files that it discards, also after a hit, and the paths that it cannot track", async () => {
+test("a map names the files that it discards, also after a hit", async () => {
   const copy = "skein map --input shard.in --cache -- cp {} {.}.out";
   const { stderr } = await typed(`touch shard.in; ${copy}; ${copy}`);
   expect(stderr).toMatch(/wrote "shard.out".*0 reused.*wrote "shard.out".*1 reused/s);
-  const rows = await typed(
-    `printf 'id,file\\n1,%s\\n' "$PWD/shard.in" | skein map --rows - --cache -- cat {file}`,
-  );
-  expect(rows.stderr).toContain('shard.in" only as text');
+});
+
+test("a command runs again after a change to a file that it names by its path", async () => {
+  const map = `printf 'id,file\\n1,%s\\n' "$PWD/row.in" | skein map --rows - --cache -- cat {file}`;
+  const { stdout, stderr } = await typed(`echo 1 > row.in; ${map}; ${map}; echo 2 > row.in; ${map}`);
+  expect(stdout).toBe("1\n1\n2\n");
+  expect(stderr).toMatch(/0 reused.*1 reused.*0 reused/s);
 });
 
 test("with --ignore-mtimes, another checkout reuses the result and the layer", async () => {

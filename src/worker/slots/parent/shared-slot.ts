@@ -191,6 +191,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       case "loading":
       case "outputs":
       case "group":
+      case "named":
       case "used":
       case "computing":
         return;

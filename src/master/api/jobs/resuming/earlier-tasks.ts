@@ -4,7 +4,7 @@
 import { inputIdentifier } from "../../../../protocol/compute/input-matcher.ts";
 import type { EarlierTasks, InputIdentity } from "../../../../protocol/compute/resume-routes.ts";
 import { limits } from "../../../../protocol/limits.ts";
-import { splitLines } from "../../../../protocol/lines.ts";
+import { isReferenceLine, splitLines } from "../../../../protocol/lines.ts";
 import { jobStates, type JobSpec } from "../../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
@@ -110,7 +110,8 @@ export async function inputsFrom(
   const { bytes, count: length } = await archive.inputs(number, from, most);
   const offsets = splitLines(bytes, length);
   const identify = inputIdentifier(code);
-  return Array.from({ length }, (_, i) =>
-    identify(bytes.subarray(offsets[i], (offsets[i + 1] ?? 1) - 1)),
-  );
+  return Array.from({ length }, (_, i) => {
+    const line = bytes.subarray(offsets[i], (offsets[i + 1] ?? 1) - 1);
+    return identify(Buffer.from(line).toString(), isReferenceLine(line));
+  });
 }

@@ -3,9 +3,11 @@
 import { hash } from "node:crypto";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
+import { savedVariablesName } from "../../../../protocol/compute/saved-variables.ts";
 import { fileTag } from "../../../../protocol/data/values.ts";
 import { limits } from "../../../../protocol/limits.ts";
 import { commandsLabel, computeLabel, endReasons } from "../../../../protocol/model.ts";
+import { wrapLine } from "../../../../protocol/wrapped-line.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -150,6 +152,15 @@ test("on a shared disk, another PATH resumes a job, but another conda environmen
   expect(await work(await resume(["b", "a"], newShell))).toEqual(["b"]);
   const other = here({ PATH: "/bin", CONDA_PREFIX: "/envs/other" });
   expect(await work(await resume(["a", "b"], other))).toEqual(["a", "b"]);
+});
+
+test("a line and its paths from 0.11.0 are resumed, although their spelling differs", async () => {
+  const line = (argv: string[], env: object) => ({ code: { ...code, argv, cwd: "/ana", env } });
+  const before = ["bash", "-c", '_1=$1; set --; cat "$_1"', "bash", "{}"];
+  await run(["/ana/a", "/ana/b"], ["/ana/b"], line(before, { VIRTUAL_ENV: "/venv" }));
+  const now = line(wrapLine('cat "$_1"', { known: [""] }), { [savedVariablesName]: "ref" });
+  const job = await resume(["a", "b"], now);
+  expect((await world.get(`/v1/jobs/${job}`)).json["counts"]).toMatchObject({ succeeded: 1 });
 });
 
 test("a manual retry adds its successes, and a deleted job has none", async () => {

@@ -14,6 +14,9 @@ import { checkNotDeleted, isNotFound, storedJob } from "../lookup.ts";
 
 export type MapSpec = Pick<JobSpec, "by" | "labels" | "code" | "environment">;
 
+/** With --here, 0.11.0 put these into the job. */
+const earlierHereVariables = ["VIRTUAL_ENV", "CONDA_PREFIX", "CONDA_DEFAULT_ENV"];
+
 /** Yields the newest first. A manual retry is among them, because it has the spec of its job. */
 export async function* sameJobs(
   context: ApiContext,
@@ -25,10 +28,12 @@ export async function* sameJobs(
     fieldIs("by", spec.by),
     fieldIs(labelPrefix + resumeLabel, spec.labels[resumeLabel] ?? ""),
   ];
-  const wanted = commandOf(spec);
+  const isHere = spec.code.kind === "command" && savedVariablesName in spec.code.env;
+  const ignored = ["PATH", savedVariablesName, ...(isHere ? earlierHereVariables : [])];
+  const wanted = commandOf(spec, ignored);
   for (const { number } of await matchingJobs(context, terms, states, { upTo })) {
     const job = await unlessDeleted(context, number);
-    if (job && commandOf(job.spec) === wanted) yield job;
+    if (job && commandOf(job.spec, ignored) === wanted) yield job;
   }
 }
 
@@ -36,11 +41,11 @@ export async function* sameJobs(
  * Leaves out what only decides where and when the command runs, so a resume may have more memory or time. On a shared
  * disk it also leaves out PATH and the saved variables, which differ in the next terminal. The CLI compares those.
  */
-function commandOf(spec: MapSpec): string | undefined {
+function commandOf(spec: MapSpec, ignored: readonly string[]): string | undefined {
   if (spec.code.kind !== "command") return undefined;
   const { argv, fill, cwd, stdin, pieces, env } = spec.code;
   const variables = Object.entries(env)
-    .filter(([name]) => (name !== "PATH" && name !== savedVariablesName) || cwd === undefined)
+    .filter(([name]) => !ignored.includes(name) || cwd === undefined)
     .sort(([a], [b]) => (a < b ? -1 : 1));
   const names = sentContents(spec).map(([name]) => name);
   const environment = environmentHash(spec);
