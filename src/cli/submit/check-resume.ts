@@ -41,7 +41,9 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
     lines.push(line);
     matcher.add(identify(line));
   }
-  const common = (code.files ?? []).filter((file) => !isSentLayout(file));
+  const common = (code.files ?? []).filter(
+    (file) => !isSentLayout({ ...file, encoding: file.encoding ?? "bytes" }),
+  );
   const sentNow: Sent = common.map(({ name, hash }) => [name, hash]);
   const local = new ChangedFiles(code, cli.io.env, ownFiles(resume));
   const changedSent = new Set<string>();

@@ -84,6 +84,6 @@ export interface SentFile {
   readonly ages: readonly number[];
 }
 
-export function isSentLayout({ name, encoding }: Pick<CommandFile, "name">): boolean {
+export function isSentLayout({ name, encoding }: CommandFile): boolean {
   return name === sentLayout.name && encoding === sentLayout.encoding;
 }

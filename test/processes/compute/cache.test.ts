@@ -74,7 +74,9 @@ test("a map names the files that it discards, also after a hit", async () => {
 
 test("a command runs again after a change to a file that it names by its path", async () => {
   const map = `printf 'id,file\\n1,%s\\n' "$PWD/row.in" | skein map --rows - --cache -- cat {file}`;
-  const { stdout, stderr } = await typed(`echo 1 > row.in; ${map}; ${map}; echo 2 > row.in; ${map}`);
+  const { stdout, stderr } = await typed(
+    `echo 1 > row.in; ${map}; ${map}; echo 2 > row.in; ${map}`,
+  );
   expect(stdout).toBe("1\n1\n2\n");
   expect(stderr).toMatch(/0 reused.*1 reused.*0 reused/s);
 });
