@@ -8,7 +8,6 @@ import { wrapLine } from "../../protocol/wrapped-line.ts";
 import { ChangedFiles } from "./changed-files.ts";
 
 const names = ["fit.py", "1.in", "2.in", "ref", "my ref", "log", "sub/data", "bin/tool"];
-const past = new Date(0).toISOString();
 
 /** A string is a line, in which $_1 is the input. */
 async function mapOf(command: string | string[], env = {}) {
@@ -92,7 +91,7 @@ test.each([
   succeed(1, () => void (first && appendFileSync(at("log"), first)));
   succeed(2, () => appendFileSync(at("log"), "second"));
   appendFileSync(at("log"), "from a task that failed");
-  check.addJob(past);
+  check.addJob(0);
   expect(check.names()).toEqual(["log"]);
   check.addJob(null);
   expect(check.names()).toEqual([]);

@@ -35,8 +35,8 @@ export class ChangedFiles {
   }
 
   /** Call this for each earlier job. Until it ends, any of its tasks may write a shared file, also one that fails. */
-  addJob(ended: string | null): void {
-    this.#lastEnd = Math.max(this.#lastEnd, ended === null ? Infinity : Date.parse(ended));
+  addJob(quietAt: number | null): void {
+    this.#lastEnd = Math.max(this.#lastEnd, quietAt ?? Infinity);
   }
 
   addResult({ host, files }: NamedFiles): void {

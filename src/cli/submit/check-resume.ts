@@ -52,7 +52,7 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
   };
   while (page.job) {
     const { job } = page;
-    local.addJob(job.ended);
+    local.addJob(job.quietAt);
     let reuses = false;
     for (const { success, ...input } of page.tasks) {
       const match = matcher.match(input);

@@ -30,7 +30,8 @@ const page = z.object({
   job: z
     .object({
       id: z.string(),
-      ended: z.string().nullable(),
+      /** The wall time by which all its processes had ended, or will have. Null if the job is unfinished. */
+      quietAt: z.number().nullable(),
       isRetry: z.boolean(),
       isIncomplete: z.boolean(),
       sent,

@@ -18,6 +18,9 @@ import { type MapSpec, sameJobs, sentContents } from "./same-jobs.ts";
 /** Small pages keep the leader's other requests from waiting. */
 export const tasksAtOnce = 1_000;
 
+/** How long an order to stop may take to reach its worker. */
+const stopOrderMs = 5_000;
+
 interface EarlierTask {
   readonly task: number;
   readonly input: InputIdentity;
@@ -49,12 +52,20 @@ export async function handleEarlierTasks(
   }
   const task = first + tasks.length;
   const isLast = tasks.length === 0 || task >= job.tasks;
-  const { id, ended, number } = job;
+  const { id, number } = job;
   return {
-    job: { id, ended, ...kindOf(job), sent: sentContents(job.spec) },
+    job: { id, quietAt: quietAt(job), ...kindOf(job), sent: sentContents(job.spec) },
     tasks,
     next: isLast ? { job: number - 1, task: 0 } : { job: number, task },
   };
+}
+
+/** A job that is stopped ends before the processes of its tasks do. */
+function quietAt({ ended, reason, counts }: JobJson): number | null {
+  const wasCut = reason !== null || counts.cancelled > 0;
+  return ended === null
+    ? null
+    : Date.parse(ended) + (wasCut ? limits.killGraceMs + stopOrderMs : 0);
 }
 
 async function timesOf(archive: Archive, { number }: JobJson, tasks: readonly EarlierTask[]) {

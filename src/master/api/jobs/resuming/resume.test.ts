@@ -163,6 +163,15 @@ test("a line and its paths from 0.11.0 are resumed, although their spelling diff
   expect((await world.get(`/v1/jobs/${job}`)).json["counts"]).toMatchObject({ succeeded: 1 });
 });
 
+test("the processes of a cancelled job may write until their grace period is over", async () => {
+  const job = await world.submit(["a"], {}, map);
+  await world.post(`/v1/jobs/${job}/cancel`, {});
+  await world.pass(1_000);
+  const ended = Date.parse(String((await world.get(`/v1/jobs/${job}`)).json["ended"]));
+  const { json } = await world.post("/v1/jobs:earlier", { spec: map });
+  expect(json["job"]).toMatchObject({ id: job, quietAt: ended + limits.killGraceMs + 5_000 });
+});
+
 test("a manual retry adds its successes, and a deleted job has none", async () => {
   const first = await run(["a", "b", "c"], ["b", "c"]);
   const retry = String((await world.post(`/v1/jobs/${first}/retry`, {})).json["id"]);
