@@ -73,14 +73,13 @@ const findUnset = `
   };`;
 
 /**
- * In a trap, a plain `exit` uses the status from before the trap, but a DEBUG or RETURN trap overwrites that. So that
- * `trap 'rm x; exit' EXIT` does not hide a failure, the line's own EXIT and ERR traps begin by removing those two. They are
- * adopted before the next simple command, which is too late for `trap ':; exit' ERR; (exit 3)`.
+ * In an EXIT trap, a plain `exit` uses the status from before the trap, but a DEBUG or RETURN trap overwrites that. So
+ * that `trap 'rm x; exit' EXIT` does not hide a failure, the line's own EXIT trap begins by removing those two.
  */
-const ownTraps = `
+const ownExitTrap = `
   _skein_adopt() {
-    eval "set -- $(trap -p "$1")";
-    [[ $# != 4 || $3 == *_skein_* ]] || trap '_skein_leave "$?" "$_" && :; '"$3" "$4";
+    eval "set -- $(trap -p EXIT)";
+    [[ $# != 4 || $3 == *_skein_* ]] || trap '_skein_leave "$?" "$_" && :; '"$3" EXIT;
   };
   _skein_leave() { trap - DEBUG RETURN; return "$1"; };`;
 
@@ -101,7 +100,7 @@ const check = `
       trap "$_skein_on_signal" URG; trap "$_skein_on_error" ERR; trap "$_skein_on_exit" EXIT;
     fi;
     if [[ $_skein_ready == paused ]]; then [[ $- != *e* ]] || return 0; set -e; fi;
-    if [[ $_skein_ready == trapped ]]; then _skein_adopt EXIT; _skein_adopt ERR; fi;
+    [[ $_skein_ready != trapped ]] || _skein_adopt;
     if [[ $BASH_COMMAND == trap\\ * ]]; then _skein_ready=trapped; else _skein_ready=$BASHPID; fi;
     [[ $BASH_COMMAND != trap\\ *\\ RETURN ]] || set +T;
     [[ $1 != return ]] || _skein_returned=$BASH_COMMAND;
@@ -136,7 +135,7 @@ const setup = `
   trap ${checkOn("command")} DEBUG`;
 
 /** One line of bash. It must not contain `{}`, which a worker replaces with the input. */
-export const strictPrelude = [versionCheck, failing, onError, findUnset, ownTraps, check, setup]
+export const strictPrelude = [versionCheck, failing, onError, findUnset, ownExitTrap, check, setup]
   .join("")
   .replace(/\n */g, " ")
   .trim();

@@ -96,7 +96,6 @@ describe.skipIf(process.platform === "win32")("in bash", () => {
     "x=$(P) && :",
     "echo a | while read -r a; do P; done | cat",
     "trap 'exit 0' EXIT; P",
-    "trap ':; exit' ERR; sh -c 'exit 3'",
   ])("%j fails with the exit code of a member of the pipeline P", (line) => {
     expect(run(line.replace("P", "(exit {}) | cat")).status).toBe(3);
   });

@@ -78,7 +78,10 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
   }
 
   const print = ["printf", "<%s>\\n"];
-  const lines = (await some(path(), 40)).join("\n");
+  const paths = await some(path(), 40);
+  const lines = paths.join("\n");
+  /** --bash refuses what could be a subscript with a substitution, as pasted-lines.test.ts shows. */
+  const forBash = (value: string) => (/[$`]/.test(value) ? value.replaceAll("[", "]") : value);
 
   test("every placeholder has the same value for a line", async () => {
     const command = [...print, ...placeholders, "a{.}b{/}"];
@@ -87,18 +90,22 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
 
   test("a shell line prints the same, with --tag", async () => {
     const line = `printf '<%s>\\n' ${placeholders.join(" ")} x{/.}y | cat; v={}; printf '%s\\n' "$v" "$(printf %s {/})"`;
-    await expectEqual(["--tag", line], ["--tag", "--input", "-", "--bash", line], lines);
+    await expectEqual(
+      ["--tag", line],
+      ["--tag", "--input", "-", "--bash", line],
+      paths.map(forBash).join("\n"),
+    );
   });
 
   test("a line without a placeholder gets the same argument, also with line breaks in it", async () => {
     const line = "printf '<%s>\\n'";
-    const stdin = (await some(path(["\n"]), 20)).join("\0");
+    const stdin = (await some(path(["\n"]), 20)).map(forBash).join("\0");
     await expectEqual(["-0", line], ["-0", "--input", "-", "--bash", line], stdin);
   });
 
   test("files that are sent have the same paths and contents", async () => {
     const names = (await some(fc.tuple(name(), name(["\n"])), 20))
-      .map(([folder, file]) => `d${folder}/${file}`)
+      .map(([folder, file]) => forBash(`d${folder}/${file}`))
       .toSorted();
     const at = await folderWith(Object.fromEntries(names.map((one, i) => [one, `${i}\n`])));
     const line = `printf '<%s>\\n' ${placeholders.join(" ")}; cat {}`;

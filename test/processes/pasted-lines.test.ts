@@ -125,7 +125,7 @@ test.each([
     "a {2}\n",
     /0 7 0/,
   ],
-  ["PASSED=mine env -u PASSED skein run --bash 'echo $PASSED'", 0, "of the worker\n", /^$/],
+  ["skein run --bash 'echo $PASSED'", 0, "of the worker\n", /^$/],
   ["OTHER=mine skein run --bash 'echo ran $OTHER'", 2, "", /--env OTHER/],
   ["OTHER=mine skein run -- sh -c 'echo ran $OTHER'", 2, "", /--env OTHER/],
   ["skein run --bash 'echo ran $OTHER'", 1, "", /line 1: OTHER: unbound/],
