@@ -1,4 +1,4 @@
-// The prelude that makes a line of bash strict. It is constant, and nothing parses the line.
+// Wraps a line of bash in a prelude that makes it strict. The prelude is constant.
 //
 // `pipefail` is not used, because `if seq 1000000 | grep -q 5` would take the wrong branch when seq dies of SIGPIPE.
 // Instead, a DEBUG trap looks at PIPESTATUS before each command. A failure ends the entire line, never only a subshell,
@@ -7,6 +7,34 @@
 // Like `set -e`, this misses `a && b; c`, `a & wait` and inner shells, and also a pipeline that ends an `eval`.
 // A command whose argument is a failed `$(…)` still runs, because bash delivers no signal to a trap before it. A line
 // that sets its own DEBUG or RETURN trap keeps it, and loses checks of its pipelines.
+
+import { lineEnd } from "./wrapped-line.ts";
+
+interface Wrapping {
+  /** The placeholders, whose values the script finds in $_1, $_2 and so on. */
+  readonly known?: readonly string[];
+  /** Commands that run before the script. They are ASCII, without line breaks. */
+  readonly checks?: readonly string[];
+}
+
+/**
+ * Cache keys depend on every byte of the result.
+ *
+ * The prelude is kept in a comment at the end. In front, it would shift the line numbers of errors, or be quoted in a
+ * syntax error. The `exit` gives it a command before which to check the last pipeline, ahead of the line's own EXIT trap.
+ */
+export function wrapLine(
+  script: string,
+  { known = [], checks = [] }: Wrapping = {},
+): [string, ...string[]] {
+  // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
+  const values = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
+  const prelude = [...checks, strictPrelude].join("; ");
+  const before = `eval "\${BASH_EXECUTION_STRING: -${prelude.length}}"; `;
+  const saved = values.length > 0 ? `${values.join(" ")}; ` : "";
+  const whole = `${saved}set --; ${before}${script}${lineEnd}${prelude}`;
+  return ["bash", "-c", whole, "bash", ...known.map((mark) => `{${mark}}`)];
+}
 
 /** `inherit_errexit` came with 4.4. macOS ships 3.2. */
 const versionCheck = `
@@ -135,7 +163,7 @@ const setup = `
   trap ${checkOn("command")} DEBUG`;
 
 /** One line of bash. It must not contain `{}`, which a worker replaces with the input. */
-export const strictPrelude = [versionCheck, failing, onError, findUnset, ownExitTrap, check, setup]
+const strictPrelude = [versionCheck, failing, onError, findUnset, ownExitTrap, check, setup]
   .join("")
   .replace(/\n */g, " ")
   .trim();

@@ -1,41 +1,14 @@
-// The layout of the command that `--bash` stores, and the way back to the user's line. Stored commands of 0.11.0
+// The way back to the user's line from the command that strict-bash.ts builds. Stored commands of 0.11.0
 // and earlier may run `sh`, and have insertions after their pipelines.
 
 import { shellWord } from "./command-line.ts";
-import { strictPrelude } from "./strict-bash.ts";
 
-const lineEnd = "\n\nexit # skein-line: ";
+export const lineEnd = "\n\nexit # skein-line: ";
 const evaluation = /^eval "\$\{BASH_EXECUTION_STRING: -\d+\}"; /;
 const oldChecksEnd = "; : skein-line\n";
 const insertions = /(?:; | && )\{ _skein=\("\$\?".*?"\$_skein"\) && :; \} (?:3>&2 )?2>\/dev\/null/g;
 const assignments = /^(?:_1=\$1(?: _\d+=[^\s;]+)*; )?set --; /;
 const variables = /'"\$_\d+"\$?'|(?<![^\\]\\)"\$_\d+"|\$_\d+(?:""(?=\w))?|\$\{_\d+-\}/g;
-
-interface Wrapping {
-  /** The placeholders, whose values the script finds in $_1, $_2 and so on. */
-  readonly known?: readonly string[];
-  /** Commands that run before the script. They are ASCII, without line breaks. */
-  readonly checks?: readonly string[];
-}
-
-/**
- * Cache keys depend on every byte of the result.
- *
- * The prelude is kept in a comment at the end. In front, it would shift the line numbers of errors, or be quoted in a
- * syntax error. The `exit` gives it a command before which to check the last pipeline, ahead of the line's own EXIT trap.
- */
-export function wrapLine(
-  script: string,
-  { known = [], checks = [] }: Wrapping = {},
-): [string, ...string[]] {
-  // Unlike $1, a variable survives functions, `set` and `shift`. A worker would replace the {10} in ${10}.
-  const values = known.map((_, i) => `_${i + 1}=${i < 9 ? `$${i + 1}` : `\${${i + 1}-}`}`);
-  const prelude = [...checks, strictPrelude].join("; ");
-  const before = `eval "\${BASH_EXECUTION_STRING: -${prelude.length}}"; `;
-  const saved = values.length > 0 ? `${values.join(" ")}; ` : "";
-  const whole = `${saved}set --; ${before}${script}${lineEnd}${prelude}`;
-  return ["bash", "-c", whole, "bash", ...known.map((mark) => `{${mark}}`)];
-}
 
 /** The checks of a line differ between releases, and a map can be resumed after an upgrade. */
 export function withoutChecks(argv: readonly string[]): readonly string[] {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
 import { checkVariables } from "./missing-variables.ts";
 
-const exported = { DRY: "1", HOME: "/home/ann" };
+const exported = { DRY: "1", HOME: "/" };
 const files = {
   "reads.sh": 'DRY=${DRY:-0}\n[ "$DRY" = 1 ] || rm a',
   "my job": "echo $DRY",

@@ -8,7 +8,7 @@ import { limits } from "../../protocol/limits.ts";
 import { checkObject, ms } from "../../protocol/policy/policy-spec.ts";
 import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
 import { listed } from "../../protocol/text.ts";
-import { wrapLine } from "../../protocol/wrapped-line.ts";
+import { wrapLine } from "../../protocol/strict-bash.ts";
 import { warnOnce } from "../warn-once.ts";
 import { condaLayer } from "./conda.ts";
 import { checkExists, checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
