@@ -294,6 +294,7 @@ function describeSchedule(schedule: Schedule): string {
   if (outstanding?.timeouts) runs.push(outstanding.timeouts);
   if (longestRun) runs.push(longestRun.ms, longestRun.endedTime);
   if (schedule.rewinds) runs.push(schedule.rewinds);
+  for (const span of schedule.past ?? []) runs.push(span.fromWall, span.toWall, span.nextWall);
   const times = [nextWall, plannedWall, dueWall];
   return JSON.stringify(["schedule", name, settings.fingerprint, paused, times, runs]);
 }

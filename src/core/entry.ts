@@ -520,7 +520,8 @@ export interface ResultsFreed {
 /** Replaces the whole record of a service. The change `removed` deletes it. */
 export interface ServiceSet {
   readonly kind: "serviceSet";
-  readonly v: 1;
+  /** Version 2 has a version with `loopbackOnly`. */
+  readonly v: 1 | 2;
   readonly record: ServiceRecord;
   readonly change: ServiceChange;
   /** The key of the request, and the number that a repeat of it is answered with. */

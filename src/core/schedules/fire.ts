@@ -17,9 +17,11 @@ import type { Job, State } from "../state.ts";
 import { causeOfRun, withCause } from "../steps/causes.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Schedule, ScheduleFired, Skip } from "./schedule.ts";
-import { endWallOf, hasEnded, plannedAfter } from "./bounds.ts";
+import { endWallOf, hasEnded } from "./bounds.ts";
 import { latestTime, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
+import { hasComeDue, nextNewTime, withTime } from "./past-times.ts";
+import { mayWrite } from "../masters/level-table.ts";
 import { namedSpec, withinLimits } from "../apps/named-spec.ts";
 import { checkOwnTask } from "../apps/scope.ts";
 import { lossAfter } from "../losses/exposure.ts";
@@ -47,7 +49,7 @@ export function fire(turn: Turn, request: FireRequest): Fired {
   if (!schedule || !needsFiring(turn.state, schedule, turn.wall))
     return { ok: true, outcome: "nothing" };
   const plan = { timing: schedule.settings.timing, fromWall: schedule.nextWall };
-  const nextWall = plannedAfter(calendar, schedule.settings, plan.fromWall, turn.wall);
+  const nextWall = nextNewTime(calendar, schedule, turn.wall);
   const byLeader = { name, by: "", key: null };
   if (nextWall === 0) {
     change(turn, byLeader, { kind: "paused", reason: noNextTime });
@@ -55,13 +57,14 @@ export function fire(turn: Turn, request: FireRequest): Fired {
   }
   const until = Math.min(turn.wall, endWallOf(schedule.settings));
   const wall = Math.max(schedule.nextWall, latestTime(calendar, plan, until));
-  // After a large step back, the clock reaches the time of the last run again.
-  if (schedule.nextWall > turn.wall || wall === schedule.dueWall) {
+  if (schedule.nextWall > turn.wall || hasComeDue(schedule, wall)) {
     change(turn, byLeader, { kind: "replanned", nextWall });
     return { ok: true, outcome: "nothing" };
   }
   const run = runOrSkip(turn, schedule, wall, request);
-  emit(turn, { kind: "scheduleFired", v: 1, name, wall, nextWall, run });
+  const fired = { kind: "scheduleFired", v: 1, name, wall, nextWall, run } as const;
+  const past = withTime(schedule, wall, nextWall);
+  emit(turn, mayWrite(turn.state, "scheduleFired", 2) ? { ...fired, v: 2, past } : fired);
   return { ok: true, outcome: typeof run === "string" ? "started" : run.kind };
 }
 

@@ -95,10 +95,16 @@ function alter(
 }
 
 export function applyScheduleFired(state: State, entry: ScheduleFired, effects: Effect[]): void {
-  const { name, wall, nextWall, run } = entry;
+  const { name, wall, nextWall, run, past } = entry;
   const before = present(state.schedules.get(name), `schedule ${name}`);
   const counted = withTimeDue(state, before, run);
-  const planned = { ...counted, nextWall, plannedWall: state.wall, dueWall: wall };
+  const planned = {
+    ...counted,
+    ...(past && { past }),
+    nextWall,
+    plannedWall: state.wall,
+    dueWall: wall,
+  };
   if (before.nextWall < wall) {
     const fromWall = before.nextWall;
     effects.push({ kind: "note", note: { about: "schedule.missed", name, fromWall, wall } });

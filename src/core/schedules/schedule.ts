@@ -55,6 +55,8 @@ export interface Schedule {
   readonly plannedWall: number;
   /** The last time that has come due, or 0. */
   readonly dueWall: number;
+  /** Since level 12: the times that have come due (past-times.ts). */
+  readonly past?: readonly PastSpan[];
   /** Since level 9: how often a step of the clock has made it plan a time that had already come due. */
   readonly rewinds?: number;
   readonly last: Run | null;
@@ -68,6 +70,14 @@ export interface Schedule {
   readonly outstanding?: Outstanding;
   /** Absent until a run has finished. */
   readonly longestRun?: { readonly ms: number; readonly endedTime: number };
+}
+
+/** Consecutive times of a schedule. Both ends count. */
+export interface PastSpan {
+  readonly fromWall: number;
+  readonly toWall: number;
+  /** The time that would continue the span. */
+  readonly nextWall: number;
 }
 
 export interface Outstanding {
@@ -124,13 +134,15 @@ export interface ScheduleChanged<Key> {
 /** A schedule has come due. The job of its run stands before this entry, in the same batch. */
 export interface ScheduleFired {
   readonly kind: "scheduleFired";
-  readonly v: 1;
+  readonly v: 1 | 2;
   readonly name: string;
   /** The latest time that has come. The schedule may have waited for an earlier one, which is then missed. */
   readonly wall: number;
   readonly nextWall: number;
   /** The run's job, or why there is none. */
   readonly run: JobId | Omit<Skip, "wall">;
+  /** From version 2: the schedule's spans, including `wall`. */
+  readonly past?: readonly PastSpan[];
 }
 
 export type ScheduleNote = { readonly name: string } & (

@@ -97,17 +97,6 @@ describe("the step keys of a run", () => {
     expect(leader.runs()).toEqual(Array(3).fill("06-01T12:01"));
     expect(new Set(seedsOf(leader)).size).toBe(3);
   });
-
-  test("are new when a corrected clock reaches the same time again", () => {
-    const leader = new Leader(noon);
-    leader.set({ timing: cron("0 * * * *") });
-    const ms = limits.scheduleStepBackMs + 3 * hour;
-    leader.clock.pass(ms);
-    leader.stepMs = -ms;
-    leader.clock.pass(2 * hour);
-    expect(new Set(leader.runs()).size).toBeLessThan(leader.jobs().length);
-    expect(new Set(seedsOf(leader)).size).toBe(leader.jobs().length);
-  });
 });
 
 describe("late runs", () => {
@@ -207,6 +196,35 @@ describe("clocks", () => {
     leader.stepMs = -2 * hour;
     leader.clock.pass(27 * hour);
     expect(leader.runs()).toEqual(["06-01T02:30", "06-02T02:30"]);
+  });
+
+  describe.each([cron("0 * * * *"), every(hour)])("with the timing %j", (timing) => {
+    const hours = (...all: number[]) => all.map((one) => `06-01T${one}:00`);
+
+    test.each(["nothing", "an election", "a pause"])(
+      "a clock that steps back by hours repeats no run, if %s follows",
+      (what) => {
+        const leader = new Leader(noon);
+        leader.set({ timing });
+        leader.clock.pass(4 * hour + minute);
+        leader.stepMs = -3.5 * hour;
+        if (what === "an election") leader.elect();
+        if (what === "a pause") for (const reason of ["", null]) leader.pause(reason);
+        leader.clock.pass(5 * hour);
+        expect(leader.runs()).toEqual(hours(13, 14, 15, 16, 17));
+      },
+    );
+
+    test("a corrected clock runs the times that it had jumped over, and no others", () => {
+      const leader = new Leader(noon);
+      leader.set({ timing });
+      leader.clock.pass(hour + minute);
+      leader.stepMs = 5 * hour;
+      leader.clock.pass(2 * hour);
+      leader.stepMs = 0;
+      leader.clock.pass(6 * hour);
+      expect(leader.runs()).toEqual(hours(13, 18, 19, 20, 16, 17, 21));
+    });
   });
 
   test("a leader that does not know the time zone pauses the schedule, and says why", () => {
