@@ -18,7 +18,8 @@ export function setRecord(
   change: ServiceChange,
   request: ServiceSet["request"] = null,
 ): void {
-  emit(turn, { kind: "serviceSet", v: 1, record, change, request });
+  const v = record.versions.some(({ loopbackOnly }) => loopbackOnly) ? 2 : 1;
+  emit(turn, { kind: "serviceSet", v, record, change, request });
 }
 
 export function applyServiceSet(state: State, entry: ServiceSet, effects: Effect[]): void {

@@ -44,6 +44,8 @@ export interface Version {
   readonly functions: readonly ServedFunction[] | null;
   /** Whether it has ever been the current version. A rollback without a number goes only to such a version. */
   readonly wasCurrent: boolean;
+  /** Since level 12: set by each deploy, so that the version also fails if it is exposed later (exposure.ts). */
+  readonly loopbackOnly?: true;
   /** Why its last deploy did not make it the current version. */
   readonly failure: Failure | null;
 }

@@ -64,12 +64,13 @@ export class ServiceCluster extends Cluster {
     replica: Replica,
     said: "ready" | "sick" | "busy",
     functions: readonly ServedFunction[] = [],
+    exposed?: string,
   ): void {
     const { job, task, attempt, worker } = replica;
     const { number, info } = present(worker, "worker");
     const place = { local: "127.0.0.1:4000", via: "", pin: "" };
     const health = { state: said === "sick" ? said : "ready", isBusy: said === "busy" } as const;
-    const replicas = [{ job: job.number, task, attempt, ...health, place, functions }];
+    const replicas = [{ job: job.number, task, attempt, ...health, place, functions, exposed }];
     this.ask({ kind: "serving", worker: number, incarnation: info.incarnation, replicas });
   }
 

@@ -9,6 +9,7 @@ import type { Service } from "./service.ts";
 import type { Job } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import type { Turn } from "../turn.ts";
+import { failExposed, needsLoopback } from "./exposure.ts";
 import { functionConflict } from "./names.ts";
 import { servesOf, takesCalls, versionOf } from "./replicas.ts";
 
@@ -22,6 +23,8 @@ export interface ServingReplica extends ReplicaAttempt {
   readonly state: "ready" | "sick";
   /** It counts as ready only because it may be at work on a call. The leader repeats this while it lasts. */
   readonly isBusy?: boolean;
+  /** An address beyond loopback on which it listens. */
+  readonly exposed?: string | undefined;
   readonly place: ReplicaPlace;
   readonly functions: readonly ServedFunction[];
 }
@@ -36,12 +39,19 @@ export interface ServingRequest {
 export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRequest): Answer {
   const { state } = turn;
   if (state.workers.get(worker)?.info.incarnation !== incarnation) return { ok: true };
-  for (const { job: number, task, attempt, state: said, isBusy, place, functions } of replicas) {
+  for (const replica of replicas) {
+    const { job: number, task, attempt, state: said, isBusy, exposed, place, functions } = replica;
     const job = state.jobs.get(number);
     const service = job && serviceOf(state, job);
     if (!service || !isCurrent(job, task, attempt, worker)) continue;
     const before = runningRecord(service, job, task);
     if (before && !takesCalls(before)) continue;
+    const { version } = servesOf(job);
+    if (exposed !== undefined && needsLoopback(service, version)) {
+      failExposed(turn, service, version, exposed);
+      changeReplica(turn, { job: number, task, attempt, state: "stopping" });
+      continue;
+    }
     if (!learnFunctions(turn, service, job, functions)) continue;
     if (isBusy) proveAgain(turn, service, job);
     // A replica that recovers before its replacement is ready may stay.

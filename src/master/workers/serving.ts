@@ -127,14 +127,16 @@ export class ServingReplicas {
     const { worker, incarnation } = session;
     said.passed = new Map();
     this.#findBusy(session, said);
-    for (const { job, task, attempt, state: own, local, functions: told } of said.replicas) {
+    for (const reported of said.replicas) {
+      const { job, task, attempt, state: own, local, functions: told } = reported;
       const id = replicaId(job, task, attempt);
       const isBusy = said.busy.has(id);
       const functions = told.map(({ name, repeatable }) => ({ name, repeatable }));
       const known = way === noWay && loop.peek((all) => wayBefore(all, { job, task, attempt }));
       const place = { local, ...(known || way) };
       const state = isBusy ? "ready" : own;
-      const replica = { job, task, attempt, state, place, functions, ...(isBusy && { isBusy }) };
+      const more = { exposed: reported.exposed?.[0], ...(isBusy && { isBusy }) };
+      const replica = { job, task, attempt, state, place, functions, ...more };
       const text = JSON.stringify([replica, isBusy && Math.floor(clock.now() / busyMs.remind)]);
       said.passed.set(id, text);
       if (before.get(id) === text) continue;

@@ -30,6 +30,8 @@ export function worstFirst<Service extends Pick<ServiceView, "state">>(
   return services.toSorted((a, b) => urgency.indexOf(a.state) - urgency.indexOf(b.state));
 }
 
+export const loopbackRemedy = "Bind it to 127.0.0.1, as in `--bind 127.0.0.1:$PORT`";
+
 /** The warning about replicas that listen beyond loopback, and its remedy. */
 export function exposureOf({ name, exposed = [] }: Pick<ServiceView, "name" | "exposed">) {
   const [first] = exposed;
@@ -41,7 +43,7 @@ export function exposureOf({ name, exposed = [] }: Pick<ServiceView, "name" | "e
   return {
     what: `${name} listens on ${where} of ${first.worker} (${all}).`,
     why: "Anyone who can reach that machine can call it without a gateway or a key.",
-    todo: 'Bind it to 127.0.0.1, as in `app.listen(process.env.PORT, "127.0.0.1")` or `--bind 127.0.0.1:$PORT`.',
+    todo: `${loopbackRemedy}.`,
   };
 }
 

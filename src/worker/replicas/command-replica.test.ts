@@ -64,16 +64,36 @@ describe("a command as a replica", () => {
   });
 
   it.runIf(process.platform === "linux")(
-    "that listens on all addresses is reported, also for a port that it opens later (needs Linux)",
+    "is reported when it later opens another port on all addresses (needs Linux)",
     async () => {
       const later = `require("net").createServer().listen(0, "0.0.0.0") && 1`;
       const argv = node(server(later, "", "process.env.PORT"));
       await using trial = await ReplicaTrial.ready({ argv });
-      const [own] = trial.states[0]?.exposed ?? [];
-      expect(own).toMatch(new RegExp(`^(\\[::\\]|0.0.0.0):${trial.local.split(":")[1]}$`));
+      expect(trial.states[0]?.exposed).toEqual([]);
       await trial.get("/");
       await trial.until(() => trial.states.length === 2);
-      expect(trial.states[1]?.exposed).toEqual([own, expect.stringMatching(/^0\.0\.0\.0:\d+$/)]);
+      expect(trial.states[1]?.exposed).toEqual([expect.stringMatching(/^0\.0\.0\.0:\d+$/)]);
+    },
+  );
+
+  it.each([
+    "process.env.PORT",
+    "process.env.PORT, '0.0.0.0'",
+    "{ port: +process.env.PORT, host: '::' }",
+  ])("stays on loopback with listen(%s)", async (given) => {
+    const argv = node(server("res.write(server.address().address + ' ')", "", given));
+    await using trial = await ReplicaTrial.ready({ argv });
+    expect((await trial.get("/")).text).toMatch(/^127\.0\.0\.1 /);
+  });
+
+  it.runIf(process.platform === "linux")(
+    "is reported before it is ready if an orphaned child listens on all addresses (needs Linux)",
+    async () => {
+      const listen = `require("net").createServer().listen(0, "0.0.0.0")`;
+      const argv = ["sh", "-c", '("$@" &); sleep 60', "sh", ...node(listen)];
+      await using trial = new ReplicaTrial({ argv, job: { loopbackOnly: true } });
+      await trial.until(() => trial.states.length > 0);
+      expect(trial.states).toMatchObject([{ state: "sick", exposed: [expect.any(String)] }]);
     },
   );
 

@@ -17,20 +17,29 @@ export interface Listener {
 
 /** The TCP sockets on which a process or its descendants listen, by port. */
 export function listenersOf(root: number): Listener[] {
-  const sockets = new Set(treeOf(root).flatMap(filesOf));
+  return listenersAmong(treeOf(root));
+}
+
+/** Also includes any other process's socket on `ownPort`. */
+function listenersAmong(pids: readonly number[], ownPort?: number): Listener[] {
+  const sockets = new Set(pids.flatMap(filesOf));
   const rows = ["tcp", "tcp6"].flatMap((name) => readProc(`net/${name}`).split("\n"));
   const listeners = rows.flatMap((row) => {
     const [, address = "", , state, , , , , , inode] = row.trim().split(/\s+/);
-    const isOwn = state === listenState && sockets.has(`socket:[${inode}]`);
-    const [host = "", port = ""] = address.split(":");
-    return isOwn ? { host: hostOf(host), port: Number.parseInt(port, 16) } : [];
+    if (state !== listenState) return [];
+    const [host = "", hex = ""] = address.split(":");
+    const port = Number.parseInt(hex, 16);
+    return port === ownPort || sockets.has(`socket:[${inode}]`) ? { host: hostOf(host), port } : [];
   });
   return listeners.toSorted((a, b) => a.port - b.port);
 }
 
-/** The addresses, with their ports, at which other machines may reach a process or its descendants. */
-export function exposedBy(root: number): string[] {
-  const open = listenersOf(root).filter(({ host }) => !isLoopback(host));
+/**
+ * The addresses, with their ports, at which other machines may reach these processes. `$PORT` counts whoever has opened
+ * it, because that may be a daemon such as Docker.
+ */
+export function exposedBy(pids: readonly number[], ownPort: number): string[] {
+  const open = listenersAmong(pids, ownPort).filter(({ host }) => !isLoopback(host));
   const all = open.map(({ host, port }) => `${host.includes(":") ? `[${host}]` : host}:${port}`);
   return [...new Set(all)].slice(0, exposedMax);
 }

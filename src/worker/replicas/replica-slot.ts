@@ -23,7 +23,7 @@ import type { ChildExit } from "../slots/parent/slot-child.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
 import { OutputTail } from "../slots/common/command-output.ts";
 import { deviceVariables } from "../slots/common/device-variables.ts";
-import { killGroup } from "../slots/common/process-tree.ts";
+import { killGroup, listPids, processesOf, treeOf } from "../slots/common/process-tree.ts";
 import type { ReplicaAddresses } from "./addresses.ts";
 import { type Check, type Fault, pathCheck, portCheck } from "./checks.ts";
 import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords } from "./ends.ts";
@@ -47,6 +47,8 @@ type ReplicaJob = LeasingJob & { readonly serves: Serves };
 const outputBytes = 16 * 1_024;
 /** `systemctl stop` signals a worker and its slots one by one, so the worker's signal may come later. */
 const signalMs = 500;
+/** The most measurements between two searches for ports. */
+const portSearchEvery = 8;
 
 export class ReplicaSlot implements Slot {
   readonly id: number;
@@ -69,6 +71,10 @@ export class ReplicaSlot implements Slot {
   /** What the agent was last told. It is undefined until the replica is ready. */
   #serving: Serving | undefined;
   #measurements = 0;
+  /** What the agent is told if the replica is exposed before it is ready. */
+  #starting: Serving | undefined;
+  /** These processes are older than the replica. */
+  readonly #strangers = new Set(listPids());
   #onPong: (() => void) | undefined;
   #measured: { readonly at: number; readonly cpuMs: number } | undefined;
   #end: ReplicaEnd | undefined;
@@ -195,10 +201,27 @@ export class ReplicaSlot implements Slot {
       if (fault) this.#note(`this replica ${is}: ${fault.text}`);
       else if (this.#serving) this.#note("this replica is healthy again");
       addresses.set(this.#replicaId, local);
-      const exposed = this.#serving?.exposed ?? exposedBy(this.pid ?? 0);
+      const exposed = this.#exposed();
       this.#tell({ state, local, functions, exposed, ...(late && { late }) });
     };
+    if (this.#job.loopbackOnly) this.#starting = { state: "sick", local, functions };
     this.#watch = new HealthWatch({ clock, checks, onChange });
+  }
+
+  /** A child whose parent has exited is no longer in the tree, but still has the cookie. */
+  #exposed(): string[] {
+    const orphans = processesOf(this.#process.cookie, this.#strangers);
+    return exposedBy([...new Set([...treeOf(this.pid ?? 0), ...orphans])], this.#port);
+  }
+
+  /** A server may open a port at any time. The kernel's list is long on a busy machine, so the searches become rarer. */
+  #searchPorts(): void {
+    const serving = this.#serving ?? this.#starting;
+    if (!serving || this.#end) return;
+    const n = this.#serving ? ++this.#measurements : 0;
+    if (n % portSearchEvery !== 0 && !Number.isInteger(Math.log2(n))) return;
+    const exposed = this.#exposed();
+    if (this.#serving || exposed.length > 0) this.#tell({ ...serving, exposed });
   }
 
   #tell(serving: Serving): void {
@@ -223,11 +246,9 @@ export class ReplicaSlot implements Slot {
 
   /** Tells the agent how many cores the replica has used since the last call. */
   measure(): void {
-    if (!this.#serving || this.#isGone) return;
-    // A server may open further ports. The kernel's list is long on a busy machine, so the looks become rarer.
-    if (Number.isInteger(Math.log2(++this.#measurements)) && !this.#end) {
-      this.#tell({ ...this.#serving, exposed: exposedBy(this.pid ?? 0) });
-    }
+    if (this.#isGone) return;
+    this.#searchPorts();
+    if (!this.#serving) return;
     const cpuMs = cpuMsOf(this.pid ?? 0);
     if (cpuMs === undefined) return;
     const before = this.#measured;

@@ -1,12 +1,16 @@
 // PATCH /v1/services/:service: creates, deploys, scales or rolls back a service, and waits for the result.
 
+import { isPublic } from "../../../core/services/exposure.ts";
 import { deployOutcome } from "../../../core/services/status.ts";
 import { filesOf } from "../../../core/services/versions.ts";
+import type { State } from "../../../core/state.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { ServiceRoute } from "../../../protocol/model/services.ts";
 import { checkServiceName } from "../../../protocol/services/names.ts";
 import type { ServiceChangedView } from "../../../protocol/services/service-views.ts";
+import { exposureOf } from "../../../protocol/services/service-words.ts";
 import { isAmong } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -17,7 +21,7 @@ import { securePayloads } from "../jobs/named-payloads.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { toChange } from "./change.ts";
 import { findService } from "./get.ts";
-import { serviceDetail } from "./view.ts";
+import { exposedOf, serviceDetail } from "./view.ts";
 import { waitUntilDone } from "./waiting.ts";
 
 type SetCall = Call<"setService">;
@@ -54,7 +58,8 @@ async function decide(context: ApiContext, { bearer, params, body, bytes, reques
   const name = params.service;
   checkServiceName(name);
   const change = toChange(body, master.token);
-  const { code } = change;
+  const { code, routes } = change;
+  if (routes) master.loop.peek((state) => checkStaysProtected(master, state, name, routes));
   if (code) {
     // A rollback or a smaller number of replicas may be the way out of trouble, so they are never refused.
     checkCapacity(master);
@@ -71,6 +76,22 @@ async function decide(context: ApiContext, { bearer, params, body, bytes, reques
   const who = { by: bearer.name, actor: bearer, anyOwner: isAmong(bearer, may.operate) };
   const decision = { name, namespace: "default", id: newJobId(), key, change, ...who };
   return propose(master, { kind: "setService", ...decision }, 2 * bytes.length + 1_024);
+}
+
+/** Without its last public route, a service with exposed replicas would only seem to be protected (V12). */
+function checkStaysProtected(
+  master: ApiContext["master"],
+  state: State,
+  name: string,
+  routes: readonly ServiceRoute[],
+): void {
+  const service = state.services.get(name);
+  if (!service || isPublic(routes) || !isPublic(service.record.routes)) return;
+  const found = exposureOf({ name, exposed: exposedOf(master, state, service) });
+  if (!found) return;
+  throw new SkeinError("conflict", `The routes were not changed. ${found.what} ${found.why}`, {
+    hint: `${found.todo} Deploy that first, and then change the routes.`,
+  });
 }
 
 /** Whether the version runs and the gateways know it. @throws SkeinError `start_failed`, `conflict` */

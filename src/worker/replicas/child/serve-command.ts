@@ -14,6 +14,7 @@ import { cookieName, hasGroup, listPids, processesOf } from "../../slots/common/
 import { terminateAll } from "../../slots/common/process-tree.ts";
 import type { SlotCode } from "../../slots/common/wire.ts";
 import type { ReplicaOrder } from "../wire.ts";
+import { writeLoopbackPreload } from "./loopback-preload.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 type Command = Extract<SlotCode, { kind: "command" }>;
@@ -48,7 +49,9 @@ export async function serveCommand(
     { ...order, trace: undefined },
     slotFolder,
   );
-  const env = { ...ofTask, ...order.env, [cookieName]: cookie };
+  const given = { ...ofTask, ...order.env };
+  const { nodeOptions } = writeLoopbackPreload(slotFolder, given);
+  const env = { ...given, NODE_OPTIONS: nodeOptions, [cookieName]: cookie };
   const before = new Set(listPids());
   try {
     const stdio = ["ignore", "inherit", "inherit"] as const;

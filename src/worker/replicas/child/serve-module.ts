@@ -4,7 +4,9 @@
 //   tasks                                     they are functions on the same socket (function-calls.ts)
 //   neither                                   it is a server, and listens on $PORT itself
 
+import { createRequire } from "node:module";
 import { endReasons } from "../../../protocol/model.ts";
+import { slotFolder } from "../../slots/child/own-folder.ts";
 import { loadModule, offerConnect, tasksAmong } from "../../slots/child/slot-module.ts";
 import { ModuleProblem } from "../../slots/child/slot-scope.ts";
 import { makeBlocking } from "../../slots/child/slot-print.ts";
@@ -14,6 +16,7 @@ import { toTaskError } from "../../slots/common/task-errors.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import type { ReplicaAccess } from "./call-context.ts";
 import type { Fetch } from "./fetch-handler.ts";
+import { writeLoopbackPreload } from "./loopback-preload.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 const idle = "its module exited. It must export `fetch` or a task, or else keep listening on $PORT";
@@ -24,6 +27,9 @@ export async function serveModule(
   file: string,
 ): Promise<void> {
   Object.assign(process.env, order.env, { [cookieName]: process.env[cookieName] });
+  const preload = writeLoopbackPreload(slotFolder, process.env);
+  process.env["NODE_OPTIONS"] = preload.nodeOptions;
+  createRequire(preload.file)(preload.file);
   // Otherwise output would pile up in memory, and an exit would lose the last of it.
   for (const stream of [process.stdout, process.stderr]) makeBlocking(stream);
   process.on("uncaughtException", (error, origin) => {
