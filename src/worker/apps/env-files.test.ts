@@ -87,9 +87,7 @@ test.for([
   "A=$B",
   "export A=b",
   "a.b-c=d",
-  "A=b#c",
-  String.raw`A="b\"c"`,
-  'A="b',
+  "A= # b",
 ])("%s has the value that Node gives it", (line) => {
   expect(read(`${line}\n`).variables).toEqual({ ...parseEnv(`${line}\n`) });
 });
@@ -98,13 +96,28 @@ test.for([
   ["B: secret", "not NAME=VALUE"],
   ["set B=secret", "not NAME=VALUE"],
   ["B=secret#7", 'ends at "#"'],
+  ["B=#secret", 'ends at "#"'],
   ['B="secret', "never closed"],
   ['B="secret"s"', "after the closing quote"],
   ["B=“secret”", "typographic"],
   ["\u200bB=secret", "invisible"],
-] as const)("%s is reported by its line, and costs no other variable", ([line, why]) => {
-  const found = parseEnvFile(`A='1\n2'\n${line}\nC=3`);
-  expect(found.problems).toEqual([{ line: 3, problem: expect.stringContaining(why) }]);
-  expect(JSON.stringify(found.problems)).not.toContain("secret");
-  expect(found.variables.get("C")).toBe("3");
+] as const)("%s is refused by its line, without its value", ([line, why]) => {
+  const content = `A='1\n2'\n${line}\nC=3`;
+  expect(() => read(content)).toThrow(new RegExp(`0.env, line 3: .*${why}`));
+  expect(JSON.stringify(parseEnvFile(content).problems)).not.toContain("secret");
+});
+
+test("a line that is not used is no error", () => {
+  expect(read("set -a\nA=pa#ss\nA=1\nB=pa#ss", "B=2").variables).toEqual({ A: "1", B: "2" });
+  vi.stubEnv("OWN", "3");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(() => read("OWN=pa#ss")).not.toThrow();
+});
+
+test("an unquoted value with several lines is refused", () => {
+  expect(() => read("KEY=-----BEGIN\nMIIE\n-----END")).toThrow("line 2");
+});
+
+test("an open quote that swallows another variable is refused, although its own is overridden", () => {
+  expect(() => read('A="1\nB="2"', "A=3")).toThrow("line 1");
 });

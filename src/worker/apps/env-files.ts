@@ -5,12 +5,23 @@
 import { readSavedText } from "../../lib/files/saved-text.ts";
 import { type Log, silentLog } from "../../lib/log.ts";
 import type { AppVariables } from "../slots/common/app-launch.ts";
+import { slotEnvironment } from "../slots/parent/slot-child.ts";
 import { appFailed } from "./app-options.ts";
 
 export interface EnvFile {
   readonly variables: ReadonlyMap<string, string>;
-  /** A problem never quotes the line, which may hold a secret. */
-  readonly problems: readonly { readonly line: number; readonly problem: string }[];
+  readonly problems: readonly EnvProblem[];
+  /** The numbers of the lines that cannot be part of any variable, such as `set -a`. */
+  readonly ignored: readonly number[];
+}
+
+interface EnvProblem {
+  readonly line: number;
+  /** It never quotes the line, which may hold a secret. */
+  readonly problem: string;
+  readonly remedy: string;
+  /** The variable whose value is misread. It is absent if the problem may cost another variable. */
+  readonly name?: string;
 }
 
 /** These would change how Node itself is loaded. With Node's own option, they affect only its child processes. */
@@ -37,9 +48,14 @@ export function envFileReader(files: readonly string[], log: Log): () => AppVari
   };
 }
 
-/** A later file overrides an earlier one. @throws SkeinError `app_failed` */
+/**
+ * A later file overrides an earlier one, and the worker's own variables override them all. A misread value is an error
+ * unless it is overridden.
+ * @throws SkeinError `app_failed`
+ */
 export function readEnvFiles(files: readonly string[], log: Log): Record<string, string> {
-  const entries = files.flatMap((file) => {
+  const own = slotEnvironment("");
+  const parsed = files.map((file) => {
     let isGuessed = false;
     const text = readSavedText(file, () => (isGuessed = true));
     if (text.includes("\0")) {
@@ -47,30 +63,46 @@ export function readEnvFiles(files: readonly string[], log: Log): Record<string,
       throw appFailed(`${file} is not a text file, or mixes encodings.`, hint);
     }
     if (isGuessed) log.warn("an env file is not UTF-8; reading it as Windows-1252", { file });
-    const { variables, problems } = parseEnvFile(text);
-    for (const one of problems) log.warn("check this line of an env file", { file, ...one });
-    return [...variables];
+    return { file, ...parseEnvFile(text) };
   });
-  return Object.fromEntries(entries);
+  for (const [i, { file, problems, ignored }] of parsed.entries()) {
+    for (const line of ignored) log.warn("ignoring a line of an env file", { file, line });
+    const isOverridden = (name: string) =>
+      own[name] !== undefined || parsed.slice(i + 1).some(({ variables }) => variables.has(name));
+    const used = problems.find(({ name }) => name === undefined || !isOverridden(name));
+    if (used) throw appFailed(`${file}, line ${used.line}: ${used.problem}.`, used.remedy);
+  }
+  return Object.fromEntries(parsed.flatMap(({ variables }) => [...variables]));
 }
 
 /** Matches one line, or several if a quoted value spans them. `\s` includes the byte order mark of a joined file. */
 const statement =
-  /[^\S\n]*(?:(?:export[ \t]+)?(?<name>[^\s=#]+)[^\S\n]*=[^\S\n]*(?<quoted>"[^"]*"|'[^']*'|`[^`]*`)?)?(?<rest>[^\n]*)\n/g;
+  /[^\S\n]*(?:(?:export[ \t]+)?(?<name>[^\s=#]+)[^\S\n]*=(?<space>[^\S\n]*)(?<quoted>"[^"]*"|'[^']*'|`[^`]*`)?)?(?<rest>[^\n]*)\n/g;
 
 export function parseEnvFile(text: string): EnvFile {
   const variables = new Map<string, string>();
-  const problems = [];
+  let problems: EnvProblem[] = [];
+  const ignored: number[] = [];
   let line = 1;
+  let followsBareValue = false;
   for (const match of `${text.replace(/\r\n?/g, "\n")}\n`.matchAll(statement)) {
-    const { name, quoted, rest = "" } = match.groups ?? {};
+    const { name, space = "", quoted, rest = "" } = match.groups ?? {};
+    const lines = match[0].split("\n").length - 1;
     const bare = rest.replace(/#.*/s, "").trim();
-    if (name !== undefined) variables.set(name, quoted === undefined ? bare : unquoted(quoted));
-    const problem = problemOf(name, quoted, rest);
-    if (problem !== undefined) problems.push({ line, problem });
-    line += match[0].split("\n").length - 1;
+    if (name !== undefined) {
+      variables.set(name, quoted === undefined ? bare : unquoted(quoted));
+      problems = problems.filter((earlier) => earlier.name !== name);
+      const found = problemOfValue(name, quoted, space + rest);
+      // A quote that is not closed on its line swallows the variables up to the next one.
+      if (found) problems.push({ line, ...found, ...(lines === 1 && { name }) });
+    } else if (bare !== "" && (followsBareValue || /[=:]/.test(bare))) {
+      const remedy = "Write it in that form, or start it with #. Quote a value that has several lines.";
+      problems.push({ line, problem: "the line is not NAME=VALUE", remedy });
+    } else if (bare !== "") ignored.push(line);
+    followsBareValue = name !== undefined && quoted === undefined;
+    line += lines;
   }
-  return { variables, problems };
+  return { variables, problems, ignored };
 }
 
 function unquoted(quoted: string): string {
@@ -78,15 +110,18 @@ function unquoted(quoted: string): string {
   return quoted.startsWith('"') ? value.replaceAll("\\n", "\n") : value;
 }
 
-/** `rest` is what follows the name and the quoted value, if there are any. */
-function problemOf(name: string | undefined, quoted: string | undefined, rest: string) {
-  if (name !== undefined && /[\p{Cc}\p{Cf}]/u.test(name))
-    return "the name contains an invisible character";
-  if (/^\s*(?:#|$)/.test(rest)) return undefined;
-  if (name === undefined) return "the line is ignored, because it is not NAME=VALUE";
-  if (quoted !== undefined) return `the text after the closing quote of ${name} is ignored`;
-  if (/^["'`]/.test(rest)) return `the quote in the value of ${name} is never closed`;
-  if (/^[“”„‘’]/.test(rest)) return `typographic quotes are part of the value of ${name}`;
-  if (/^[^#]*[^\s#]#/.test(rest)) return `the value of ${name} ends at "#", unless you quote it`;
+/** `rest` is what follows the equals sign, apart from a quoted value. */
+function problemOfValue(name: string, quoted: string | undefined, rest: string) {
+  if (/[\p{Cc}\p{Cf}]/u.test(name))
+    return { problem: "the name contains an invisible character", remedy: "Type the name again." };
+  const remedy = `Enclose the entire value in a kind of quote that it does not contain, as in ${name}='…'.`;
+  const because = (problem: string) => ({ problem, remedy });
+  if (quoted !== undefined) {
+    if (/^\s*(?:#|$)/.test(rest)) return undefined;
+    return because(`there is text after the closing quote of ${name}`);
+  }
+  if (/^\s*["'`]/.test(rest)) return because(`the quote in the value of ${name} is never closed`);
+  if (/^\s*[“”„‘’]/.test(rest)) return because(`the value of ${name} has typographic quotes`);
+  if (/^(?:[^#]*[^\s#])?#/.test(rest)) return because(`the value of ${name} ends at "#"`);
   return undefined;
 }

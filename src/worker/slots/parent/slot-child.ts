@@ -274,7 +274,7 @@ function startProcess(options: SlotChildOptions): Piped {
 }
 
 /** The worker's environment without Skein's variables, so that a task cannot read the token there. */
-function slotEnvironment(cookie: string): NodeJS.ProcessEnv {
+export function slotEnvironment(cookie: string): NodeJS.ProcessEnv {
   const entries = Object.entries(process.env).filter(
     ([name]) =>
       name === passEnvName ||
