@@ -32,6 +32,7 @@ import { hasV8, limitYoungGeneration } from "../daemon/footprint.ts";
 import { proxyOption, proxyPortOf, type ProxyFlag } from "../daemon/proxy-flag.ts";
 import { spaceBytes, spaceOptions, type SpaceFlags } from "../daemon/space-flags.ts";
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
+import { checkDefaultFolder } from "../daemon/default-folder.ts";
 import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
 import { storeOptions, storeSettings, type StoreFlags } from "../daemon/store-flags.ts";
 import {
@@ -195,6 +196,7 @@ async function runMaster(
   process.umask(0o077);
   const dataDir = given.data ?? defaultDataDir(cli.io.env);
   const options = completed(given, dataDir, cli.io.env);
+  checkDefaultFolder(options, cli.io.env);
   const log = makeLog(options, cli);
   // Imported lazily to keep --help fast.
   const { startStoreThreads } = await import("../../master/early-threads.ts");

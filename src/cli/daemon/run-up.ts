@@ -30,6 +30,7 @@ import { limitWords, type LimitFlags } from "./limit-flags.ts";
 import { offerWords, type OfferFlags } from "./offer-flags.ts";
 import { prepareWords, type PrepareFlags } from "./prepare-flags.ts";
 import { proxyPortOf, type ProxyFlag } from "./proxy-flag.ts";
+import { checkDefaultFolder } from "./default-folder.ts";
 import { journalKeys, sandboxWords, type SandboxFlags } from "./sandbox-flag.ts";
 import { storeWords, type StoreFlags } from "./store-flags.ts";
 import { failuresMax, Supervisor, type Service } from "./supervisor.ts";
@@ -79,6 +80,7 @@ export interface UpOptions
 export function runUp(options: UpOptions, cli: Cli): Promise<void> {
   const { env } = cli.io;
   const journal = givenJournal(options.journal, env);
+  checkDefaultFolder({ data: options.data, journal }, env);
   // The workers do not get the variables that name these files.
   const secrets = options.sandbox ? [...secretFiles(env), ...journalKeys(journal)] : [];
   const hide = [...(options.hide ?? []), ...secrets];
