@@ -31,6 +31,7 @@ const serve = {
   ...names("timeout", "start", "drain", "health"),
   ...booleans("npm", "stopFirst"),
   exclude: "list",
+  include: "list",
   routes: "list",
   env: "record",
   needs: taskPolicyNames.needs,

@@ -3,6 +3,7 @@
 import { access, constants, stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { Client } from "../../client/index.ts";
+import { checkProjectDir } from "../../files/project-dir.ts";
 import { ageOn, timeline } from "../../lib/tar/ages.ts";
 import type { Listing } from "../../lib/tar/pack.ts";
 import { cpuVariables, varyingVariables } from "../../protocol/compute/cache.ts";
@@ -38,15 +39,12 @@ export interface SentFiles {
 export async function sendFiles(
   cli: Cli,
   client: Client,
-  { in: paths = [], dir, exclude = [], out, ignoreMtimes, cache }: FileFlags,
+  { in: named = [], dir, exclude = [], out, ignoreMtimes, cache }: FileFlags,
   shared: boolean,
 ): Promise<SentFiles> {
   // A mistyped path should be noticed before a long upload or a long run.
-  if (dir !== undefined && !(await isFolder(dir)))
-    throw usageError(
-      `--dir: ${dir} is not a directory.`,
-      "Specify a directory, or send a file with --in.",
-    );
+  const project = await checkDir({ in: named, dir, exclude });
+  const paths = named.filter((path) => !project?.included.includes(path));
   if (paths.length + (dir === undefined ? 0 : 1) > limits.commandFilesMax)
     throw usageError(
       `A command accepts at most ${limits.commandFilesMax} files.`,
@@ -66,8 +64,7 @@ export async function sendFiles(
   const search = new WordSearch(cache ? [...varyingVariables, ...cpuVariables] : []);
   const reading = { onListed, ignoreMtimes, onRead: (bytes: Uint8Array) => search.push(bytes) };
   if (dir !== undefined) {
-    const options = { ...reading, without: [".git", ...exclude], skipFolder: holdsTokens };
-    const { hash, size } = await transfer.put({ path: dir }, options);
+    const { hash, size } = await transfer.put({ path: dir }, { ...reading, ...project?.packing });
     sent.push({ file: { hash, size, encoding: "tar", name: "." }, times });
   }
   for (const { path, stats } of inputs) {
@@ -80,6 +77,19 @@ export async function sendFiles(
   const files = [...sent.map(({ file }) => file), ...(await sendLayout(sent, transfer, cli))];
   return { files, mentioned: search.found };
 }
+
+/** Refuses a --dir that cannot be sent as it is. */
+export async function checkDir({ in: named = [], dir, exclude = [] }: DirFlags) {
+  if (dir === undefined) return undefined;
+  if (!(await isFolder(dir)))
+    throw usageError(
+      `--dir: ${dir} is not a directory.`,
+      "Specify a directory, or send a file with --in.",
+    );
+  return checkProjectDir({ dir, exclude, named, skipFolder: holdsTokens, caller: "cli" });
+}
+
+type DirFlags = { readonly [Name in "in" | "dir" | "exclude"]?: FileFlags[Name] | undefined };
 
 interface Sent {
   readonly file: CommandFile;

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openSource } from "../../files/source.ts";
-import { commandCode, moduleCode } from "./code.ts";
+import { checkFolder, commandCode, moduleCode } from "./code.ts";
 
 async function project(files: Readonly<Record<string, string>>): Promise<string> {
   const dir = await mkdtemp(join(tmpdir(), "skein-code-"));
@@ -20,14 +20,20 @@ async function project(files: Readonly<Record<string, string>>): Promise<string>
   return dir;
 }
 
-async function packed(dir: string, npm = false) {
+async function packed(dir: string, npm = false, include: string[] = []) {
+  const packing = await checkFolder(dir, { npm, include, caller: "sdk" });
   let text = "";
-  const { code } = await commandCode(["npm", "start"], { dir, npm }, async (path, options) => {
-    const bytes = await buffer((await openSource(path, options)).read());
-    text = bytes.toString();
-    const hash = createHash("sha256").update(bytes).digest("hex");
-    return { hash, size: bytes.length, encoding: "tar", name: "any" };
-  });
+  const { code } = await commandCode(
+    ["npm", "start"],
+    { dir, npm },
+    async (path, options) => {
+      const bytes = await buffer((await openSource(path, options)).read());
+      text = bytes.toString();
+      const hash = createHash("sha256").update(bytes).digest("hex");
+      return { hash, size: bytes.length, encoding: "tar", name: "any" };
+    },
+    packing,
+  );
   return { code, text };
 }
 
@@ -61,6 +67,14 @@ test("the same files give the same code, wherever and whenever they were written
   expect((await packed(other)).code).not.toEqual(code);
 });
 
+test("an env file is sent only if it is included", async () => {
+  const dir = await project({ "api/.env": "KEPT", "a.js": "" });
+  await expect(packed(dir)).rejects.toThrow("contains an env file");
+  const include = [join(dir, "api/.env")];
+  expect((await packed(dir, false, include)).text).toContain("KEPT");
+  await expect(packed(dir, false, [...include, "a.js"])).rejects.toThrow("not an env file");
+});
+
 test("a module is bundled but not run, even if it exports nothing", async () => {
   const dir = await project({});
   const mark = join(dir, "ran");
@@ -83,5 +97,5 @@ test.each([
   const dir = await project({ "package.json": "{}", "node_modules/a/a.js": "", [path]: "" });
   await truncate(join(dir, path), 60e6);
   const put = async () => ({ hash: "", size: 60e6, encoding: "tar", name: "." }) as const;
-  expect((await commandCode(["npm"], { dir }, put)).hint).toEqual(hint);
+  expect((await commandCode(["npm"], { dir }, put, {})).hint).toEqual(hint);
 });

@@ -47,8 +47,11 @@ export async function serve(
   const given = what instanceof URL ? fileURLToPath(what) : what;
   const name = nameOf(given, options);
   const change = toChange(options);
-  const { runs, hint, ...uploads } = await sendCode(client, given, options, (dir, more) =>
-    put(client, dir, { ...more, signal }),
+  const { runs, hint, ...uploads } = await sendCode(
+    client,
+    given,
+    { ...options, caller: "sdk" },
+    (dir, more) => put(client, dir, { ...more, signal }),
   );
   const sent = await sendChange(client, name, { ...change, ...runs }, { ...uploads, signal });
   const service = await untilDone(client, sent, { signal });

@@ -9,7 +9,7 @@ import type { CommandFolder } from "../../../sdk/services/code.ts";
 import { Transfer } from "../../data/transfer.ts";
 import { bashCommand } from "../../inputs/bash-line.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { described, excludeOption } from "../../invocation/options.ts";
+import { collected, described, excludeOption } from "../../invocation/options.ts";
 import { changeOptions, followChange, type ChangeOptions } from "../../services/follow-change.ts";
 import { changeOf, serviceOptions, type ServiceFlags } from "../../services/service-flags.ts";
 import { checkAmountNames } from "../../submit/amount-names.ts";
@@ -22,6 +22,7 @@ import {
 } from "../../submit/environment-options.ts";
 
 interface ServeOptions extends ChangeOptions, ServiceFlags, CommandFolder, EnvironmentFlags {
+  readonly in?: readonly string[];
   readonly name?: string;
   readonly bash?: string;
 }
@@ -55,6 +56,7 @@ export function defineServe(serve: Command, cli: Cli): void {
       "run the command in a copy of this directory, without .git and Skein's data",
     )
     .option("--bash <line>", "run this line with bash, instead of a command after --")
+    .option("--in <path>", "send this env file of --dir; may be repeated", collected)
     .option("--npm", "install --dir's dependencies on workers instead of sending node_modules")
     .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax))
     .addOption(new Option("--cache").hideHelp().argParser(refuseCache));
@@ -145,5 +147,8 @@ async function codeOf(served: Served, client: Client, flags: ServeOptions, cli: 
   using transfer = new Transfer(cli, client);
   const what = served.kind === "module" ? served.file : served.argv;
   const options = { ...flags, environment: environmentOf(flags), signal: transfer.signal };
-  return await sendCode(client, what, options, (dir, more) => transfer.put(dir, more));
+  const folder = { include: flags.in, caller: "cli" } as const;
+  return await sendCode(client, what, { ...options, ...folder }, (dir, more) =>
+    transfer.put(dir, more),
+  );
 }
