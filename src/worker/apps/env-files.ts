@@ -96,7 +96,8 @@ export function parseEnvFile(text: string): EnvFile {
       // A quote that is not closed on its line swallows the variables up to the next one.
       if (found) problems.push({ line, ...found, ...(lines === 1 && { name }) });
     } else if (bare !== "" && (followsBareValue || /[=:]/.test(bare))) {
-      const remedy = "Write it in that form, or start it with #. Quote a value that has several lines.";
+      const remedy =
+        "Write it in that form, or start it with #. Quote a value that has several lines.";
       problems.push({ line, problem: "the line is not NAME=VALUE", remedy });
     } else if (bare !== "") ignored.push(line);
     followsBareValue = name !== undefined && quoted === undefined;
