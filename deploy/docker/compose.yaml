@@ -1,4 +1,4 @@
-# A cluster on one machine. Only PostgreSQL has a volume, so blobs above 16 MiB outlast the workers only with a
+# A cluster on one machine. Only PostgreSQL has a volume, so blobs above 512 MiB are refused without a
 # bucket (SKEIN_STORE). Build the image as the Dockerfile says, copy this file to a folder, and run there:
 #
 #     (umask 077; docker run --rm skein:local skein secrets > .env)
@@ -46,6 +46,7 @@ services:
       SKEIN_STORE: ${SKEIN_STORE:-}
       SKEIN_STORE_ACCESS_KEY: ${SKEIN_STORE_ACCESS_KEY:-}
       SKEIN_STORE_SECRET_KEY: ${SKEIN_STORE_SECRET_KEY:-}
+      SKEIN_DISK: temporary
       SKEIN_LISTEN: all
       SKEIN_PROXY_PORT: "7430"
       # Saves memory. The image does not set this, because tasks would inherit it from a worker.
@@ -70,6 +71,7 @@ services:
     environment:
       SKEIN_URL: master:7420
       SKEIN_WORKER_TOKEN: ${SKEIN_WORKER_TOKEN}
+      SKEIN_DISK: temporary
       SKEIN_GRACE: 30s
     healthcheck:
       test:

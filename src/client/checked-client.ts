@@ -99,7 +99,7 @@ const signatures: AnySignatures = {
   jobUse: ["scalar", call],
   jobs: [{ ...page, ...names("sort"), ...booleans("preview", "values") }, read],
   join: [names("hash", "name", "on"), call],
-  keep: ["scalar", "scalar", { ...call, forMs: true }],
+  keep: ["scalar", "scalar", { ...call, forMs: true, replace: "boolean" }],
   kept: ["scalar", call],
   leave: [call],
   loginCode: [call],

@@ -93,6 +93,8 @@ export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets
   readonly lostAfterMs?: number | undefined;
   /** The memory that this master may use. The default is the limit of its container, or the memory of its machine. */
   readonly memoryBytes?: number | undefined;
+  /** The data directory may disappear. On PostgreSQL, a copy of a blob in it is then not enough. */
+  readonly hasTemporaryDisk?: boolean | undefined;
   readonly scalingTimes?: ScalingTimes | undefined;
   /** Called before the master recreates its deleted folder. */
   readonly onFolderDeleted?: (() => void) | undefined;
@@ -284,6 +286,7 @@ async function createMaster(
     },
     log,
     memoryBytes: options.memoryBytes,
+    hasTemporaryDisk: options.hasTemporaryDisk,
     lostAfterMs: options.lostAfterMs,
     scalingTimes: options.scalingTimes,
     loadState() {

@@ -29,8 +29,8 @@ export interface RunningWorker extends AsyncDisposable {
   readonly agent: Agent;
   /** Resolves when the worker has shut down completely. */
   readonly closed: Promise<WorkerExit>;
-  /** Returns unstarted attempts and exits once the rest have finished. 0 means no deadline. */
-  drain(deadlineMs?: number, reason?: string): void;
+  /** Returns unstarted attempts and exits once the rest have finished and its blobs are copied. 0 means no deadline. */
+  drain(deadlineMs?: number, reason?: string, options?: { leavesBlobs?: boolean }): void;
   /** Exits now. Running attempts are killed and restart elsewhere. */
   stop(): void;
 }
@@ -72,9 +72,9 @@ export class Incarnations implements RunningWorker {
     return this.#life.agent;
   }
 
-  drain(deadlineMs?: number, reason?: string): void {
+  drain(...request: Parameters<Life["drain"]>): void {
     this.#isLeaving = true;
-    this.#life.drain(deadlineMs, reason);
+    this.#life.drain(...request);
   }
 
   stop(): void {

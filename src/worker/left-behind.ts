@@ -82,7 +82,7 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
   if (reports === 0 || !start) return;
   log.info("delivering outcomes left by another worker in this directory", { worker: id });
   const worker = await start(id, dir);
-  worker.drain(deliverMs);
+  worker.drain(deliverMs, "it has delivered its outcomes", { leavesBlobs: true });
   await worker.closed;
 }
 

@@ -136,6 +136,12 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
     expect(env).toContainEqual({ name: "SKEIN_CLUSTER", value: "production" });
   });
 
+  test("tells masters and workers that their disks are temporary", async () => {
+    const { container } = await renderChart();
+    for (const part of ["master", "worker"])
+      expect(container(part).env).toContainEqual({ name: "SKEIN_DISK", value: "temporary" });
+  });
+
   test("caps the feature level with a variable, which an older image ignores", async () => {
     const { env } = (await renderChart(["masters.featureLevel=10"])).container("master");
     expect(env).toContainEqual({ name: "SKEIN_FEATURE_LEVEL", value: "10" });

@@ -17,7 +17,7 @@ existingSecret: ""
 #   image, command     another image, and how to run Skein in it (default: [skein])
 #   args               more options
 #   env, envFrom       more variables, as in a container. NAME_FILE replaces the key NAME of existingSecret.
-#   disk               the settings of its emptyDir, such as sizeLimit
+#   disk               the settings of its emptyDir, such as sizeLimit. It never has the only copy of a blob, except scratch data.
 #   volumes            more volumes, as in a pod
 #   volumeMounts       where to mount them, as in a container
 #   securityContext    more fields of its container's security context. With readOnlyRootFilesystem: true, /tmp and
@@ -53,7 +53,7 @@ workers:
   resources:
     requests: { cpu: 2, memory: 4Gi }
     limits: { memory: 4Gi }
-  # How long tasks may keep running after SIGTERM. The pod gets 15 s more.
+  # How long tasks may keep running after SIGTERM, and scratch data is handed over. The pod gets 15 s more.
   graceSeconds: 30
   # The port of the readiness probe. Set it to 0 if `workers.image` has a Skein older than 0.8.0.
   healthPort: 7422

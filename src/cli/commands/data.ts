@@ -1,18 +1,15 @@
 // skein data put|get|list|rm.
 
-import { stat } from "node:fs/promises";
-import { basename, resolve } from "node:path";
 import type { Command } from "commander";
 import type { Client } from "../../client/index.ts";
 import type { FreedView } from "../../protocol/data/data-views.ts";
-import { fileJson } from "../../protocol/data/values.ts";
-import { dataNameProblem, parseTaskName } from "../../protocol/ids.ts";
+import { parseTaskName } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { keepingMs } from "../../sdk/data/names.ts";
 import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
 import { getData, type GetOptions } from "../data/get.ts";
 import { namePage, namesTable } from "../data/list.ts";
-import { Transfer } from "../data/transfer.ts";
+import { putData, type PutOptions } from "../data/put.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { printPage, sayPart, take } from "../invocation/lists.ts";
@@ -20,7 +17,7 @@ import { clusterOptions, described, dryRunOption, excludeOption } from "../invoc
 import { jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { usageError } from "../text/errors.ts";
-import { count, duration, plural, shortId, sizeText } from "../../protocol/text.ts";
+import { count, plural, shortId, sizeText } from "../../protocol/text.ts";
 import { hasEnded } from "../text/job-text.ts";
 
 export function defineData(data: Command, cli: Cli): void {
@@ -36,67 +33,27 @@ export function defineData(data: Command, cli: Cli): void {
   defineRemove(data.command("rm"), cli);
 }
 
-interface PutOptions extends ClusterOptions {
-  readonly name?: string;
-  readonly for?: number;
-  readonly exclude?: readonly string[];
-}
+const aboutPut = `Store a file, a directory or a command's output under a name.
+
+An existing value with that name is replaced. A command runs on this machine, and its stdout is stored only if it exits with 0. A pipe does not show that its writer has failed, so it replaces a value only with --replace.`;
 
 function definePut(put: Command, cli: Cli): void {
-  described(
-    put,
-    "Store a file or directory under a name.\nAny existing value with that name is replaced.\nA pipe does not show that its writer has failed, so write a dump to a file first.",
-    [
-      "skein data put genome.fa",
-      "skein data put photos --name holiday --for 90d",
-      "pg_dump shop > shop.sql && skein data put shop.sql",
-    ],
-  );
+  described(put, aboutPut, [
+    "skein data put genome.fa",
+    "skein data put photos --name holiday --for 90d",
+    "skein data put --name shop.sql -- pg_dump shop",
+  ]);
   put
-    .argument("<path>", "a file or directory; - for stdin")
+    .usage("[options] <path>\n       skein data put [options] --name <name> -- <command...>")
+    .argument("<path...>", "a file or directory; - for stdin; or a command after --")
     .option("--name <name>", "name to store it under (default: its file name)")
+    .option("--replace", "let a pipe replace an existing value")
     .option("--for <time>", "retention period (default: until it is removed)", (text) =>
       keepingMs(text, "--for"),
     );
-  clusterOptions(jsonOption(excludeOption(put))).action(
-    async (path: string, options: PutOptions) => {
-      if (path === "-" && options.exclude)
-        throw usageError("--exclude applies only to a directory.", "Omit it.");
-      const name = nameFor(path, options, cli);
-      const client = await cli.client(options);
-      using transfer = new Transfer(cli, client);
-      const file = await (path === "-"
-        ? transfer.put(cli.io.stdin, { name })
-        : transfer.put({ path }, { without: options.exclude }));
-      // A failed program at the head of a pipe must not replace a good value with nothing.
-      if (file.size === 0 && (path === "-" || (await stat(path)).isFIFO())) {
-        const hint =
-          "Check the program that writes to the pipe. To store an empty file, use /dev/null.";
-        const pipe = path === "-" ? "Stdin" : `The pipe ${path}`;
-        throw usageError(`${pipe} was empty, so ${name} was not changed.`, hint);
-      }
-      const forMs = options.for;
-      const kept = await client.keep(name, fileJson(file), {
-        forMs,
-        signal: transfer.signal,
-      });
-      if (options.json) return cli.json({ ...kept, hash: file.hash });
-      const lasts = forMs === undefined ? "until it is removed" : `for ${duration(forMs)}`;
-      cli.say(`${cli.err.symbols.ok} ${name} (${sizeText(file.size)}) is stored ${lasts}.`);
-    },
+  clusterOptions(jsonOption(excludeOption(put))).action((words: string[], options: PutOptions) =>
+    putData(words, options, cli),
   );
-}
-
-function nameFor(path: string, options: PutOptions, cli: Cli): string {
-  if (path === "") throw usageError("The path is empty.", "Specify a file or directory.");
-  if (path === "-" && options.name === undefined)
-    throw usageError("Data from stdin has no name.", "Specify one with --name.");
-  if (path === "-" && cli.io.stdin.isTTY)
-    throw usageError('"-" reads stdin, but stdin is a terminal.', "Pipe the data into it.");
-  const name = options.name ?? basename(resolve(path));
-  const problem = dataNameProblem(name);
-  if (problem !== undefined) throw usageError(problem, "Choose another name with --name.");
-  return name;
 }
 
 const aboutGet = `Download a named value or a task's result, including its files.

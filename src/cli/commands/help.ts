@@ -82,6 +82,7 @@ function environmentPage(style: Style): string {
     ],
     ["SKEIN_PROXY_PORT", "the port for --proxy-port of `skein master` and `skein up`"],
     ["SKEIN_GRACE", "a worker's --grace: how long its tasks may keep running after SIGTERM"],
+    ["SKEIN_DISK", '"temporary" or "durable": whether the data directory outlives its container'],
     ["BROWSER", "the browser that `skein ui` opens"],
     ["NO_COLOR", "disable colors; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
     ["FORCE_COLOR", "use colors even in a file or pipe"],

@@ -53,6 +53,7 @@ import {
 import { homePath } from "../text/render.ts";
 import { mastersInProject } from "../connection/project.ts";
 import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
+import { isTemporaryDisk } from "../daemon/temporary-disk.ts";
 import { usageError } from "../text/errors.ts";
 import { defineMasterStop, runEnsure, takeOver } from "./master-local.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
@@ -212,6 +213,9 @@ async function runMaster(
     ...spaceBytes(options, cli.io.env),
     featureLevel: featureLevelOf(options, cli.io.env),
     clusterName: givenClusterName(cli.io.env),
+    hasTemporaryDisk: isTemporaryDisk(dataDir, cli.io.env, {
+      isCache: given.database !== undefined,
+    }),
     ...testSettings(cli.io.env),
   };
   using _limit = collectNear(processMemory(settings.memoryBytes).bytes);

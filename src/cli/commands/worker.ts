@@ -68,7 +68,13 @@ export function defineWorker(worker: Command, cli: Cli): void {
       )
       .option("--listen <address>", "serve other machines on this address only")
       .option("--advertise <address>", "address that others connect to, for example behind NAT")
-      .addOption(new Option("--relay-output", "send the app's output to `skein up`").hideHelp()),
+      .addOption(new Option("--relay-output", "send the app's output to `skein up`").hideHelp())
+      .addOption(
+        new Option(
+          "--leave-blobs",
+          "exit without a hand-over, as `skein up` keeps the disk",
+        ).hideHelp(),
+      ),
   );
   showOptions(placeOptions(worker, { isDaemon: true })).action(async (given: WorkerOptions) => {
     const env = withSharedToken("worker", cli.io.env);

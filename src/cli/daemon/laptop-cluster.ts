@@ -148,6 +148,7 @@ export class LaptopCluster {
         "--id",
         id,
         ...share,
+        "--leave-blobs",
         ...(this.#options.appConsole ? ["--relay-output"] : []),
         ...(this.#options.workerWords ?? []),
       ];

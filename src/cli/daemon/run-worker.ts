@@ -31,6 +31,7 @@ import { amountsOf, offerOptions, type OfferFlags } from "./offer-flags.ts";
 import { prepareOf, prepareOptions, type PrepareFlags } from "./prepare-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { takesOf, takesOptions, type TakesFlags } from "./takes-flags.ts";
+import { isTemporaryDisk } from "./temporary-disk.ts";
 import { watchTokenFile } from "./token-file.ts";
 import { WorkerLifetime } from "./worker-lifetime.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
@@ -55,6 +56,7 @@ export interface WorkerFlags
   readonly healthPort?: number | undefined;
   readonly exitWithStdin?: boolean;
   readonly relayOutput?: boolean;
+  readonly leaveBlobs?: boolean;
 }
 
 /** The cluster that the worker works for. */
@@ -130,6 +132,7 @@ export async function runWorker(
     ...settingsOf(options, cli, log),
     toolsPath: cli.io.env["PATH"],
     ownsProcess: true,
+    hasTemporaryDisk: isTemporaryDisk(workersDir, cli.io.env),
     onConnected: connect,
     onMasters: (urls) => {
       masters = [...new Set([...cluster.masters, ...urls])];
@@ -144,9 +147,8 @@ export async function runWorker(
   using tokenWatch = watchTokenFile({ ...common, file: cluster.tokenFile }, () => worker.stop());
   const requestDrain = drainRequester(worker, () => ({ masters, token, dialer }));
   using lifetime = new WorkerLifetime({ ...limits, clock: systemClock, log, worker, requestDrain });
-  await runUntilClosed(worker, options, cli, () =>
-    tokenWatch.hasStopped ? tokenReplaced : lifetime.failure(isReady),
-  );
+  const failure = () => (tokenWatch.hasStopped ? tokenReplaced : lifetime.failure(isReady));
+  await runUntilClosed(worker, { options, cli, lifetime, failure });
 }
 
 function announce(
@@ -191,13 +193,24 @@ function drainRequester(
 
 async function runUntilClosed(
   worker: RunningWorker,
-  options: WorkerFlags,
-  cli: Cli,
-  failure: () => WorkerExit | undefined,
+  {
+    options,
+    cli,
+    lifetime,
+    failure,
+  }: {
+    options: WorkerFlags;
+    cli: Cli;
+    lifetime: WorkerLifetime;
+    failure: () => WorkerExit | undefined;
+  },
 ): Promise<void> {
-  const graceMs = graceMsOf(options);
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
-  void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(graceMs)));
+  void shutdown.asked.then(async (by) => {
+    if (by === "owner") worker.stop();
+    else if (options.leaveBlobs) worker.drain(graceMsOf(options), undefined, { leavesBlobs: true });
+    else await lifetime.shutDown();
+  });
   void shutdown.insisted.then(() => worker.stop());
   let wasTold = false;
   void shutdown.asked.then(() => (wasTold = true));

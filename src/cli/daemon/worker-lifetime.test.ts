@@ -11,6 +11,8 @@ function start(flags: LifetimeFlags) {
     attempts: { known: 0, ordersReceived: 0 },
     holdsBlobs: false,
     awaitsCopies: false,
+    blobTotals: { blobs: 2, bytes: 2 ** 20 },
+    hasOldLeader: false,
     draining: false,
     drainLeftMs: undefined as number | undefined,
   };
@@ -132,4 +134,22 @@ test("a time limit cannot outlast the Slurm allocation", () => {
   expect(lifetimeOf({ timeLimit: "1h" }, env, 400_000).limitMs).toBe(600_000);
   expect(lifetimeOf({ timeLimit: "1m" }, env, 400_000).limitMs).toBe(60_000);
   expect(lifetimeOf({ timeLimit: "1m" }, env, 2_000_000).limitMs).toBe(60_000);
+});
+
+test("a worker fails if a signal ends it before its blobs are copied", async () => {
+  const { agent, acts, lifetime } = start({});
+  agent.holdsBlobs = agent.awaitsCopies = true;
+  await lifetime.shutDown();
+  expect(acts).toEqual(["0 s: drains 10000"]);
+  expect(lifetime.failure(true)).toEqual({ code: 1, reason: expect.stringContaining("2 blobs") });
+  agent.awaitsCopies = false;
+  expect(lifetime.failure(false)).toBeUndefined();
+});
+
+test("after a signal, a worker asks a leader of the previous release for a drain", async () => {
+  const { agent, acts, lifetime, pass } = start({});
+  agent.holdsBlobs = agent.hasOldLeader = true;
+  await lifetime.shutDown();
+  await pass(20);
+  expect(acts).toEqual(["0 s: asks 10000", "10 s: drains 1"]);
 });

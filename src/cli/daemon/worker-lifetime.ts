@@ -1,12 +1,14 @@
-// Drains a worker that has been idle, or is close to its time limit (W16).
+// Drains a worker that has been idle, is close to its time limit (W16), or has received a signal, and fails it if
+// its blobs have no copies by its exit (B11).
 //
-// A worker with blobs asks the leader to drain it, because only that drain waits for copies (B11). Any other worker
-// drains itself, which needs no leader. Either drain returns or finishes a task that was assigned meanwhile.
+// An idle worker with blobs asks the leader to drain it, because it is in no hurry: that drain waits for all copies, and
+// an operator can undo it. Any other worker drains itself, which needs no leader. Either drain returns or finishes a
+// task that was assigned meanwhile.
 
 import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
-import { timeSpan } from "../../protocol/text.ts";
+import { plural, sizeText, timeSpan } from "../../protocol/text.ts";
 import type { WorkerExit } from "../../worker/incarnations.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import type { Lifetime } from "./lifetime-flags.ts";
@@ -22,6 +24,8 @@ export interface LifetimeOptions extends Lifetime {
       readonly attempts: { readonly known: number; readonly ordersReceived: number };
       readonly holdsBlobs: boolean;
       readonly awaitsCopies: boolean;
+      readonly blobTotals: { readonly blobs: number; readonly bytes: number };
+      readonly hasOldLeader: boolean;
       readonly draining: boolean;
       readonly drainLeftMs: number | undefined;
     };
@@ -43,18 +47,19 @@ const idleLookMs = 1_000;
 
 const neverConnected = { code: exitCodes.unreachable, reason: "it never reached a leader" };
 const lastCopy =
-  "so it may have the last copy of a result. " +
+  "so it may have the last copy of a file or result. " +
   "Keep its data directory, and start it again if `skein status` reports missing data.";
 const blobsLeft = {
   idle: `it received a blob while it was draining for --idle-exit, ${lastCopy} To prevent this, use --data-max 0.`,
+  signal: `it was stopped before the leader had confirmed copies of its blobs, ${lastCopy} To prevent this, raise --grace, run \`skein worker drain\` first, or set SKEIN_STORE on the masters.`,
   time: `its time limit came before its blobs were copied, ${lastCopy} To prevent this, raise --grace or use --data-max 0.`,
 };
 
 export class WorkerLifetime implements Disposable {
-  /** The limit that the worker has reached. */
+  /** Why the worker is ending. */
   #reached: keyof typeof blobsLeft | undefined;
   readonly #o: LifetimeOptions;
-  readonly #timers = new Map<"idle" | "drain" | "stop", CancelTimer>();
+  readonly #timers = new Map<"idle" | "drain" | "stop" | "signal", CancelTimer>();
   readonly #closing = new AbortController();
 
   constructor(options: LifetimeOptions) {
@@ -63,12 +68,31 @@ export class WorkerLifetime implements Disposable {
     if (options.limitMs !== undefined) this.#planEnd(options.limitMs);
   }
 
-  /** Call this once the worker has exited. Returns undefined unless a limit has ended it too early. */
+  /** Ends the worker within its grace period. */
+  async shutDown(): Promise<void> {
+    const { worker, clock, graceMs } = this.#o;
+    const { holdsBlobs, hasOldLeader } = worker.agent;
+    const [reason, endAt] = ["drain requested", clock.now() + graceMs];
+    const leftMs = () => Math.max(1, Math.round(endAt - clock.now()));
+    this.#reached ??= "signal";
+    if (holdsBlobs && hasOldLeader && (await this.#askLeader(graceMs, reason))) {
+      // The grace period holds even if the order never arrives.
+      if (!this.#closing.signal.aborted)
+        this.#timers.set(
+          "signal",
+          clock.after(leftMs(), () => this.#drainItself(1, reason)),
+        );
+    } else if (!this.#closing.signal.aborted) worker.drain(leftMs(), reason);
+  }
+
+  /** Call this once the worker has exited. Returns undefined unless a limit or a signal has ended it too early. */
   failure(hasConnected: boolean): WorkerExit | undefined {
     if (this.#reached === undefined) return undefined;
-    if (!hasConnected) return neverConnected;
-    if (!this.#o.worker.agent.awaitsCopies) return undefined;
-    return { code: exitCodes.failed, reason: blobsLeft[this.#reached] };
+    if (!hasConnected && this.#reached !== "signal") return neverConnected;
+    const { awaitsCopies, blobTotals } = this.#o.worker.agent;
+    if (!awaitsCopies) return undefined;
+    const amount = `Up to ${plural(blobTotals.blobs, "blob")} (${sizeText(blobTotals.bytes)}) may be at risk.`;
+    return { code: exitCodes.failed, reason: `${blobsLeft[this.#reached]} ${amount}` };
   }
 
   #watchIdleness(idleMs: number): void {

@@ -131,3 +131,13 @@ it("at the limits of names and memory, a new name is refused and an old one can 
   expect(cluster.keep("new")).toMatchObject({ code: "conflict" });
   expect(cluster.keep("model").ok).toBe(true);
 });
+
+it("a request for a new name replaces nothing, and succeeds again if it is resent", () => {
+  const cluster = dataCluster();
+  const key = { namespace: "default", key: "k", fingerprint: "f" };
+  for (let n = 0; n < 2; n++)
+    expect(cluster.keep("dump", [1], { isNew: true, key })).toMatchObject({ ok: true });
+  const before = cluster.state.names.get("dump");
+  expect(cluster.keep("dump", [2], { isNew: true })).toMatchObject({ code: "conflict" });
+  expect(cluster.state.names.get("dump")).toBe(before);
+});

@@ -18,6 +18,7 @@ export interface WiringOptions extends Pick<
   readonly usage: Pick<UsageWatch, "usage" | "dispatchMax">;
   /** Overrides the memory that the master finds. */
   readonly memoryBytes?: number | undefined;
+  readonly hasTemporaryDisk?: boolean | undefined;
   readonly lostAfterMs?: number | undefined;
   readonly scalingTimes?: ScalingTimes | undefined;
   readonly loadState: () => Promise<LoadedState>;

@@ -34,10 +34,12 @@ export function wireBlobs(wiring: Wiring): Blobs {
   });
 }
 
-function ownCopies({ identity, nearest, stores, parts }: Wiring): OwnCopies {
+function ownCopies({ identity, nearest, stores, parts, hasTemporaryDisk }: Wiring): OwnCopies {
   return {
     id: identity.id,
     host: process.env["SKEIN_HOSTNAME"] || hostname(),
+    // With any other engine, the cluster's own state depends on the masters' disks.
+    isTemporary: hasTemporaryDisk === true && stores.objects.database !== undefined,
     farStandbys: () => farStandbys(parts()).map(({ incarnation }) => incarnation),
     isOnFarStandby(hash) {
       const confirmed = parts().copies.standbysWith(hash);

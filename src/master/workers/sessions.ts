@@ -21,6 +21,7 @@ import type {
   SentMessage,
   WorkerHello,
   WorkerMessage,
+  WorkerLeaving,
   WorkerProgress,
   WorkerRegister,
   WorkerReport,
@@ -315,7 +316,7 @@ export class WorkerSessions {
     else if (message.kind === "progress") this.#progress(session, message);
     else if (message.kind === "serving") this.serving.take(session, message);
     else if (message.kind === "logChunk") this.#ports.onLogChunk(session.worker, message);
-    else if (message.kind === "leaving") this.#leaves(session, message.deadlineMs);
+    else if (message.kind === "leaving") this.#leaves(session, message);
     else if (message.kind === "goodbye")
       this.liveness.lose(session.worker, session.incarnation, message.reason, "goodbye");
   }
@@ -514,9 +515,9 @@ export class WorkerSessions {
   }
 
   /** The worker drains itself. No leader can undo that, and it does not affect the next incarnation. */
-  #leaves({ worker, incarnation, connection }: WorkerSession, deadlineMs: number): void {
-    this.#ports.blobs?.term?.leaves(connection);
-    const wish = { deadlineMs, exit: true, undo: false };
+  #leaves({ worker, incarnation, connection }: WorkerSession, leaving: WorkerLeaving): void {
+    this.#ports.blobs?.term?.leaves(connection, leaving);
+    const wish = { deadlineMs: leaving.deadlineMs, exit: true, undo: false };
     this.#ports.loop.request({ kind: "drain", worker, incarnation, ...wish }, 64, () => {});
   }
 

@@ -91,7 +91,7 @@ export class WorkerMessages {
       case "serving":
         return checkServing(message);
       case "leaving":
-        return checkWhole(message, "deadlineMs");
+        return checkLeaving(message);
       case "goodbye":
         return checkText(message, "reason", Infinity);
       case "have":
@@ -138,9 +138,14 @@ export class WorkerMessages {
     if (message["processesMax"] !== undefined) checkWhole(message, "processesMax");
     const { leaving, data } = message;
     if (data !== undefined) checkOffer(asFields(data, "data"));
-    if (leaving !== undefined) checkWhole(asFields(leaving, "leaving"), "deadlineMs");
+    if (leaving !== undefined) checkLeaving(asFields(leaving, "leaving"));
     checkPosition(message);
   }
+}
+
+function checkLeaving(leaving: Fields): void {
+  checkWhole(leaving, "deadlineMs");
+  checkFlag(leaving, "handsOverBlobs");
 }
 
 /** A fresh worker sends null. */
@@ -394,6 +399,7 @@ function checkBlobNews(kind: BlobNews["kind"], message: Fields): void {
 export function checkOffer(offer: Fields): void {
   checkPort(offer);
   checkFlag(offer, "declined");
+  checkFlag(offer, "temporary");
   checkRoom(offer);
 }
 

@@ -127,9 +127,14 @@ export const dataRoutes = {
     may: may.submit,
     only: ownNames,
     status: 201,
-    summary: "Keep a JSON body as a value, and any other body as a file; for=90d sets an expiry",
+    summary:
+      "Keep a JSON body as a value, and any other body as a file; for=90d sets an expiry, and replace=0 refuses an existing name",
     params: namePath,
-    query: z.strictObject({ as, for: z.string().max(32).optional() }),
+    query: z.strictObject({
+      as,
+      for: z.string().max(32).optional(),
+      replace: z.enum(["0", "1"]).optional(),
+    }),
     takes: ["*/*"],
     answer: nameSchema,
   },

@@ -97,8 +97,8 @@ export const storageLimits = {
   uploadKeptMs: 3_600_000,
   /**
    * Maximum size of a blob stored in PostgreSQL when the cluster has no bucket.
-   * @reached A larger blob is replicated to two machines, and is lost if both are. With `--store`, it is stored in
-   * the bucket.
+   * @reached A larger blob is replicated to two machines, and is lost if both are. If all disks are temporary, the
+   * database takes it up to `payloadBytesMax`. With `--store`, it is stored in the bucket.
    */
   databaseBlobBytesMax: 16 * mib,
   /**

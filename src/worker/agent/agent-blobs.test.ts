@@ -18,7 +18,14 @@ function keeping(): World {
     },
   });
   world.tell(1, { kind: "lead", term: 1 });
-  world.tell(1, { kind: "verdict", term: 1, kill: [], recorded: 0, data: true });
+  world.tell(1, {
+    kind: "verdict",
+    term: 1,
+    kill: [],
+    recorded: 0,
+    data: true,
+    guardsLastCopies: true,
+  });
   return world;
 }
 
@@ -74,7 +81,7 @@ test("an input that is away ends the attempt with no_input, and names the blob (
 const ends = {
   "the leader relieves it": (world: World) => world.tell(1, { kind: "relieved", term: 1 }),
   "its deadline": (world: World) => world.clock.pass(1_000),
-  "a signal": (world: World) => world.agent.leave("told to leave", 10_000),
+  "a second signal": (world: World) => world.agent.stop(),
 };
 
 test.for(Object.entries(ends))("a drained worker with blobs stays until %s (B11)", ([, end]) => {
@@ -87,4 +94,30 @@ test.for(Object.entries(ends))("a drained worker with blobs stays until %s (B11)
   end(world);
   world.turn();
   expect(world.exit).toBeDefined();
+});
+
+test.for([
+  ["its grace period ends", 10_000, 10_000],
+  ["the leader has had a moment, even without a grace period", 1, 3_000],
+  ["nothing has been sent for a minute", 3_600_000, 63_000],
+] as const)("after a signal, a worker waits for copies until %s", ([, graceMs, exitMs]) => {
+  const world = keeping();
+  world.agent.leave("told to leave", graceMs);
+  world.turn();
+  world.clock.pass(exitMs - 500);
+  expect(world.exit).toBeUndefined();
+  world.clock.pass(1_000);
+  expect([world.exit, world.agent.awaitsCopies]).toEqual(["told to leave", true]);
+});
+
+test("after a signal, a worker exits when a new leader has relieved it", () => {
+  const world = keeping();
+  world.agent.leave("told to leave", 10_000);
+  world.agent.closed(1);
+  world.clock.pass(5_000);
+  world.tell(2, { kind: "lead", term: 2 });
+  expect(world.registrations()[1]?.leaving).toEqual({ deadlineMs: 5_000, handsOverBlobs: true });
+  expect(world.exit).toBeUndefined();
+  world.tell(2, { kind: "relieved", term: 2 });
+  expect([world.exit, world.agent.awaitsCopies]).toEqual(["told to leave", false]);
 });

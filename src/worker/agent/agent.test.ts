@@ -518,7 +518,11 @@ describe("drain", () => {
     world.turn();
     const said = world.sent.slice(before).map(({ message }) => message.kind);
     expect(said.filter((kind) => kind !== "progress")).toEqual(["leaving", "report"]);
-    expect(world.sent.at(before)?.message).toEqual({ kind: "leaving", deadlineMs: 10_000 });
+    expect(world.sent.at(before)?.message).toEqual({
+      kind: "leaving",
+      deadlineMs: 10_000,
+      handsOverBlobs: true,
+    });
     world.clock.pass(4_000);
     world.tell(2, { kind: "lead", term: 2 });
     const { leaving } = world.registrations().at(-1) ?? {};
@@ -536,7 +540,7 @@ describe("drain", () => {
     const before = world.sent.length;
     world.tell(1, drain(1, { on: false }));
     expect(world.sent.slice(before)).toEqual([
-      { session: 1, message: { kind: "leaving", deadlineMs: 0 } },
+      { session: 1, message: { kind: "leaving", deadlineMs: 0, handsOverBlobs: true } },
     ]);
     expect(world.agent.draining).toBe(true);
   });

@@ -90,6 +90,7 @@ export class Agent {
   #term = 0;
   #leader: SessionNumber | undefined;
   readonly #leaving: WorkerDrain;
+  #hasOldLeader = false;
   #turning = false;
   #ended = false;
   #saidGoodbye = false;
@@ -109,6 +110,7 @@ export class Agent {
         // A hosted worker has no disk, so all of its outcomes exist only here.
         keepsResults: this.#reports.namesPayloads || info.hosted !== undefined,
         keepsBlobs: ports.blobs?.delaysDrain ?? false,
+        movedBytes: ports.blobs?.movedBytes ?? 0,
         hasLeader: this.hasLeader,
         hasReplicas: this.#attempts.replicas.count > 0,
         owesFollowUps: ports.stepping?.owesFollowUps ?? false,
@@ -297,7 +299,8 @@ export class Agent {
     }
   }
 
-  #applyVerdict({ kill, recorded, data, lent = [] }: MasterVerdict): void {
+  #applyVerdict({ kill, recorded, data, lent = [], guardsLastCopies }: MasterVerdict): void {
+    this.#hasOldLeader = data === true && !guardsLastCopies;
     this.#ports.blobs?.verdict(data === true);
     this.#attempts.recorded(recorded);
     for (const range of kill) this.#attempts.cancel(range, endReasons.superseded.code, false);
@@ -307,8 +310,10 @@ export class Agent {
   // ── leaving ────────────────────────────────────────────────────────────────────────────
 
   /** Starts a drain at the worker's own request (a signal). This also works without a leader. */
-  leave(reason: string, deadlineMs: number): void {
-    this.#leaving.begin({ exit: true, own: true, deadlineMs, reason });
+  leave(reason: string, deadlineMs: number, { leavesBlobs = false } = {}): void {
+    // The leader judges the blobs again, because some may have arrived since an earlier drain.
+    if (!this.#leaving.own && !this.#hasOldLeader) this.#ports.blobs?.draining();
+    this.#leaving.begin({ exit: true, own: true, deadlineMs, reason, leavesBlobs });
     this.#sayLeaving();
     this.#turnSoon();
   }
@@ -329,7 +334,8 @@ export class Agent {
 
   /** Kills running attempts and leaves. They are reported as drained and restart elsewhere. */
   stop(): void {
-    this.leave("stopped", 0);
+    this.leave("stopped", 0, { leavesBlobs: true });
+    this.#leaving.giveUpCopies();
     this.#leaving.stopAwaitingConfirmation();
     this.#attempts.cancelRunning(true);
   }
@@ -485,6 +491,15 @@ export class Agent {
 
   get holdsBlobs(): boolean {
     return this.#ports.blobs?.holdsAny ?? false;
+  }
+
+  get blobTotals(): Blobs["totals"] {
+    return this.#ports.blobs?.totals ?? { blobs: 0, bytes: 0 };
+  }
+
+  /** A leader of 0.11.0 copies blobs only for a drain that it has started itself. */
+  get hasOldLeader(): boolean {
+    return this.#hasOldLeader;
   }
 
   /** Whether the leader has yet to confirm that the blobs here have enough copies elsewhere. */

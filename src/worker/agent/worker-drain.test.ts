@@ -8,5 +8,5 @@ test("a cordon that the leader repeats does not lift the deadline of the worker'
   const leaving = new WorkerDrain({ clock: new HandClock(), ...ports });
   leaving.begin({ exit: true, own: true, deadlineMs: 10_000, reason: "SIGTERM" });
   leaving.begin({ exit: false, own: false, deadlineMs: 0, reason: "cordoned" });
-  expect(leaving.own).toEqual({ deadlineMs: 10_000 });
+  expect(leaving.own).toEqual({ deadlineMs: 10_000, handsOverBlobs: true });
 });

@@ -4,6 +4,8 @@
 // The leader can start a drain and cancel it. A drain that the worker starts itself (on a signal) cannot be
 // cancelled. An ailing worker also returns unstarted attempts until it recovers, but it does not exit.
 //
+// A worker that exits also waits until the leader has relieved it of its blobs (B11), unless its disk is known to stay.
+//
 // Running replicas stay until the leader has started others and cancels them, or until the deadline.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
@@ -21,6 +23,8 @@ export interface UnfinishedWork {
   readonly keepsResults: boolean;
   /** The leader has not said yet that the blobs here have enough copies elsewhere. */
   readonly keepsBlobs: boolean;
+  /** Grows while blobs are sent or received. */
+  readonly movedBytes: number;
   readonly hasLeader: boolean;
   readonly hasReplicas: boolean;
   /** A slot has yet to say what became of a suspended function. */
@@ -50,6 +54,8 @@ export interface DrainRequest {
   /** Running attempts are killed after this time. 0 means never. */
   readonly deadlineMs: number;
   readonly reason: string;
+  /** The worker's own drain leaves the blobs on its disk, and does not wait for copies. */
+  readonly leavesBlobs?: boolean;
 }
 
 /** How long a leaving worker waits for a leader to record its last reports. */
@@ -60,17 +66,24 @@ const waitsMax = 6;
 const followUpsMs = 3_000;
 /** A leader confirms a drain within one commit. Without that, attempts that are still in transit count as lost. */
 const confirmationMs = 1_000;
+/** The leader needs a moment to confirm even existing copies, so a shorter grace period does not apply to them. */
+const copiesMsMin = 3_000;
+/** A long grace period is for tasks. A hand-over that sends nothing for this long has no leader or no receiver. */
+const copiesStalledMs = 60_000;
 
 export class WorkerDrain {
   readonly #o: LeavingOptions;
   #wish: DrainRequest | undefined;
   #deadline: CancelTimer | undefined;
   #until = 0;
+  #ownSince = 0;
   #waiting: CancelTimer | undefined;
   #alone: CancelTimer | undefined;
   #followUpTimer: CancelTimer | undefined;
   /** Set while the leader may not know of the worker's own drain, and so may still assign attempts. */
   #confirmationTimer: CancelTimer | undefined;
+  #copiesTimer: CancelTimer | undefined;
+  #hasGivenUpCopies = false;
   #waits = 0;
   #ended = false;
   #ails = false;
@@ -101,9 +114,9 @@ export class WorkerDrain {
   }
 
   /** The worker's own drain with its remaining time, as reported to the leader. */
-  get own(): { readonly deadlineMs: number } | undefined {
+  get own(): { readonly deadlineMs: number; readonly handsOverBlobs: boolean } | undefined {
     if (this.#wish?.own !== true) return undefined;
-    return { deadlineMs: this.timeLeftMs ?? 0 };
+    return { deadlineMs: this.timeLeftMs ?? 0, handsOverBlobs: this.#wish.leavesBlobs !== true };
   }
 
   /** Undefined without a drain or a deadline. */
@@ -121,9 +134,10 @@ export class WorkerDrain {
         this.check();
       });
     const own = this.#wish?.own === true ? this.#wish : undefined;
+    if (wish.own && !own) this.#ownSince = clock.now();
     // The leader repeats a cordon at each registration, which must not lift the deadline of a shutdown.
     if (own && !wish.exit && wish.deadlineMs === 0) return;
-    this.#wish = own ? { ...wish, exit: true, own: true, reason: own.reason } : wish;
+    this.#wish = own ? { ...own, deadlineMs: wish.deadlineMs } : wish;
     this.#deadline?.();
     this.#isOverdue = false;
     this.#until = clock.now() + wish.deadlineMs;
@@ -163,6 +177,7 @@ export class WorkerDrain {
   /** Exits if nothing is left. Call this whenever an attempt ends, a report is recorded or a process of the app exits. */
   check(): void {
     if (this.#wish?.own === true) this.#watchLeader();
+    if (this.#wish?.own === true && !this.#ended) this.#watchCopies();
     if (!this.#done) return;
     const { unrecorded, isAppStopping } = this.#o.leftovers();
     if (isAppStopping) return;
@@ -186,6 +201,30 @@ export class WorkerDrain {
     this.#alone = undefined;
   }
 
+  /** Ends the wait for copies in the worker's own drain. */
+  giveUpCopies(): void {
+    this.#hasGivenUpCopies = true;
+  }
+
+  #watchCopies(): void {
+    const { clock, leftovers } = this.#o;
+    const { held, movedBytes } = leftovers();
+    if (this.#copiesTimer || held > 0 || !this.#awaitsCopies) return;
+    const earlyMs = this.#ownSince + copiesMsMin - clock.now();
+    this.#copiesTimer = clock.after(earlyMs > 0 ? earlyMs : copiesStalledMs, () => {
+      this.#copiesTimer = undefined;
+      if (earlyMs <= 0 && leftovers().movedBytes === movedBytes) this.giveUpCopies();
+      this.check();
+    });
+  }
+
+  get #awaitsCopies(): boolean {
+    if (!this.#o.leftovers().keepsBlobs) return false;
+    if (this.#wish?.own !== true) return !this.#isOverdue;
+    if (this.#wish.leavesBlobs || this.#hasGivenUpCopies) return false;
+    return !this.#isOverdue || this.#o.clock.now() < this.#ownSince + copiesMsMin;
+  }
+
   /** A connected leader will record the reports. Without one, the spool keeps them. */
   get #mayWait(): boolean {
     const { hasLeader, keepsResults } = this.#o.leftovers();
@@ -201,11 +240,10 @@ export class WorkerDrain {
 
   get #done(): boolean {
     if (this.#wish?.exit !== true || this.#ended) return false;
-    const { held, pending, keepsBlobs, owesFollowUps, hasLeader } = this.#o.leftovers();
+    const { held, pending, owesFollowUps, hasLeader } = this.#o.leftovers();
     if (hasLeader && this.#confirmationTimer) return false;
     if (owesFollowUps && this.#followUpTimer) return false;
-    // After a signal the worker does not wait for copies, because each blob has another one (B11).
-    if (keepsBlobs && !this.#wish.own && !this.#isOverdue) return false;
+    if (this.#awaitsCopies) return false;
     return held === 0 && !pending;
   }
 
@@ -218,6 +256,7 @@ export class WorkerDrain {
     this.#alone?.();
     this.#followUpTimer?.();
     this.#confirmationTimer?.();
+    this.#copiesTimer?.();
     const { unrecorded } = this.#o.leftovers();
     const left = unrecorded === 0 ? "" : `; ${unrecorded} reports remain in the spool`;
     this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);

@@ -20,6 +20,10 @@ export class BlobIndex {
     for (const blob of found) this.add(blob);
   }
 
+  get count(): number {
+    return this.#blobs.size;
+  }
+
   get bytes(): number {
     return this.#bytes;
   }

@@ -168,6 +168,10 @@ export class Blobs {
     return !this.#isCache && this.#index.bytes > 0;
   }
 
+  get totals(): { readonly blobs: number; readonly bytes: number } {
+    return { blobs: this.#index.count, bytes: this.#index.bytes };
+  }
+
   /** Whether a drain must wait for copies elsewhere (B11). */
   get delaysDrain(): boolean {
     return this.isOn && !this.#isRelieved && this.#index.bytes > 0;
@@ -213,9 +217,10 @@ export class Blobs {
     this.#send({ kind: "made", term: this.#term, seen: this.#seen, n, hash, size, scratch });
   }
 
-  #secured({ hashes, n }: MasterSecured): void {
+  #secured({ hashes, n, lastCopy, declined }: MasterSecured): void {
+    if (lastCopy) this.#isRelieved = false;
     const claims = unpackHashes(hashes).flatMap((hash) => [...(this.#claims.get(hash) ?? [])]);
-    for (const claim of claims) if (claim.n <= n) settle(claim, "secured");
+    for (const claim of claims) if (claim.n <= n) settle(claim, declined ? "declined" : "secured");
   }
 
   #settleAll(hash: string, end: SecureOutcome): void {

@@ -30,6 +30,8 @@ export interface DataOptions extends PortOptions {
   readonly token?: string | undefined;
   /** The limit for blobs on disk. With 0, the worker stores its large results with the leader. */
   readonly dataBytesMax?: number | undefined;
+  /** The data directory ends with a container or with the machine's uptime (B15). */
+  readonly hasTemporaryDisk?: boolean | undefined;
   /** The limit for transfers of blobs, in each direction. */
   readonly dataBytesPerSecond?: number | undefined;
 }
@@ -90,6 +92,7 @@ export class WorkerData {
   readonly #thread: DataThread;
   readonly #services: FileServices;
   readonly #keepsBlobs: boolean;
+  readonly #isTemporary: boolean;
   #hasReplicas = false;
   /** It never changes, so a pass need not wait for the thread again. */
   #tunnelUrl: string | undefined;
@@ -99,6 +102,7 @@ export class WorkerData {
     const { opened, http, uploads, inherited, attempts, signal, onReading, onDeath } = around;
     const thread = (this.#thread = opened.thread);
     this.#keepsBlobs = bytesMax !== 0;
+    this.#isTemporary = options.hasTemporaryDisk === true;
     this.port = new DataPort(thread, opened.port, options);
     const blobs = (this.blobs = new Blobs({ ...opened, bytesMax }, this.#ports(token, around)));
     thread.listener = { blobs, onReading, onDeath };
@@ -125,8 +129,10 @@ export class WorkerData {
       clock,
       relay,
       send: (session, messages) => sessions.send(session, messages),
-      offer: (session) =>
-        this.#keepsBlobs ? this.port.offerTo(sessions.welcomeOf(session)) : undefined,
+      offer: (session) => {
+        const offer = this.#keepsBlobs ? this.port.offerTo(sessions.welcomeOf(session)) : undefined;
+        return offer && this.#isTemporary ? { ...offer, temporary: true } : offer;
+      },
       disk: { ...disk, addPeers: (id, peers) => disk.addPeers(id, peers.flatMap(dialable)) },
     };
   }

@@ -36,14 +36,30 @@ test("a file is put, listed, fetched, replaced from stdin and removed", async ()
   expect(await skein("data list")).toMatch(/Zoë 100%\?\.txt +file +195 KiB/);
   await skein(`data get '${name}' ${at("new")}/`);
   expect(await textOf(at(`new/${name}`))).toBe(long);
-  await skein(`data put - --name '${name}'`, `${long}!`);
+  expect((await attempt(`data put - --name '${name}'`, "cut")).stderr).toContain("--replace");
+  expect(await skein(`data get '${name}' -`)).toBe(long);
+  await skein(`data put - --name '${name}' --replace`, `${long}!`);
   expect(await skein(`data list '${name}'`)).toContain("worker-1");
-  expect((await attempt(`data put - --name '${name}'`)).stderr).toContain("Stdin was empty");
+  expect((await attempt(`data put - --name '${name}' --replace`)).stderr).toContain(
+    "Stdin was empty",
+  );
   await skein(`data rm --dry-run '${name}'`);
   expect(await skein(`data get '${name}' -`)).toBe(`${long}!`);
   await skein(`data rm '${name}'`);
   for (const verb of ["get", "list", "rm"])
     expect((await attempt(`data ${verb} '${name}'`)).code).toBe(3);
+});
+
+test.for([10, 1_000_000])("a command's %i bytes are stored only if it succeeds", async (size) => {
+  const put = (letter: string, code: number) =>
+    `data put --name dump -- node -e 'process.stdout.write("${letter}".repeat(${size})); process.exitCode = ${code}'`;
+  await skein(put("a", 0));
+  expect(await attempt(put("b", 3))).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("exited with code 3"),
+  });
+  expect(await skein("data get dump -")).toBe("a".repeat(size));
+  await skein("data rm dump");
 });
 
 test("a folder that is fetched twice lands in the same place", async () => {
@@ -196,7 +212,9 @@ test("a pipe that brings nothing replaces no value", async () => {
   const at = await folderWith();
   execFileSync("mkfifo", [at("pipe")]);
   const put = async (text: string) =>
-    (await Promise.all([attempt(`data put ${at("pipe")}`), writeFile(at("pipe"), text)]))[0].code;
+    (
+      await Promise.all([attempt(`data put ${at("pipe")} --replace`), writeFile(at("pipe"), text)])
+    )[0].code;
   expect([await put(long), await put("")]).toEqual([0, 2]);
   expect(await skein("data get pipe -")).toBe(long);
 });

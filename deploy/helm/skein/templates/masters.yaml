@@ -1,6 +1,6 @@
 {{- $part := dict "root" . "name" "master" "own" .Values.masters "stopSeconds" 30 }}
 {{- $_ := set $part "env" (dict "SKEIN_LISTEN" "all" "SKEIN_PROXY_PORT" "7430") }}
-{{- $_ = set $part "defaultEnv" (dict "MALLOC_ARENA_MAX" "2") }}
+{{- $_ = set $part "defaultEnv" (dict "MALLOC_ARENA_MAX" "2" "SKEIN_DISK" "temporary") }}
 {{- /* A pod does not start without a key that is named. Without SKEIN_JOURNAL, it would keep a journal on its emptyDir. */}}
 {{- $_ = set $part "secrets" (list "SKEIN_JOURNAL" "SKEIN_TOKEN" "SKEIN_KEY" "SKEIN_WORKER_TOKEN" "SKEIN_GATEWAY_TOKEN") }}
 {{- if .Values.masters.database }}

@@ -11,6 +11,8 @@
 {{- $part := dict "root" . "name" "worker" "own" $own "args" $args "isScaled" .Values.keda.enabled }}
 {{- $_ := set $part "stopSeconds" (add $own.graceSeconds 15) }}
 {{- $_ = set $part "env" (dict "SKEIN_URL" (printf "%s-master:7420" (include "skein.name" .)) "SKEIN_GRACE" (printf "%vs" $own.graceSeconds)) }}
+{{- /* A replacement has another id, so no volume brings a pod's blobs back. */}}
+{{- $_ = set $part "defaultEnv" (dict "SKEIN_DISK" "temporary") }}
 {{- $_ = set $part "secrets" (list "SKEIN_WORKER_TOKEN") }}
 {{- include "skein.deployment" $part }}
           ports:
@@ -24,5 +26,4 @@
             timeoutSeconds: 2
           {{- end }}
 ---
-# Without a bucket, a large blob lives on two workers, so they must not go together.
 {{ include "skein.budget" $part }}

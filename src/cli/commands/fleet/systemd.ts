@@ -56,6 +56,7 @@ const copiedNames = [
   "SKEIN_MASTER_MEMORY",
   "SKEIN_FEATURE_LEVEL",
   "SKEIN_CLUSTER",
+  "SKEIN_DISK",
   ...gpuNames,
 ];
 

@@ -48,7 +48,18 @@ async function keep(
   if (refusal) throw toError(refusal);
   const { value, payloads, bytes } = await takeValue(master, call, body, asked.name);
   const key = keyOf(call, `${forMs} ${value}`);
-  const request = { kind: "keep", ...asked, namespace, value, payloads, forMs, key } as const;
+  // Only the decision checks this, because it alone recognizes a request that was resent.
+  const isNew = call.query.replace === "0";
+  const request = {
+    kind: "keep",
+    ...asked,
+    namespace,
+    value,
+    payloads,
+    forMs,
+    isNew,
+    key,
+  } as const;
   await propose(master, request, bytes);
   const keptWall = clock.wall();
   const kept = await readState(master, (state) => findName(state, asked.name, keptWall));

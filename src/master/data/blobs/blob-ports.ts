@@ -23,6 +23,8 @@ export interface BlobPorts {
 export interface OwnCopies {
   readonly id: string;
   readonly host: string;
+  /** The cluster outlives this master's disk, which may disappear (B15). */
+  readonly isTemporary?: boolean;
   /** The incarnations of the live standbys on other machines. */
   farStandbys(): readonly string[];
   /** Whether such a standby has confirmed its copy to this leader. A replaced standby has confirmed none. */
@@ -43,6 +45,8 @@ export interface OwnCopies {
 export interface StoreCopies {
   /** Whether a blob of this size belongs there, unless it is scratch data. */
   takes(size: number): boolean;
+  /** Whether it takes a blob of this size that would otherwise be only on temporary disks (B15). */
+  takesAsLastResort?(size: number): boolean;
   /** Stores a blob from any copy. Without an error, the durable state lists it. */
   take(hash: string, size: number, done: (error: Error | undefined) => void): void;
   /** Reads the whole object. The store strikes it out if it is damaged. */

@@ -5,6 +5,7 @@ import { Deadline, restTickMs } from "../../../lib/deadline.ts";
 import type { BlobNews, WorkerHave, WorkerStock } from "../../../protocol/data/blob-messages.ts";
 import { blockHashesMax, unpackHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { WorkerLeaving } from "../../../protocol/messages.ts";
 import type { BlobLink, BlobPorts, WorkerIncarnation } from "./blob-ports.ts";
 import { Scan } from "./scan.ts";
 import { CopyOrders } from "./copy-orders.ts";
@@ -54,7 +55,9 @@ export class BlobTerm {
       this.scan.blobsChanged();
     });
     this.storing = storing;
-    this.replication = new Replication(locations, orders, storing);
+    this.replication = new Replication(locations, orders, storing, (maker) =>
+      this.scan.judgeAgain(maker),
+    );
     this.seeking = new BlobTracker(locations);
     this.freeing = new BlobCollector(locations);
     this.repair = new Repair(locations, orders);
@@ -158,10 +161,11 @@ export class BlobTerm {
     this.#refresh();
   }
 
-  leaves(link: BlobLink): void {
+  leaves(link: BlobLink, leaving: Omit<WorkerLeaving, "kind">): void {
     const holder = this.locations.membership.on(link);
-    if (holder) holder.isLeaving = true;
-    this.#refresh();
+    if (!holder) return;
+    holder.leave(leaving, this.locations.ports.clock.now());
+    this.drainSent(holder.number);
   }
 
   /** The worker was sent `drain`, which makes it wait for `relieved` again. */
@@ -170,8 +174,7 @@ export class BlobTerm {
     this.#checks.byTick(tickMs);
     this.#refresh();
     if (holder?.standing !== "draining") return;
-    holder.isRelieved = false;
-    this.scan.workersChanged();
+    this.scan.judgeAgain(holder);
     this.scan.beginIfDue();
   }
 

@@ -22,6 +22,7 @@ export interface Joining {
   readonly zone?: string;
   readonly roomBytes?: number;
   readonly declined?: boolean;
+  readonly temporary?: boolean;
 }
 
 export class World {
@@ -29,7 +30,7 @@ export class World {
   inFolders: readonly string[] = [];
   readonly clock = new HandClock();
   readonly core = new Cluster();
-  readonly master = { has: new Set<string>(), hasRoom: true, host: "m" };
+  readonly master = { has: new Set<string>(), hasRoom: true, host: "m", isTemporary: false };
   /** What a standby on another machine has confirmed, if there is such a standby. */
   standby: Set<string> | undefined;
   readonly ports = new Map<string, "refuses" | "silent">();
@@ -104,6 +105,9 @@ export class World {
         get host() {
           return master.host;
         },
+        get isTemporary() {
+          return master.isTemporary;
+        },
         farStandbys: () => (this.standby ? ["m2"] : []),
         isOnFarStandby: (hash) => this.standby?.has(hash) ?? false,
         address: () => "http://m1",
@@ -149,13 +153,14 @@ export class Speaker implements BlobLink {
       zone,
       roomBytes = room.bytes,
       declined = false,
+      temporary = false,
     } = joining;
     [this.#world, this.id, this.#term] = [world, id, world.term];
     for (const hash of made) this.made(hash);
     const labels = zone === undefined ? {} : { zone };
     this.number = world.core.worker(id, undefined, { hostname: host, labels });
     const { info } = world.core.workerOf(this.number);
-    const data = { port: 1, room: { ...room, bytes: roomBytes }, declined };
+    const data = { port: 1, room: { ...room, bytes: roomBytes }, declined, temporary };
     const idle = { held: [], started: [], recorded: 0, reports: [] };
     const enrolment = world.blobs.term?.enrolment;
     enrolment?.registers(this, {
@@ -230,11 +235,18 @@ export class Speaker implements BlobLink {
     this.say({ kind: "stock", room, fetching: [], sentBytes: 0, receivedBytes: 0, ...said });
   }
 
-  die(): void {
+  die({ gone = false } = {}): void {
     const who = { worker: this.number, incarnation: `${this.id}-1` };
-    const how = { reason: "killed", gone: false, silent: false, started: [] };
+    const how = { reason: "killed", gone, silent: false, started: [] };
     this.#world.core.ask({ kind: "loseWorker", ...who, ...how });
     this.#world.blobs.term?.closed(this);
+  }
+
+  /** What a signal causes. A worker of 0.11.0 says nothing about its blobs. */
+  leave(blobs: { handsOverBlobs?: boolean } = { handsOverBlobs: true }): void {
+    const request = { worker: this.number, incarnation: `${this.id}-1`, deadlineMs: 60_000 };
+    this.#world.blobs.term?.leaves(this, { deadlineMs: request.deadlineMs, ...blobs });
+    this.#world.core.ask({ kind: "drain", ...request, exit: true, undo: false });
   }
 
   /** Without `exit`, this is a cordon. */

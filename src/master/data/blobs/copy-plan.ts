@@ -6,10 +6,19 @@ export interface FailureDomain {
   readonly zone?: string | undefined;
   /** A master adds a machine but never a zone. Otherwise it would get every blob of a cluster with one zone. */
   readonly isMaster?: boolean;
+  /** Such disks may all disappear together, as in a rollout (B15). */
+  readonly isTemporary?: boolean | undefined;
 }
 
 /** How well a set of copies is spread. A higher level survives more. */
-export const spread = { none: 0, single: 1, oneMachine: 2, machines: 3, zones: 4 } as const;
+export const spread = {
+  none: 0,
+  single: 1,
+  temporary: 2,
+  oneMachine: 3,
+  machines: 4,
+  zones: 5,
+} as const;
 
 /** The store counts as copies in two zones. So no further copy helps, and every other one is a cache (O16). */
 export const storePlaces: readonly FailureDomain[] = ["the store", "the store's replica"].map(
@@ -19,8 +28,11 @@ export const storePlaces: readonly FailureDomain[] = ["the store", "the store's 
   }),
 );
 
+export const isDurable = ({ isTemporary }: FailureDomain): boolean => isTemporary !== true;
+
 export function spreadOf(places: readonly FailureDomain[]): number {
   if (places.length < 2) return places.length;
+  if (!places.some(isDurable)) return spread.temporary;
   if (places.every(({ host }) => host === places[0]?.host)) return spread.oneMachine;
   const first = places.find(({ isMaster }) => !isMaster)?.zone;
   const hasTwoZones = places.some(({ zone, isMaster }) => !isMaster && zone !== first);

@@ -9,17 +9,24 @@ import type {
   FetchProgress,
   FreeSpace,
 } from "../../../protocol/data/blob-messages.ts";
+import type { WorkerLeaving } from "../../../protocol/messages.ts";
 import type { BlobLink, Endpoint, WorkerIncarnation } from "./blob-ports.ts";
 
 /**
  * - `active`: its copies count, and it takes more.
  * - `cordoned`: its copies count.
  * - `draining`: its copies can be read, and are being replaced (B11).
- * - `away`: it is registering, silent, stopping or recently lost. Its copies are neither relied on nor replaced.
+ * - `away`: it is registering, silent, stopping with its blobs, or recently lost. Its copies are neither relied on nor replaced.
  * - `lost`: its copies are being replaced (B8).
  * - `off`: it keeps no blobs for the cluster.
  */
 export type HolderStatus = "active" | "cordoned" | "draining" | "away" | "lost" | "off";
+
+/**
+ * How long a worker that drains itself waits for blobs that have another copy. It may only be restarting, so it must not
+ * wait until its entire disk is copied. If it stays away, repair completes those copies.
+ */
+const secondCopiesMs = 5_000;
 
 export class Holder {
   readonly id: string;
@@ -39,8 +46,10 @@ export class Holder {
   isVoid = false;
   isListed = false;
   hasVerdict = false;
-  /** A signal is ending the worker. */
-  isLeaving = false;
+  /** Set if the worker drains itself, as after a signal. */
+  leaving: { readonly handsOver: boolean | undefined; readonly hurriesAt: number } | undefined;
+  /** It has exited and may not return, so repair does not wait for it (B8). */
+  isGone = false;
 
   offer: DataOffer | undefined;
   endpoint: Endpoint | undefined;
@@ -76,6 +85,16 @@ export class Holder {
   /** Whether an outcome or a deletion may rely on its copies. */
   get counts(): boolean {
     return this.standing === "active" || this.standing === "cordoned";
+  }
+
+  get isTemporary(): boolean {
+    return this.offer?.temporary === true;
+  }
+
+  /** Notes the worker's own drain. Half of its time is reserved for last copies. */
+  leave({ deadlineMs, handsOverBlobs }: Omit<WorkerLeaving, "kind">, now: number): void {
+    const hurriesAt = now + Math.min(secondCopiesMs, (deadlineMs || Infinity) / 2);
+    this.leaving = { handsOver: handsOverBlobs, hurriesAt: this.leaving?.hurriesAt ?? hurriesAt };
   }
 
   get serves(): boolean {

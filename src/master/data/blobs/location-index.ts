@@ -4,7 +4,7 @@ import type { PayloadUse } from "../../../core/state.ts";
 import type { Peer } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BlobPorts, Reader } from "./blob-ports.ts";
-import { storePlaces, type FailureDomain, type ReplicationFactor } from "./copy-plan.ts";
+import { isDurable, storePlaces, type FailureDomain, type ReplicationFactor } from "./copy-plan.ts";
 import { Holders } from "./holders.ts";
 import type { Holder } from "./holder.ts";
 import { Membership } from "./membership.ts";
@@ -120,7 +120,32 @@ export class LocationIndex {
   isDueInStore(hash: string): boolean {
     const { store } = this.ports;
     const size = store && this.sizeOf(hash);
-    return size !== undefined && store?.takes(size) === true && !this.isStored(hash);
+    if (!store || size === undefined || this.isStored(hash)) return false;
+    if (store.takes(size)) return true;
+    return this.#needsLastResort(size) && !this.likelyCopies(hash).some(isDurable);
+  }
+
+  #needsLastResort(size: number): boolean {
+    if (this.ports.store?.takesAsLastResort?.(size) !== true) return false;
+    return this.membership.isReady && !this.#hasDurableDisk(size);
+  }
+
+  /** Whether the store or a durable disk has room for a new blob of this size (B15). */
+  hasDurablePlace(size: number): boolean {
+    const { store } = this.ports;
+    return store?.takes(size) || store?.takesAsLastResort?.(size) || this.#hasDurableDisk(size);
+  }
+
+  #hasDurableDisk(size: number): boolean {
+    const { master } = this.ports;
+    if (!master.isTemporary && master.hasRoom(size)) return true;
+    return this.membership.takers.some((one) => isDurable(one) && one.room.bytes >= size);
+  }
+
+  /** Whether any durable location has the blob, even a worker that is draining or restarting. */
+  hasDurableCopy(hash: string): boolean {
+    const holders = this.holders.of(hash).filter(({ standing }) => standing !== "lost");
+    return this.#withStore(hash, holders).some(isDurable);
   }
 
   /** The copies that an outcome, a deletion or the end of a drain may rely on. */
@@ -131,7 +156,9 @@ export class LocationIndex {
 
   /** The copies that need no replacement. They include those of workers that may be restarting. */
   likelyCopies(hash: string): FailureDomain[] {
-    const all = this.holders.of(hash).filter((one) => one.counts || one.standing === "away");
+    const all = this.holders
+      .of(hash)
+      .filter((one) => one.counts || (one.standing === "away" && !one.isGone));
     return this.#withStore(hash, all.every(({ counts }) => counts) ? all : onePerWorker(all));
   }
 
@@ -145,14 +172,23 @@ export class LocationIndex {
     return [...copies, ...this.#masters(master.isOnFarStandby(hash))];
   }
 
+  /** Whether the blob would be lost, or left on temporary disks, if this draining worker took its copy away. */
+  isLastCopy(
+    holder: Holder,
+    { copies, wanted }: { copies: readonly FailureDomain[]; wanted: ReplicationFactor },
+  ): boolean {
+    return copies.length === 0 || (wanted === 2 && isDurable(holder) && !copies.some(isDurable));
+  }
+
   /** The places that the masters offer. */
   masterPlaces(): FailureDomain[] {
     return this.#masters(this.ports.master.farStandbys().length > 0);
   }
 
   #masters(withFarStandby: boolean): FailureDomain[] {
-    const leader = { host: this.ports.master.host, isMaster: true };
-    return withFarStandby ? [leader, farStandby] : [leader];
+    const { host, isTemporary } = this.ports.master;
+    const leader = { host, isMaster: true, isTemporary };
+    return withFarStandby ? [leader, { ...farStandby, isTemporary }] : [leader];
   }
 
   /** Whether the blob is in all places that the masters offer. */

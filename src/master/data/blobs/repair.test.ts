@@ -159,11 +159,12 @@ test("the last holders stay until the master has their blobs", () => {
   expect([...world.master.has]).toEqual([hash]);
 });
 
-test("neither a cordon nor a signal causes copying", () => {
+test("neither a cordon nor a worker that keeps its disk causes copying", () => {
   const [a, b, c] = three();
   a.drain(false);
-  world.blobs.term?.leaves(b);
-  b.drain();
+  b.leave({ handsOverBlobs: false });
+  world.pass(5_000);
+  b.die({ gone: true });
   world.pass(10_000);
   expect([c.ordered(), world.master.has.size]).toEqual([[], 0]);
 });

@@ -41,7 +41,7 @@ export class Repair {
     const sources = this.#orders.sourcesOf(hash);
     const source = sources[lot(hash, 0) % sources.length];
     if (source === undefined || wanted === 0) return;
-    const queue = this.#queues.get(source) ?? [[], [], [], []];
+    const queue = this.#queues.get(source) ?? [[], [], [], [], []];
     this.#queues.set(source, queue);
     queue[spreadOf(copies)]?.push(hash);
     this.soon();

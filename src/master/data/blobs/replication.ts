@@ -8,8 +8,13 @@ import type { Holder } from "./holder.ts";
 import { most, type LocationIndex } from "./location-index.ts";
 import type { BlobUploader } from "./blob-uploader.ts";
 
-/** The error says why the store has not taken the upload. */
+/** The error is a `NoDurablePlace`, or says why the store has not taken the upload. */
 export type UploadDone = (isSecured: boolean, error?: Error) => void;
+
+/** A blob would exist only on temporary disks (B15). */
+export class NoDurablePlace extends Error {
+  override readonly name = "NoDurablePlace";
+}
 
 interface Wait {
   wanted: ReplicationFactor;
@@ -38,8 +43,15 @@ export class Replication {
   readonly #storing: BlobUploader;
   readonly #waits = new Map<string, Wait>();
   readonly #ordersFrom: number;
+  readonly #onLastCopy: (draining: Holder) => void;
 
-  constructor(locations: LocationIndex, orders: CopyOrders, storing: BlobUploader) {
+  constructor(
+    locations: LocationIndex,
+    orders: CopyOrders,
+    storing: BlobUploader,
+    onLastCopy: (draining: Holder) => void,
+  ) {
+    this.#onLastCopy = onLastCopy;
     this.#locations = locations;
     this.#orders = orders;
     this.#storing = storing;
@@ -105,13 +117,28 @@ export class Replication {
     }
     wait.seenAt = now;
     if (!this.#advance(hash, wait, now)) return;
+    const declined = this.#isOnlyTemporary(hash, wait);
     for (const [maker, n] of makers) {
       if (!maker.hasVerdict) continue;
       makers.delete(maker);
-      maker.send({ kind: "secured", term, n, hashes: packHashes([hash]) });
+      const lastCopy = maker.standing === "draining" && this.#isLastCopy(maker, hash, wait);
+      if (lastCopy) this.#onLastCopy(maker);
+      const flags = { ...(lastCopy && { lastCopy }), ...(declined && { declined }) };
+      maker.send({ kind: "secured", term, n, hashes: packHashes([hash]), ...flags });
     }
     if (makers.size === 0) this.#waits.delete(hash);
-    for (const done of uploads.splice(0)) done(true);
+    for (const done of uploads.splice(0)) {
+      if (declined) done(false, new NoDurablePlace());
+      else done(true);
+    }
+  }
+
+  #isLastCopy(holder: Holder, hash: string, { wanted }: Wait): boolean {
+    return this.#locations.isLastCopy(holder, { copies: this.#locations.firmCopies(hash), wanted });
+  }
+
+  #isOnlyTemporary(hash: string, { wanted }: Wait): boolean {
+    return wanted === 2 && !this.#locations.hasDurableCopy(hash);
   }
 
   /** Orders the next copy if one would help. Returns true once the blob is as safe as it can be. */
@@ -127,6 +154,13 @@ export class Replication {
     if (this.#orders.isToMaster(hash)) return false;
     const copies = this.#locations.firmCopies(hash);
     if (spreadOf(copies) >= aimOf(wanted)) return true;
+    if (this.#isOnlyTemporary(hash, wait)) {
+      // Further temporary copies would not prevent the refusal. A durable worker may not have registered yet.
+      const size = this.#locations.sizeOf(hash) ?? 0;
+      if (!this.#orders.has(hash) && !this.#locations.hasDurablePlace(size))
+        return membership.isReady;
+      if (!membership.isReady && ports.master.isTemporary) return false;
+    }
     const wish = { hash, copies, wanted };
     const to = this.#orders.choose(wish);
     if (to === undefined && spreadOf(copies) >= spread.machines) return true;

@@ -120,6 +120,12 @@ export class Scan {
     this.#parts.onNews();
   }
 
+  /** The draining worker waits for `relieved` again, which only a later walk may send. */
+  judgeAgain(holder: Holder): void {
+    holder.isRelieved = false;
+    this.workersChanged();
+  }
+
   /** The blob has lost a copy, or needs more than before. The walk may have passed it. */
   recheck(hash: string): void {
     this.blobsChanged();
@@ -184,24 +190,26 @@ export class Scan {
     if (wish.wanted === 0) return void (freeing.isUnused(hash) && walk.unused.push(hash));
     this.#count(walk, wish);
     this.#parts.storing.offer(hash);
-    const { ceiling } = walk;
-    if (wish.copies.length > 0 && spreadOf(wish.copies) >= Math.min(aimOf(wish.wanted), ceiling)) {
-      return;
-    }
-    repair.add(wish);
-    if (!wish.isDrain || !this.#holdsUpDrain(wish)) return;
+    const aim = Math.min(aimOf(wish.wanted), walk.ceiling);
+    const isShort = wish.copies.length === 0 || spreadOf(wish.copies) < aim;
+    if (isShort) repair.add(wish);
+    if (!wish.isDrain) return;
     for (const holder of holders) {
       const owed = walk.owed.get(holder);
       if (!owed) continue;
+      // A worker with the last copy stays until its deadline, even if there is no other place.
+      if (!locations.isLastCopy(holder, wish) && !(isShort && this.#awaitsCopy(holder, wish)))
+        continue;
       owed.blobs++;
       owed.bytes += locations.sizeOf(hash) ?? 0;
     }
   }
 
-  /** A worker with the last copy stays until its deadline, even if there is no other place. */
-  #holdsUpDrain(wish: CopyRequest): boolean {
-    const { orders } = this.#parts;
-    return wish.copies.length === 0 || orders.has(wish.hash) || orders.canImprove(wish);
+  /** Whether a draining worker waits for a further copy of a blob that already has one elsewhere. */
+  #awaitsCopy({ leaving }: Holder, wish: CopyRequest): boolean {
+    const { orders, locations } = this.#parts;
+    if (leaving && locations.ports.clock.now() >= leaving.hurriesAt) return false;
+    return orders.has(wish.hash) || orders.canImprove(wish);
   }
 
   #count({ counts, ceiling }: Walk, { hash, copies }: CopyRequest): void {
@@ -235,6 +243,8 @@ export class Scan {
     if (this.#isCurrent) this.#parts.lastCopies.counted(lacks);
     for (const [holder, left] of owed) {
       holder.owed = left;
+      // Its grace period may be shorter than the rest between two idle walks.
+      if (holder.leaving && left.blobs > 0) this.blobsChanged();
       const isFree = holder.stored.blobs === 0 || (this.#isCurrent && left.blobs === 0);
       if (!isFree || holder.isRelieved || holder.standing !== "draining") continue;
       holder.isRelieved = true;

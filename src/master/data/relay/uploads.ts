@@ -10,6 +10,7 @@ import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { sizeText } from "../../../protocol/text.ts";
+import { NoDurablePlace } from "../blobs/replication.ts";
 import { listsKnown, type RelayParts } from "./relay-parts.ts";
 
 export interface Expected {
@@ -38,6 +39,7 @@ export class Uploads {
     if (known || size <= limits.blobBytesAbove) return known;
     if (!(await this.#haveWorkers())) checkSize(size);
     else if (blobs.placesFor(size).length === 0) throw this.#noRoom(sizeText(size));
+    else if (blobs.lacksDurablePlace(size)) throw this.#onlyTemporary(size);
     return undefined;
   }
 
@@ -72,6 +74,12 @@ export class Uploads {
     if (isSmall || isBundle || isHere || !(await this.#haveWorkers())) {
       return this.#keepHere(body, { ...expected, size });
     }
+    if (
+      size !== undefined &&
+      this.#parts.blobs.hasTemporaryMasters &&
+      this.#parts.blobs.lacksDurablePlace(size)
+    )
+      throw this.#onlyTemporary(size);
     const passed = await this.#passOn(body, { hash, size });
     if (!(passed instanceof SkeinError)) {
       await this.secure(passed.hash);
@@ -162,6 +170,25 @@ export class Uploads {
     return new SkeinError("no_room", `No worker has enough space for ${what}.${room}`);
   }
 
+  /** Only a bucket helps if the masters are temporary too, so that error is final. */
+  #onlyTemporary(size: number): SkeinError {
+    const message = `A blob of ${sizeText(size)} would exist only on temporary disks`;
+    const remedy =
+      "Set SKEIN_STORE to a bucket on the masters, or add a worker with a durable disk.";
+    // A worker passes on only the message.
+    return this.#parts.blobs.hasTemporaryMasters
+      ? new SkeinError(
+          "too_large",
+          `${message}, because it is too large for the database and SKEIN_STORE is not set.`,
+          { hint: remedy },
+        )
+      : new SkeinError(
+          "no_room",
+          `${message}, because no durable disk can take it and SKEIN_STORE is not set.`,
+          { hint: remedy },
+        );
+  }
+
   /** Waits until a blob that the cluster has is as safe as it must be. */
   async secure(hash: string): Promise<void> {
     const { blobs, loop } = this.#parts;
@@ -170,6 +197,7 @@ export class Uploads {
     );
     if (end === true) return;
     if (!loop.leads) throw new SkeinError("not_leading", "This master is no longer the leader.");
+    if (end instanceof NoDurablePlace) throw this.#onlyTemporary(blobs.sizeOf(hash) ?? 0);
     if (end instanceof Error) {
       // Workers of every version repeat an upload after this code for as long as it takes.
       const hint = end instanceof StoreUnavailable ? end.todo : again;
