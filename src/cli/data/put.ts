@@ -119,7 +119,7 @@ function explainRefusal(error: unknown, name: string): unknown {
   if (!(error instanceof SkeinError)) return error;
   if (error.code === "conflict") return wouldReplace(name);
   // A master of 0.11.0 rejects the parameter that it does not know.
-  if (error.code !== "invalid") return error;
+  if (error.code !== "bad_request" && error.code !== "invalid") return error;
   const hint = "If the masters run Skein 0.11.0, upgrade them or add --replace.";
-  return new SkeinError("invalid", error.message, { hint, cause: error });
+  return new SkeinError(error.code, error.message, { hint, cause: error });
 }
