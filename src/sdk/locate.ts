@@ -3,7 +3,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { homedir, hostname } from "node:os";
 import { basename, join, resolve } from "node:path";
-import { readSavedText } from "../lib/files/saved-text.ts";
+import { BadText, readSavedText } from "../lib/files/saved-text.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { variablesFolderName } from "../lib/project-data.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
@@ -139,7 +139,8 @@ export function secretVariable(env: Environment, name: string): string | undefin
     const text = readSavedText(file).trim();
     if (text !== "") return text;
   } catch (error) {
-    fault = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
+    const { code } = error as NodeJS.ErrnoException;
+    fault = error instanceof BadText ? "is not UTF-8 text" : `cannot be read (${code})`;
   }
   // The path is not shown, because it may be the secret itself, set in the wrong variable.
   throw new SkeinError("usage", `The file specified by ${name}_FILE ${fault}.`, {

@@ -261,12 +261,13 @@ async function readTokenFile(file: string): Promise<string> {
       hint: "Specify a file that contains the cluster's token.",
     });
   });
-  return decodeSaved(bytes).trim();
+  return decodeSaved(bytes, file).trim();
 }
 
 async function readOwn(data: string): Promise<string | undefined> {
-  const bytes = await readFile(join(data, "token")).catch(() => undefined);
-  return bytes && decodeSaved(bytes).trim();
+  const file = join(data, "token");
+  const bytes = await readFile(file).catch(() => undefined);
+  return bytes && decodeSaved(bytes, file).trim();
 }
 
 /** Wraps a transport to report failures during retries, and to give up early if no master ever responded. */

@@ -1,9 +1,8 @@
-// Decodes a stream of inputs, in the encoding of --encoding or the one that saved-text.ts detects. The bytes are read
-// once, so a pipe gives the same text as a file. Each guess is reported, and text that fits no guess is rejected,
-// because garbled input is worse than an error.
+// Decodes a stream of inputs. It is UTF-8, unless a byte order mark or --encoding declares another encoding. Nothing is
+// guessed, because garbled input is worse than an error.
 
 import { TextDecoder } from "node:util";
-import { decodeLines, type OnGuess, utf16Of } from "../../lib/files/saved-text.ts";
+import { declaredEncoding } from "../../lib/files/saved-text.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { usageError } from "../text/errors.ts";
@@ -14,7 +13,7 @@ export interface TextSource {
   readonly bytes: AsyncIterable<Uint8Array | string>;
   /** The value of --encoding. */
   readonly encoding?: string | undefined;
-  /** Tells the user what was guessed or changed. */
+  /** Tells the user what was skipped or changed. */
   readonly say: (notice: string) => void;
 }
 
@@ -33,14 +32,8 @@ const binaries = [
 ] as const;
 
 /** Yields blocks of whole lines, with their line ends. */
-export async function* decoded(source: TextSource, end: LineEnd): AsyncGenerator<string> {
-  const onGuess = guessChecker(source, end);
-  let isFirst = true;
-  for await (const block of wholeLines(transcoded(source, end), end, source.name)) {
-    const text = decodeLines(block, onGuess);
-    yield isFirst ? text.replace(/^\ufeff/, "") : text;
-    isFirst = false;
-  }
+export function decoded(source: TextSource, end: LineEnd): AsyncGenerator<string> {
+  return wholeLines(textOf(source, end), end, source.name);
 }
 
 export function tooLarge(what: string, hint: string): SkeinError {
@@ -50,22 +43,21 @@ export function tooLarge(what: string, hint: string): SkeinError {
   });
 }
 
-/** Converts text of a known encoding to UTF-8, and passes other bytes on. */
-async function* transcoded(source: TextSource, end: LineEnd): AsyncGenerator<Buffer> {
-  const { name } = source;
+async function* textOf(source: TextSource, end: LineEnd): AsyncGenerator<string> {
+  const { name, encoding = "utf-8" } = source;
   let decoder: TextDecoder | undefined;
-  let isFirst = true;
   for await (const chunk of withWholeMark(source.bytes)) {
-    if (isFirst) {
-      checkIsText(chunk, name);
-      // Short names that end with NUL look like UTF-16.
-      const encoding = source.encoding ?? utf16Of(end === "\0" ? chunk.subarray(0, 0) : chunk);
-      decoder = encoding === undefined ? undefined : decoderOf(encoding);
-      isFirst = false;
+    if (!decoder) checkIsText(chunk, name);
+    decoder ??= decoderOf(declaredEncoding(chunk) ?? encoding);
+    const text = decodeAs(decoder, chunk, name);
+    // ASCII in UTF-16 is valid UTF-8, with a NUL beside each character.
+    if (end !== "\0" && text.includes("\0")) {
+      const hint = "If it is UTF-16, add --encoding utf-16le. For the output of find -print0, add -0.";
+      throw usageError(`${name} is not a text file: it has a NUL byte.`, hint);
     }
-    yield decoder ? Buffer.from(decodeAs(decoder, chunk, name)) : chunk;
+    yield text;
   }
-  if (decoder) yield Buffer.from(decodeAs(decoder, undefined, name));
+  if (decoder) yield decodeAs(decoder, undefined, name);
 }
 
 /** A pipe may deliver the bytes of a byte order mark one by one. A short line is passed on at once. */
@@ -108,7 +100,7 @@ function decoderOf(encoding: string): TextDecoder {
 }
 
 const encodingHint =
-  "Save it as UTF-8, or specify its encoding: --encoding windows-1252, windows-1251, shift_jis, gbk.";
+  "Save it as UTF-8, or specify its encoding: --encoding windows-1252, windows-1251, shift_jis, gbk. If it lists files, rename those whose names are not UTF-8.";
 
 function decodeAs(decoder: TextDecoder, bytes: Uint8Array | undefined, name: string): string {
   try {
@@ -120,53 +112,29 @@ function decodeAs(decoder: TextDecoder, bytes: Uint8Array | undefined, name: str
 
 /** Only the newest chunk is searched, so a long line costs no more than many short ones. */
 async function* wholeLines(
-  chunks: AsyncIterable<Buffer>,
+  chunks: AsyncIterable<string>,
   end: LineEnd,
   name: string,
-): AsyncGenerator<Buffer> {
-  let pieces: Buffer[] = [];
+): AsyncGenerator<string> {
+  let pieces: string[] = [];
   let size = 0;
   for await (const chunk of chunks) {
     const cut = afterLastLine(chunk, end);
     if (cut > 0) {
-      yield Buffer.concat([...pieces, chunk.subarray(0, cut)]);
+      yield pieces.join("") + chunk.slice(0, cut);
       [pieces, size] = [[], 0];
     }
-    pieces.push(chunk.subarray(cut));
+    pieces.push(chunk.slice(cut));
     size += chunk.length - cut;
     if (size <= limits.inputBytesMax) continue;
     const hint = "Write one input per line. Send a large file with --in or `skein data put`.";
     throw tooLarge(`A line of ${name}`, hint);
   }
-  if (size > 0) yield Buffer.concat(pieces);
+  if (size > 0) yield pieces.join("");
 }
 
-function afterLastLine(chunk: Buffer, end: LineEnd): number {
+function afterLastLine(chunk: string, end: LineEnd): number {
   if (end !== "any") return chunk.lastIndexOf(end) + 1;
   // A CR at the end of a chunk may be half of a CRLF.
-  return Math.max(chunk.lastIndexOf("\n"), chunk.subarray(0, -1).lastIndexOf("\r")) + 1;
-}
-
-/** Reports the first line that is read as Windows-1252, and rejects any line that is unlikely to be that. */
-function guessChecker({ name, say }: TextSource, end: LineEnd): OnGuess {
-  let isTold = false;
-  return (line, bytes) => {
-    // A guess would turn a file name into another one.
-    if (end === "\0" || !isWestern(bytes.toString("latin1"))) {
-      throw usageError(`${name} is not valid UTF-8 text.`, encodingHint);
-    }
-    if (isTold) return;
-    const at = line.search(/[^\0-~]/);
-    const sample = JSON.stringify(line.slice(Math.max(0, at - 15), at + 15).trim());
-    const guess = `${name} has lines that are not UTF-8. They are read as Windows-1252: ${sample}.`;
-    say(`${guess} If that is wrong, add --encoding.`);
-    isTold = true;
-  };
-}
-
-/** Cyrillic, Greek and East Asian text has long runs of high bytes. Damaged UTF-8 has its typical pairs. */
-function isWestern(latin1: string): boolean {
-  return !/[\u00c0-\u00ff]{4}|[\u0080-\u00ff]{6}|\u00c3[\u0080-\u00bf]|\u00e2\u0080|\0/.test(
-    latin1,
-  );
+  return Math.max(chunk.lastIndexOf("\n"), chunk.slice(0, -1).lastIndexOf("\r")) + 1;
 }

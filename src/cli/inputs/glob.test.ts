@@ -67,9 +67,8 @@ test("a match in a folder whose name is not UTF-8 is refused", async () => {
   expect(await glob("**/*.png", folder, () => {})).toEqual([]);
 });
 
-test("a pattern reports what it cannot examine, if that could match", async () => {
+test("a pattern reports the broken links that could match", async () => {
   const folder = await mkdtemp(join(cwd, ".unreadable-"));
-  // Unlike permissions, a cycle also stops root.
   await symlink("cycle", join(folder, "cycle"));
   await symlink("missing", join(folder, "a.txt"));
   await symlink("missing", join(folder, "a.png"));
@@ -77,8 +76,17 @@ test("a pattern reports what it cannot examine, if that could match", async () =
   await glob("{*,*/*}.txt", folder, (text) => notices.push(text));
   expect(notices).toEqual([
     expect.stringContaining('a.txt", which is a broken link'),
-    expect.stringContaining('cycle", which cannot be read (ELOOP)'),
+    expect.stringContaining('cycle", which is a broken link'),
   ]);
+});
+
+test("a pattern is refused if it could match in a directory that cannot be read", async () => {
+  const folder = await mkdtemp(join(cwd, ".unreadable-"));
+  // Unlike permissions, a name that is too long also stops root.
+  await symlink("x".repeat(300), join(folder, "closed"));
+  await writeFile(join(folder, "a.txt"), "");
+  await expect(glob("{*,*/*}.txt", folder, () => {})).rejects.toThrow('closed" cannot be read');
+  expect(await glob("*.txt", folder, () => {})).toEqual([join(folder, "a.txt")]);
 });
 
 test("** reports the linked folders that it skips", async () => {

@@ -1,4 +1,4 @@
-// Path patterns as in bash: * ? [abc] {a,b} {01..12} and **. Whatever may match is returned, refused or reported.
+// Path patterns as in bash: * ? [abc] {a,b} {01..12} and **. Whatever may match is returned or refused, and links that lead nowhere or are not followed are reported.
 // Glob libraries skip unreadable folders, and names that contain line breaks or are not UTF-8, without saying so.
 
 import { isUtf8 } from "node:buffer";
@@ -207,7 +207,7 @@ interface Search {
   readonly found: Set<string>;
   /** If set, it gets the paths without normalization, and folders and broken links match like files. */
   readonly spelled?: Set<string>;
-  /** Each path that could not be examined, with the reason. */
+  /** Each link that was skipped, with the reason. */
   readonly skipped: Set<string>;
   /** The links to folders that ** has not followed. */
   readonly links: Set<string>;
@@ -257,16 +257,19 @@ function collect(bytes: Buffer, isFolder: boolean, search: Search): void {
   search.spelled?.add(bytes.toString());
 }
 
-/** Records why a path could not be examined, unless nothing is there. */
+/** Refuses a path that cannot be examined, because it may hide matches. Where nothing is, nothing is missed. */
 async function skip(
   path: Buffer,
   { code }: NodeJS.ErrnoException,
   search: Search,
 ): Promise<undefined> {
   const shown = quoted(resolve(path.toString()));
-  if (code !== "ENOENT" && code !== "ENOTDIR")
-    search.skipped.add(`${shown}, which cannot be read (${code})`);
-  else if ((await lstat(path).catch(() => undefined))?.isSymbolicLink())
+  if (code !== "ENOENT" && code !== "ENOTDIR" && code !== "ELOOP") {
+    const hint = "Change its permissions, or narrow the pattern so that it cannot match there.";
+    throw usageError(`--input: ${shown} cannot be read (${code}), so files may be missing.`, hint);
+  }
+  // A link that is part of a cycle can be examined only without its trailing separator.
+  if ((await lstat(resolve(path.toString())).catch(() => undefined))?.isSymbolicLink())
     search.skipped.add(`${shown}, which is a broken link`);
 }
 

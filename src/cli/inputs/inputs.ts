@@ -15,7 +15,7 @@ import { asArgument, InputFile, nameAmong } from "./input-file.ts";
 import { jsonValues } from "./json-values.ts";
 import { parseDecimalRange, parseRange } from "./range.ts";
 import { rowsOf } from "./rows.ts";
-import type { ColumnUse } from "./whitespace-table.ts";
+import type { LayoutOptions } from "./table-layout.ts";
 
 export interface MapInputs {
   readonly items: Iterable<unknown> | AsyncIterable<unknown>;
@@ -35,7 +35,7 @@ interface ReadOptions {
   readonly encoding?: string | undefined;
   /** A command gets numbers as they are written, and the lines of a pipe as plain text. */
   readonly isCommand: boolean;
-  /** Tells the user what was guessed or changed. */
+  /** Tells the user what was skipped or changed. */
   readonly say: (notice: string) => void;
 }
 
@@ -50,11 +50,7 @@ export interface InputOptions extends ReadOptions {
   readonly bashEnv?: NodeJS.ProcessEnv | undefined;
 }
 
-export interface RowOptions extends ReadOptions {
-  readonly separator?: string | undefined;
-  readonly header: boolean;
-  readonly use?: ColumnUse | undefined;
-}
+export interface RowOptions extends ReadOptions, Omit<LayoutOptions, "name"> {}
 
 /** Concatenates the inputs of all --input values, in order. */
 export async function readInputs(
@@ -71,15 +67,15 @@ export async function readRowFiles(
   files: readonly string[],
   options: RowOptions,
 ): Promise<MapInputs> {
-  const { separator, header, isCommand, use } = options;
+  const { separator, header, isCommand, named } = options;
   const parts: MapInputs[] = [];
   for (const name of files) {
     const found = await find(name, "--rows", options);
     if (!found || found.kind === "folder") {
       throw usageError(`--rows: there is no file "${name}".`, "Check the path.");
     }
-    const rows = rowsOf(found.source, { separator, header, isCommand, use });
-    parts.push({ items: noticedIfEmpty(rows, found.source, "rows"), size: undefined });
+    const rows = rowsOf(found.source, { separator, header, isCommand, named });
+    parts.push({ items: refusedIfEmpty(rows, found.source, "rows"), size: undefined });
   }
   return allOf(parts);
 }
@@ -186,16 +182,19 @@ function linesOf({ source, kind }: InputSource, options: InputOptions): MapInput
       ? textLines(source, options.null ? "\0" : "\n")
       : jsonValues(decoded(source, "any"), reading, hint);
   const isLive = kind === "pipe";
-  return { items: noticedIfEmpty(items, source, "lines"), size: undefined, isLive };
+  return { items: refusedIfEmpty(items, source, "lines"), size: undefined, isLive };
 }
 
-async function* noticedIfEmpty(items: AsyncIterable<unknown>, source: TextSource, what: string) {
+/** A program that fails at the head of a pipe leaves an empty list, and the shell reports only the exit code of Skein. */
+async function* refusedIfEmpty(items: AsyncIterable<unknown>, source: TextSource, what: string) {
   let isEmpty = true;
   for await (const item of items) {
     isEmpty = false;
     yield item;
   }
-  if (isEmpty) source.say(`${source.name} has no ${what}, so it adds no tasks.`);
+  if (!isEmpty) return;
+  const hint = "Check the program that wrote it. If an empty list is normal, test for that first.";
+  throw usageError(`${source.name} has no ${what}.`, hint);
 }
 
 async function* textLines(source: TextSource, end: "\n" | "\0"): AsyncGenerator<string> {
@@ -205,9 +204,7 @@ async function* textLines(source: TextSource, end: "\n" | "\0"): AsyncGenerator<
     hasLineFeed ||= block.includes("\n");
     if (end === "\n" && !hasLineFeed && block.trim().includes("\r")) {
       const found = `${source.name} has ${plural(block.split("\r").length - 1, "CR")} and no LF`;
-      source.say(
-        `${found}, so it is read as one input. To split it, convert it with tr '\\r' '\\n'.`,
-      );
+      throw usageError(`${found}.`, "Convert its line ends with tr '\\r' '\\n'.");
     }
     for (const line of block.split(end)) {
       // A file name can contain anything except NUL, so nothing is trimmed.

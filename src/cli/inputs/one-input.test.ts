@@ -42,16 +42,14 @@ describe("the input on stdin", () => {
     ["with a byte order mark and CRLF", `\ufeff${json.replaceAll("\n", "\r\n")}`],
     ["in UTF-16", wide],
     ["in big-endian UTF-16", Buffer.from(wide).swap16()],
-    ["in UTF-16 without a mark", wide.subarray(2)],
   ] as const)("arrives unchanged %s", async ([, piped]) => {
     const { said, body } = await skein("enqueue ship -", piped);
     expect([inputIn(body), said]).toEqual([order, ""]);
   });
 
-  test("is read as Windows-1252 with a notice, or in the given encoding", async () => {
-    const guessed = await skein("enqueue ship -", Buffer.from(json, "latin1"));
-    expect(inputIn(guessed.body)).toEqual(order);
-    expect(guessed.said).toContain("Windows-1252");
+  test("is refused in another encoding, unless that is given", async () => {
+    for (const bytes of [Buffer.from(json, "latin1"), Buffer.from("[1]", "utf16le")])
+      expect((await skein("enqueue ship -", bytes)).said).toContain("--encoding");
     const cyrillic = Buffer.from([0x22, 0xcc, 0xee, 0xf1, 0xea, 0xe2, 0xe0, 0x22]);
     expect((await skein("enqueue ship -", cyrillic)).said).toContain("--encoding");
     const named = await skein("enqueue ship - --encoding windows-1251", cyrillic);

@@ -49,7 +49,6 @@ function parseInput(
   } catch (cause) {
     if (!(cause instanceof SyntaxError)) throw cause;
     if (/^\s*[[{]/.test(text)) throw explain(cause);
-    if (/^\0+[[{]/.test(text)) throw usageError(`${notJson}.`, "Save it as UTF-8.");
     if (isCommentedJson(text))
       throw usageError(`${notJson}: it begins with a comment.`, "Remove the comments.");
     return text;

@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { fakeIo } from "../fakes.fixture.ts";
 import { readRowFiles, type RowOptions } from "./inputs.ts";
 
@@ -12,13 +12,9 @@ beforeAll(async () => {
 });
 afterAll(() => rm(cwd, { recursive: true, force: true }));
 
-let told: string[] = [];
-beforeEach(() => void (told = []));
-
 async function rows(file: string, more: Partial<RowOptions> & { piped?: string } = {}) {
   const { stdin } = fakeIo({ stdin: more.piped ?? "" });
-  const say = (notice: string) => told.push(notice);
-  const options = { stdin, cwd, header: true, isCommand: false, say, ...more };
+  const options = { stdin, cwd, header: true, isCommand: false, say() {}, ...more };
   const { items } = await readRowFiles([file], options);
   const list: unknown[] = [];
   for await (const item of items) list.push(item);
@@ -46,8 +42,6 @@ describe("rows of a table", () => {
       "mark.csv": `\ufeff${csv}`,
       "wide.csv": utf16,
       "wide-big.csv": Buffer.from(utf16).swap16(),
-      "wide-without-mark.csv": utf16.subarray(2),
-      "old.csv": Buffer.from(csv, "latin1"),
       "semicolon.csv": csv
         .replace("name,city", "name;city")
         .replace("Jürg,", "Jürg;")
@@ -73,34 +67,20 @@ describe("rows of a table", () => {
     expect(await rows("-", { piped: csv })).toEqual(people);
   });
 
-  test("are left out if all their cells are empty, which is told unless they come last", async () => {
-    expect([await saved("last.csv", "a,b\n1,2\n,\n"), told]).toEqual([[{ a: "1", b: "2" }], []]);
-    expect(await saved("gap.csv", "a,b\n1,2\n,\n3,4\n,\n5,6\n")).toHaveLength(3);
-    expect(told).toEqual([expect.stringContaining("Line 3 of gap.csv")]);
+  test("are left out if all their cells are empty", async () => {
+    expect(await saved("gap.csv", "a,b\n1,2\n,\n3,4\n,\n5,6\n,\n")).toHaveLength(3);
   });
 
   test.each([
     ["empty.csv", ""],
     ["header.csv", "a,b\n"],
     ["none.json", "[]"],
-  ])("are missing in %s, which is told", async (name, content) => {
-    expect(await saved(name, content)).toEqual([]);
-    expect(told).toEqual([`${name} has no rows, so it adds no tasks.`]);
-  });
-
-  test("end with empty cells if an editor has removed their last tabs, which is told", async () => {
-    expect(await saved("cut.tsv", "a\tb\tc\n1\n2\n3\tx,y\n")).toEqual([
-      { a: "1", b: "", c: "" },
-      { a: "2", b: "", c: "" },
-      { a: "3", b: "x,y", c: "" },
-    ]);
-    expect(told).toEqual([expect.stringContaining("Line 2 of cut.tsv has fewer cells")]);
-    for (const line of ["1 2 3", "#comment"])
-      await expect(saved("bad.tsv", `a\tb\tc\n${line}\n`)).rejects.toThrow("has 1 cell");
+  ])("are missing in %s, which is refused", async (name, content) => {
+    await expect(saved(name, content)).rejects.toThrow(`${name} has no rows`);
   });
 
   test("may have one column, or no names", async () => {
-    expect(await saved("one.csv", "url\nhttp://a/?x=1,2\nhttp://b/\n")).toEqual([
+    expect(await saved("one.csv", "url\nhttp://a/?x=1,2\nhttp://b/\n", { named: ["url"] })).toEqual([
       { url: "http://a/?x=1,2" },
       { url: "http://b/" },
     ]);
@@ -140,21 +120,18 @@ describe("rows of a table", () => {
     }
   });
 
-  test("take a separator by its name or its escape, and tell if it does not occur", async () => {
+  test("take a separator by its name or its escape", async () => {
     for (const separator of ["\t", "\\t", "tab", "\\x09", "\\011"]) {
       expect(await saved("t.txt", "a\tb\n1\t2,3\n", { separator })).toEqual([{ a: "1", b: "2,3" }]);
     }
-    await rows("t.txt", { separator: ";" });
-    expect(told).toEqual(['t.txt is read as one column, because ";" does not occur in it.']);
   });
 
-  test("are told to be Windows-1252, line by line, and other alphabets are not guessed", async () => {
-    const mixed = Buffer.concat([
-      Buffer.from("a\nJürg\n"),
-      Buffer.from("Z\xfcrich \x80\n", "latin1"),
-    ]);
-    expect(await saved("mixed.csv", mixed)).toEqual([{ a: "Jürg" }, { a: "Zürich €" }]);
-    expect(told).toEqual([expect.stringContaining('read as Windows-1252: "Zürich €"')]);
+  test("are refused in another encoding, unless that is given", async () => {
+    for (const encoding of ["latin1", "utf16le"] as const) {
+      const refusal = saved("old.csv", Buffer.from(csv, encoding));
+      await expect(refusal).rejects.toMatchObject({ hint: expect.stringContaining("--encoding") });
+    }
+    expect(await saved("mark.csv", `\ufeff${csv}`, { encoding: "latin1" })).toEqual(people);
     const cyrillic = Buffer.from("a\n\xcc\xee\xf1\xea\xe2\xe0\n", "latin1");
     await expect(saved("ru.csv", cyrillic)).rejects.toThrow("ru.csv is not valid UTF-8");
     expect(await rows("ru.csv", { encoding: "cp1251" })).toEqual([{ a: "Москва" }]);
@@ -196,11 +173,11 @@ describe("rows of a table", () => {
       const { message, hint } = error as { message: string; hint: string };
       return `${message} ${hint}`;
     };
-    expect(await refusal("a,x;b\n1,2;3\n")).toMatch(/comma or semicolon.* --separator ','/);
+    expect(await refusal("a,x;b\n1,2;3\n")).toMatch(/comma or semicolon.* --separator comma/);
     expect(await refusal("a,b\n1,2\n3\n")).toMatch(/Line 3 of bad.csv has 1 cell.*header has 2/);
     expect(await refusal("a,b\n1,2\n3,4,5\n")).toMatch(/Line 3 of bad.csv has 3 cells/);
-    expect(await refusal("People,,\na,b,c\n1,2,3\n")).toMatch(/Line 2 .*titles above/);
-    expect(await refusal("People\na;b\n1;2\n")).toMatch(/Line 2 .*titles above/);
+    expect(await refusal("People,,\na,b,c\n1,2,3\n")).toMatch(/Line 2 .*remove titles/);
+    expect(await refusal("People\na;b\n1;2\n")).toMatch(/semicolon or none.*remove any title/);
     expect(await refusal("a,,c\n1,2,3\n")).toMatch(/column 2 has no name/);
     expect(await refusal("a,a\n1,2\n")).toMatch(/two columns are named "a"/);
     expect(await refusal('a,b\n1,"2\n')).toMatch(/Quote Not Closed.*Check the quotes/);
@@ -224,14 +201,13 @@ describe("rows of JSON", () => {
     ]);
   });
 
-  test("are the values that jq prints, and an export of pandas by columns is told", async () => {
+  test("are the values that jq prints, and an export of pandas by columns is refused", async () => {
     const list = [{ a: "}", b: [1] }, {}, { a: "[" }];
     const text = list.map((row) => `${JSON.stringify(row, null, 2)}\n`).join("");
     expect(await rows("-", { piped: text })).toEqual(list);
     expect(await saved("names.json", '"a"\n"b"\n')).toEqual(["a", "b"]);
     await expect(saved("cut.json", text.slice(0, -3))).rejects.toThrow("Line 8 of cut.json");
-    await saved("frame.json", '{"a":{"0":1,"1":2}}');
-    expect(told).toEqual([expect.stringContaining('orient="records"')]);
+    await expect(saved("frame.json", '{"a":{"0":1,"1":2}}')).rejects.toThrow("hold columns");
   });
 
   test("name a comma too many, and a list inside an object", async () => {

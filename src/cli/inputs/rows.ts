@@ -5,14 +5,14 @@ import { usageError } from "../text/errors.ts";
 import { decoded, type TextSource } from "./decoded.ts";
 import { jsonValues, parses, type JsonOptions } from "./json-values.ts";
 import { isRow } from "./placeholders.ts";
-import { tableRows, type TableOptions } from "./table-text.ts";
+import type { LayoutOptions } from "./table-layout.ts";
 
 /** How much text is read to detect the format. */
 const headChars = 64 * 1_024;
 
 export async function* rowsOf(
   source: TextSource,
-  options: Pick<TableOptions, "header" | "separator" | "use"> & Pick<JsonOptions, "isCommand">,
+  options: Omit<LayoutOptions, "name"> & Pick<JsonOptions, "isCommand">,
 ): AsyncGenerator<unknown> {
   const { name, say } = source;
   const blocks = decoded(source, "any");
@@ -22,17 +22,13 @@ export async function* rowsOf(
     if (done) break;
     head += value;
   }
-  const zero = head.indexOf("\0");
-  if (zero >= 0) {
-    const line = head.slice(0, zero).split("\n").length;
-    throw usageError(`${name} is not a text file: there is a NUL byte on line ${line}.`);
-  }
   const reading = { name, say, ...options };
   const firstLine = head.trimStart().split(/[\r\n]/, 1)[0] ?? "";
   const isNamedJson = /\.(json|ndjson|jsonl)$/i.test(name);
   // The header of a table may begin with a bracket too: "[id],[name]".
   const isJson = isNamedJson || (options.separator === undefined && beginsLikeJson(firstLine));
-  if (!isJson) return yield* tableRows(head, blocks, reading);
+  // Most maps have no table, and do not load csv-parse.
+  if (!isJson) return yield* (await import("./table-text.ts")).tableRows(head, blocks, reading);
   if (!/^[[{]|^$/.test(firstLine) && !parses(firstLine)) {
     throw usageError(`${name} is not valid JSON: it begins with "${firstLine.slice(0, 40)}".`);
   }
@@ -72,8 +68,10 @@ function rowsOfOneValue(
     );
   }
   if (fields.length > 0 && fields.every(([, inner]) => isRow(inner) && "0" in inner)) {
-    say(`${name} is read as one row. If pandas wrote it, use to_json(orient="records").`);
-  } else if (list !== undefined) {
+    const hint = 'If pandas wrote it, use to_json(orient="records"). For one row, put it in a list.';
+    throw usageError(`${name} is a single object that seems to hold columns.`, hint);
+  }
+  if (list !== undefined) {
     say(`${name} is read as one row. For the rows in its list: jq '.${list}' FILE | skein map …`);
   }
   return [value];

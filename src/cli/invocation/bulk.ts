@@ -12,7 +12,7 @@ export async function idsFrom(words: readonly string[], cli: Cli): Promise<reado
   if (cli.io.stdin.isTTY) {
     throw usageError('"-" reads ids from stdin, but stdin is a terminal.', "Pipe ids into it.");
   }
-  const text = decodeSaved(await buffer(cli.io.stdin));
+  const text = decodeSaved(await buffer(cli.io.stdin), "stdin");
   const piped = text.split(/\s+/).filter((id) => id !== "");
   return words.flatMap((word) => (word === "-" ? piped : [word]));
 }

@@ -68,6 +68,8 @@ export function describeError(error: unknown, style: Style, debug: boolean): str
 /** Unwraps the original error from the cleanup errors that followed it. */
 function firstOf(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
+  if (error.name === "BadText" && "hint" in error)
+    return usageError(error.message, String(error.hint));
   // `await using` throws a SuppressedError if disposal fails while another error is propagating.
   if ("suppressed" in error) return firstOf(error.suppressed);
   const inner: unknown = error instanceof AggregateError ? error.errors[0] : undefined;

@@ -1,50 +1,41 @@
-// Decodes text as editors, shells and spreadsheets save it: UTF-8 or UTF-16, with or without a byte order mark, or
-// Windows-1252.
+// Decodes a text file. It is UTF-8, unless a byte order mark declares UTF-16. Nothing is guessed, because garbled text is
+// worse than an error.
 
-import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
 import { TextDecoder } from "node:util";
 
-/** Called for each line that is not UTF-8, with its Windows-1252 reading and its bytes. It may throw to reject it. */
-export type OnGuess = (line: string, bytes: Buffer) => void;
+/** It has the fields of a `SkeinError`, which this layer may not import. */
+export class BadText extends Error {
+  override readonly name = "BadText";
+  readonly code = "usage";
+  readonly hint = "Save it as UTF-8. PowerShell's >> appends UTF-16.";
 
-const lookedBytes = 4_096;
-
-export function readSavedText(path: string, onGuess?: OnGuess): string {
-  return decodeSaved(readFileSync(path), onGuess);
+  constructor(name: string) {
+    super(`${name} is not UTF-8 text, or mixes encodings.`);
+  }
 }
 
-/** Decodes an entire file, and drops its byte order mark. */
-export function decodeSaved(bytes: Buffer, onGuess?: OnGuess): string {
-  // Such files begin with ASCII. Zeros further on only show that UTF-16 was appended to another encoding.
-  const utf16 = utf16Of(bytes.subarray(0, 2));
-  if (utf16) return new TextDecoder(utf16).decode(bytes);
-  return decodeLines(bytes, onGuess).replace(/^\ufeff/, "");
+/** @throws BadText */
+export function readSavedText(path: string): string {
+  return decodeSaved(readFileSync(path), path);
 }
 
-/** Detects UTF-16 by its byte order mark, or by zeros in every second byte. */
-export function utf16Of(first: Uint8Array): "utf-16le" | "utf-16be" | undefined {
-  if (first[0] === 0xff && first[1] === 0xfe) return "utf-16le";
-  if (first[0] === 0xfe && first[1] === 0xff) return "utf-16be";
-  const looked = first.subarray(0, lookedBytes);
-  const zeros = [0, 0];
-  looked.forEach((byte, i) => {
-    if (byte === 0) zeros[i % 2] = (zeros[i % 2] ?? 0) + 1;
-  });
-  const [even = 0, odd = 0] = zeros;
-  if (odd > looked.length / 4 && even === 0) return "utf-16le";
-  return even > looked.length / 4 && odd === 0 ? "utf-16be" : undefined;
+/** Decodes an entire file, and drops its byte order mark. @throws BadText */
+export function decodeSaved(bytes: Uint8Array, name: string): string {
+  let text: string;
+  try {
+    text = new TextDecoder(declaredEncoding(bytes), { fatal: true }).decode(bytes);
+  } catch {
+    throw new BadText(name);
+  }
+  // ASCII in UTF-16 is valid UTF-8, with a NUL beside each character.
+  if (text.includes("\0")) throw new BadText(name);
+  return text;
 }
 
-/** Decides for each line, because a file that several programs have appended to can mix both encodings. */
-export function decodeLines(block: Buffer, onGuess?: OnGuess): string {
-  if (isUtf8(block)) return block.toString();
-  const western = new TextDecoder("windows-1252");
-  return block.toString("latin1").replace(/[^\r\n]+/g, (latin1) => {
-    const bytes = Buffer.from(latin1, "latin1");
-    if (isUtf8(bytes)) return bytes.toString();
-    const line = western.decode(bytes);
-    onGuess?.(line, bytes);
-    return line;
-  });
+/** The encoding that a byte order mark declares. */
+export function declaredEncoding([a, b, c]: Uint8Array): string | undefined {
+  if (a === 0xff && b === 0xfe) return "utf-16le";
+  if (a === 0xfe && b === 0xff) return "utf-16be";
+  return a === 0xef && b === 0xbb && c === 0xbf ? "utf-8" : undefined;
 }

@@ -1,10 +1,9 @@
 // Finds what works in a project, but not in its bundle, although esbuild says nothing. It reads esbuild's output,
 // which has few comments and one way to write each thing. Packages are not searched: most never run such code.
 
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
 import { dirname, join, resolve } from "node:path";
-import { readSavedText } from "../../lib/files/saved-text.ts";
 import { filesHint } from "../../files/bundle-hint.ts";
 import { packageOf, type PackageImport } from "../../files/bundle-packages.ts";
 import type { Settings } from "./externals.ts";
@@ -70,7 +69,7 @@ export function nearestConfig(folder: string): string | undefined {
 
 /** A tsconfig may have comments and trailing commas, so it is searched instead of parsed. */
 function emitsMetadata(config: string, depth = 0): boolean | undefined {
-  const text = readSavedText(config).replace(/("(?:\\.|[^"\\])*")|\/\/.*|\/\*[^]*?\*\//g, "$1");
+  const text = readFileSync(config, "utf8").replace(/("(?:\\.|[^"\\])*")|\/\/.*|\/\*[^]*?\*\//g, "$1");
   const [, own] = /"emitDecoratorMetadata"\s*:\s*(true|false)/.exec(text) ?? [];
   if (own !== undefined) return own === "true";
   const [, bases = ""] = /"extends"\s*:\s*(\[[^\]]*\]|"[^"]*")/.exec(text) ?? [];

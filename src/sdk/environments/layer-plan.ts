@@ -1,6 +1,6 @@
 // What a recipe returns, and how recipes read the files of users.
 
-import { decodeSaved } from "../../lib/files/saved-text.ts";
+import { BadText, decodeSaved } from "../../lib/files/saved-text.ts";
 import { skeinSlot } from "../../protocol/data/slot-mark.ts";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import type { PutSource } from "../../files/source.ts";
@@ -42,12 +42,14 @@ export function readText(path: string, namedBy?: string): string {
   checkExists(path, namedBy);
   if (statSync(path).isDirectory())
     throw invalid(`${path} is not a text file.`, "Specify a file that lists packages.");
-  const bytes = readFileSync(path);
-  const text = decodeSaved(bytes);
-  // UTF-16 after UTF-8 leaves zeros, and UTF-8 after UTF-16 loses its line end.
-  if (text.includes("\0") || (bytes.at(-1) === 0x0a && !text.endsWith("\n"))) {
-    const hint = "Save the list of packages as UTF-8. PowerShell's >> appends UTF-16.";
-    throw invalid(`${path} is not a text file, or mixes encodings.`, hint);
+  let text: string;
+  try {
+    const bytes = readFileSync(path);
+    text = decodeSaved(bytes, path);
+    // UTF-8 that is appended to UTF-16 loses its line end.
+    if (bytes.at(-1) === 0x0a && !text.endsWith("\n")) throw new BadText(path);
+  } catch (error) {
+    throw error instanceof BadText ? invalid(error.message, error.hint) : error;
   }
   const plain = text.replace(/\r\n?/g, "\n").replace(/\n*$/, "\n");
   checkNoPassword(plain, path);

@@ -39,11 +39,16 @@ test.each([
   ["CRLF", text.replaceAll("\n", "\r\n")],
   ["no last line end", text.trim()],
   ["UTF-16", Buffer.from(`\ufeff${text}`, "utf16le")],
-  ["big-endian UTF-16 without a mark", Buffer.from(text, "utf16le").swap16()],
-  ["Windows-1252", Buffer.from(text, "latin1")],
 ])("a file with %s gives the same layers", (_, saved) => {
   const layers = (path: string) => planLayers({ conda: path, python: path });
   expect(layers(file("saved.txt", saved))).toEqual(layers(file("plain.txt", text)));
+});
+
+test.each([
+  ["UTF-16 without a mark", Buffer.from(text, "utf16le").swap16()],
+  ["Windows-1252", Buffer.from(text, "latin1")],
+])("a file in %s is refused", (_, saved) => {
+  expect(() => planLayers({ python: file("saved.txt", saved) })).toThrow("is not UTF-8");
 });
 
 test("requirements take along what they name, once, and keep no path of this machine", () => {

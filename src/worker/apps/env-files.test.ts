@@ -29,7 +29,6 @@ test.for([
   ["with CRLF", text.replaceAll("\n", "\r\n")],
   ["with CR", text.replaceAll("\n", "\r")],
   ["in UTF-16", wide],
-  ["in big-endian UTF-16 without a mark", Buffer.from(wide).swap16().subarray(2)],
   ["without a last line end", text.trimEnd()],
   ["with an indented comment", text.replace("SAFE", "\t# don't set A=1\nSAFE")],
   ["with a line of spaces", text.replace("SAFE", "  \nSAFE")],
@@ -39,10 +38,8 @@ test.for([
   expect(read(content)).toEqual({ variables, warnings: [] });
 });
 
-test("a file in Windows-1252 is read with a warning that quotes no value", () => {
-  const found = read(Buffer.from(text.replace("€", "\x80"), "latin1"));
-  expect(found).toEqual({ variables, warnings: [expect.stringContaining("Windows-1252")] });
-  expect(found.warnings.join()).not.toContain("Jörg");
+test("a file in Windows-1252 is refused", () => {
+  expect(() => read(Buffer.from(text.replace("€", "\x80"), "latin1"))).toThrow("is not UTF-8");
 });
 
 test("a file to which PowerShell has appended is rejected", () => {

@@ -2,7 +2,7 @@
 // because it reads only UTF-8, and some versions drop the variable after a byte order mark, an indented comment or a
 // line of spaces.
 
-import { readSavedText } from "../../lib/files/saved-text.ts";
+import { BadText, readSavedText } from "../../lib/files/saved-text.ts";
 import { type Log, silentLog } from "../../lib/log.ts";
 import type { AppVariables } from "../slots/common/app-launch.ts";
 import { slotEnvironment } from "../slots/parent/slot-child.ts";
@@ -55,16 +55,7 @@ export function envFileReader(files: readonly string[], log: Log): () => AppVari
  */
 export function readEnvFiles(files: readonly string[], log: Log): Record<string, string> {
   const own = slotEnvironment("");
-  const parsed = files.map((file) => {
-    let isGuessed = false;
-    const text = readSavedText(file, () => (isGuessed = true));
-    if (text.includes("\0")) {
-      const hint = "Save it as UTF-8. PowerShell's >> appends UTF-16.";
-      throw appFailed(`${file} is not a text file, or mixes encodings.`, hint);
-    }
-    if (isGuessed) log.warn("an env file is not UTF-8; reading it as Windows-1252", { file });
-    return { file, ...parseEnvFile(text) };
-  });
+  const parsed = files.map((file) => ({ file, ...parseEnvFile(textOf(file)) }));
   for (const [i, { file, problems, ignored }] of parsed.entries()) {
     for (const line of ignored) log.warn("ignoring a line of an env file", { file, line });
     const isOverridden = (name: string) =>
@@ -73,6 +64,14 @@ export function readEnvFiles(files: readonly string[], log: Log): Record<string,
     if (used) throw appFailed(`${file}, line ${used.line}: ${used.problem}.`, used.remedy);
   }
   return Object.fromEntries(parsed.flatMap(({ variables }) => [...variables]));
+}
+
+function textOf(file: string): string {
+  try {
+    return readSavedText(file);
+  } catch (error) {
+    throw error instanceof BadText ? appFailed(error.message, error.hint) : error;
+  }
 }
 
 /** Matches one line, or several if a quoted value spans them. `\s` includes the byte order mark of a joined file. */

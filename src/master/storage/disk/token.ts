@@ -5,9 +5,9 @@
 //   It gets a new token, unless another master is still running with the old one.
 
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { readSavedText } from "../../../lib/files/saved-text.ts";
+import { decodeSaved } from "../../../lib/files/saved-text.ts";
 import { delay } from "../../../lib/abort.ts";
 import { takeFileLock, waitForFileLock } from "../../../lib/files/file-lock.ts";
 import { leftAddresses, mastersDir } from "../../../lib/master-addresses.ts";
@@ -64,7 +64,8 @@ async function readFilled(file: string): Promise<string> {
 
 /** After a power failure, XFS leaves zeros where other file systems leave an empty file. */
 function textOf(file: string): string {
-  return readSavedText(file).replaceAll("\0", "").trim();
+  const bytes = readFileSync(file);
+  return bytes.every((byte) => byte === 0) ? "" : decodeSaved(bytes, file).trim();
 }
 
 interface Broken {
