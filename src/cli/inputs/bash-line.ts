@@ -4,10 +4,6 @@ import { wrapLine } from "../../protocol/strict-bash.ts";
 import { usageError } from "../text/errors.ts";
 import { expanding, scanLine, type Syntax } from "./bash-syntax.ts";
 import { valueChecks } from "./bash-values.ts";
-import { unknownPlaceholders } from "./line-checks.ts";
-
-const noSlots =
-  "There are no slot numbers. Use {#} for a unique number, or --needs gpu=1 for a GPU.";
 
 /** `known` lists the placeholders. It is empty for `skein run`, which leaves all braces to bash. */
 export function bashCommand(line: string, known: readonly string[] = []): [string, ...string[]] {
@@ -21,11 +17,8 @@ export function bashCommand(line: string, known: readonly string[] = []): [strin
   return wrapLine(script, { known, checks });
 }
 
-/** Refuses the ways in which a line for another tool refers to its input, because here they would be empty or literal. */
+/** Refuses $1, by which a line for xargs refers to its input, because here it would be empty. */
 function checkInputReferences(line: string, known: readonly string[]): void {
-  const [unknown] = unknownPlaceholders(line, known);
-  if (unknown !== undefined)
-    throw usageError(`--bash: ${unknown} names no input or column.`, unknownHint(unknown));
   const { only } = scanLine(line, known);
   const setsArguments = /\(\s*\)|\bfunction\s|\bset\s+(?![-+]\w+(?:\s+pipefail)?\s*[;&\n])/;
   const [, number] = /\$(?:\{(?=\d[^}]))?([1-9])/.exec(only(...expanding)) ?? [];
@@ -34,14 +27,6 @@ function checkInputReferences(line: string, known: readonly string[]): void {
       `--bash: $${number} is empty, because the line has no arguments.`,
       `Use {} for the input. If a program such as awk should read it, write \\$${number}.`,
     );
-}
-
-function unknownHint(placeholder: string): string {
-  if (placeholder === "{%}") return noSlots;
-  if (placeholder === "{out}") return "It requires --out, --cache or --send.";
-  if (placeholder.endsWith("=}"))
-    return "Perl expressions are not supported. Use bash: v={}; echo ${v%.gz}";
-  return "Columns come from --rows, split by --separator, or from --grid. If the braces are meant literally, put them in single quotes.";
 }
 
 function withVariables(line: string, known: readonly string[]): string {

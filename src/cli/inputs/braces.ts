@@ -12,11 +12,12 @@ const marks = /\{([^{}]*)\}/g;
 const named = /^[\p{L}\p{N}_]+(?:[ .-][\p{L}\p{N}_]+)*(?: ?\([^()]*\)|\[\d+\])?[./]*$/u;
 /** {}, {#}, their parts, and the other spellings of GNU parallel, including those of --plus. */
 const unnamed = /^(?:\+?[./]*|-\d+[./]*|0[#%]|\d*=.*=|\d*(?:[#%/]|:-)[^\s,]*|\d*(?::\d+){1,2})$/s;
-const awkStatement = /^(?:printf?|next|nextfile|exit|getline|break|continue|return|delete \w+)(?![\w./-])/;
-/** What precedes the braces in ${name}, $hash{name}, \p{L}, \d{3}, curl's %{name}, git's ^{tree} and {{name}}. */
-const otherSyntax = /(?:[$\\]\w*|[%^{])$/;
+const awkStatement =
+  /^(?:printf?|next|nextfile|exit|getline|break|continue|return|delete \w+)(?![\w./-])/;
+/** What precedes the braces in ${name}, $hash{name}, \p{L}, \emph{word}, curl's %{name} and git's HEAD^{tree}. */
+const otherSyntax = /(?:\$\w*|\\(?:[pPNux]|[a-z]{3,})|%|\w\^)$/;
 /** What precedes the count in [0-9]{3}, (ab){2} and \d{3}. */
-const repeated = /(?:[\])]|\\[a-z])$/i;
+const repeated = /(?:[\])]|\\[dsw])$/i;
 const shownMax = 12;
 
 /** The text between each pair of braces, once. */
@@ -27,12 +28,18 @@ export function marksIn(words: readonly string[]): string[] {
 /** The marks that must stand for an input, a column or {out}. */
 export function placeholdersIn(words: readonly string[]): string[] {
   const found = bracesIn(words).filter(
-    ({ mark, before }) =>
+    ({ mark, before, isDoubled }) =>
+      !isDoubled &&
       (unnamed.test(mark) || (named.test(mark) && !awkStatement.test(mark))) &&
       !otherSyntax.test(before) &&
       !isRepetition(mark, before),
   );
   return [...new Set(found.map(({ mark }) => mark))];
+}
+
+/** The placeholders that ask for a column by its name. */
+export function namedIn(words: readonly string[]): string[] {
+  return placeholdersIn(words).filter((mark) => !/^(?:\d*|#|out)$/.test(withoutPart(mark)));
 }
 
 /** Refuses the braces that name a column, and are also a shell's variable or a repetition in a regular expression. */
@@ -102,6 +109,8 @@ function bracesIn(words: readonly string[]) {
     [...word.matchAll(marks)].map(({ 1: mark = "", index }) => ({
       mark,
       before: word.slice(0, index),
+      // Templates have {{name}}.
+      isDoubled: word[index - 1] === "{" && word[index + mark.length + 2] === "}",
     })),
   );
 }

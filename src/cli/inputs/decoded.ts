@@ -52,7 +52,8 @@ async function* textOf(source: TextSource, end: LineEnd): AsyncGenerator<string>
     const text = decodeAs(decoder, chunk, name);
     // ASCII in UTF-16 is valid UTF-8, with a NUL beside each character.
     if (end !== "\0" && text.includes("\0")) {
-      const hint = "If it is UTF-16, add --encoding utf-16le. For the output of find -print0, add -0.";
+      const hint =
+        "If it is UTF-16, add --encoding utf-16le. For the output of find -print0, add -0.";
       throw usageError(`${name} is not a text file: it has a NUL byte.`, hint);
     }
     yield text;

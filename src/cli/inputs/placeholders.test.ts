@@ -35,59 +35,52 @@ test("columns of rows are there by name and number, and in parts", async () => {
   expect(lists.all).toEqual([["x", "b-a"]]);
 });
 
-test("a word in braces that is no column of the rows is told", async () => {
-  const { notices } = await ran(["x", "{city}", "{name}", "{ a: 1 }"], [{ name: "Ann" }]);
-  expect(notices).toEqual(["{city} is left unchanged: the rows have no column of that name."]);
-  expect((await ran(["awk", "{print}", "{}"], ["a"])).notices).toEqual([]);
-});
-
 const sample = { sample: "a", fastq_1: "b", text: "c", Print: "d", x: "e", home: "f" };
 
 test.each([
-  ["{Sample}", "{sample}"],
-  ["out_{smaple}.txt", "{sample}"],
-  ["--id={samples}", "{sample}"],
-  ["cat {fastq1/.} | wc", "{fastq_1/.}"],
-  ["{X}", "{x}"],
-])("%s is refused, because it nearly names the column %s", async (word, meant) => {
-  await expect(ran(["x", "{text}", word], [sample])).rejects.toThrow(`Did you mean ${meant}?`);
+  "{city}",
+  "out_{smaple}.txt",
+  "cat {fastq1/.} | wc",
+  "{Sample ID}",
+  "{x}\\t{city}",
+  "^{city}",
+  "{x}@{domain}",
+  "{7}",
+  "chr{7}",
+  "{0}",
+  "{%}",
+  "{= s/a/b/ =}",
+  "{out}",
+])("%s is refused in every form, because it names no column", async (word) => {
+  for (const input of [sample, ["a", "b"], "a"]) {
+    const why = "names no input or column";
+    await expect(ran(["x", "{1}", word], [input])).rejects.toThrow(why);
+    await expect(fillCommand(`x {1} '${word}'`, [input])).rejects.toThrow(why);
+    await expect(fillCommand(["x"], [input], { env: { A: word } })).rejects.toThrow(why);
+  }
+});
+
+test("a column may be named in another letter case", async () => {
+  expect((await ran(["x", "{Sample}", "{FASTQ_1/.}"], [sample])).all).toEqual([["x", "a", "b"]]);
 });
 
 test.each([
   ["awk", "{print}"],
+  ["awk", "{print $1}"],
   ["awk", "/^#/{next} {print x}"],
-  ["jq", "{Sample}"],
-  ["python3", "print(f'{samples}')"],
-  ["sh", "echo ${HOME} ${SAMPLE}"],
+  ["awk", "/a/{x--} {n++} END{print n}"],
+  ["jq", "{a: .b} | {a, b}"],
+  ["echo", "${HOME} ${SAMPLE} ${a:-b} ${#a}"],
   ["perl", "print $row{Sample}"],
   ["curl", "%{samples}"],
-  ["docker", "{{Text}}"],
-  ["tiles", "{y}"],
-  ["awk", "/a/{x--}"],
-  ["gojq", "{Sample}"],
-  ["bash", "echo {t..xt}"],
+  ["docker", "{{Text}} {{.Id}}"],
+  ["echo", "{t..xt} {1..3} {a,b}"],
   ["git", "HEAD^{test}"],
-  ["perl", "print $row->{Sample}"],
-  ["ruby", 'puts "#{Sample}"'],
-  ["node", "const {samples} = data"],
+  ["grep", "^[0-9]{9}(ab){8}\\d{7}a{2,2}\\p{L}"],
+  ["sed", "s/a\\{2\\}//"],
 ])("the braces in %s %s are left to that program", async (program, word) => {
   const { all } = await ran([program, word, "{text}"], [sample]);
   expect(all).toEqual([[program, word, "c"]]);
-});
-
-test.each([
-  ["node", "const {argv} = process"],
-  ["train", "--save=ckpt-{epoch}"],
-  ["grep", "^[0-9]{3}$"],
-  ["sed", "/x/{d}"],
-  ["find", "-regex=.*a{2}"],
-])("%s %s names no column, and gets the row as JSON", async (program, word) => {
-  expect((await ran([program, word], [{ n: 1 }])).all).toEqual([[program, word, '{"n":1}']]);
-});
-
-test("a table whose header is the title of a section is refused if no column is used", async () => {
-  const sheet = [{ "[Header]": "Date" }];
-  await expect(ran(["x", "echo {Sample_ID}"], sheet)).rejects.toThrow("no column");
 });
 
 test("a tag has each cell once, even if a row without a header equals the grid's value", async () => {
@@ -98,17 +91,18 @@ test("a tag has each cell once, even if a row without a header equals the grid's
   expect(tags).toEqual(["1 b 1"]);
 });
 
-test("a placeholder that may be a shell variable or a repetition is replaced with a warning", async () => {
-  const { all, notices } = await ran(["x", "${price} ${#}", "a{2}"], [{ id: 1, price: 25 }]);
-  expect(all).toEqual([["x", "$25 $1", "a25"]]);
-  expect(notices).toEqual(
-    ["${price:-}", "$#", "{2,2}"].map((text) => expect.stringContaining(text)),
-  );
-  const clear = await ran(["x", "${} ${HOME} ${2} ${1:-} a{2} a{1,1} -{1}"], [25]);
-  expect(clear).toMatchObject({
-    all: [["x", "$25 ${HOME} ${2} ${1:-} a{2} a{1,1} -25"]],
+test("braces that are a column and also a variable or a repetition are refused", async () => {
+  for (const word of ["${price}", "${#}", "[a-z]{2}"])
+    await expect(ran(["x", word], [{ id: 1, price: 25 }])).rejects.toThrow("could be");
+  expect(await ran(["x", "${} ${HOME} ${2} ${1:-} [a]{2} a{1,1}\\t{1}"], [25])).toMatchObject({
+    all: [["x", "$25 ${HOME} ${2} ${1:-} [a]{2} a{1,1}\\t25"]],
     notices: [],
   });
+});
+
+test("a number after a letter is a column, with a warning about repetitions", async () => {
+  const { all, notices } = await ran(["x", "a{2}"], [{ id: 1, price: 25 }]);
+  expect([all, notices]).toEqual([[["x", "a25"]], [expect.stringContaining("{2,2}")]]);
 });
 
 test("the input comes last where nothing stands for it", async () => {
@@ -133,18 +127,14 @@ test("a row that lacks what the command asks for is refused", async () => {
   );
 });
 
-test("without inputs there is nothing to run", async () => {
-  expect((await ran(["x", "{}"], [])).all).toEqual([]);
-});
-
 test("a key that only the first row lacks is refused as well, however late it appears", async () => {
   await expect(ran(["rm", "{b}"], [{ a: 1 }, { a: 2, b: 3 }])).rejects.toThrow(
     'Input 1 has no "b"',
   );
   const long = { a: "x".repeat(5 * 2 ** 20) };
-  const late = ran(["mv", "{a}", "{b}"], [long, { a: "y", b: 3 }]);
-  await expect(late).rejects.toThrow('Input 2 has the key "b"');
-  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow('Input 2 has the key "b"');
+  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow("{b} names no input");
+  const late = ran(["awk", "{print}", "{a}"], [long, { a: "y", print: 3 }]);
+  await expect(late).rejects.toThrow('Input 2 has the key "print"');
 });
 
 test("a number means the same column in rows that order their keys differently", async () => {
@@ -189,10 +179,4 @@ test("each cell arrives unchanged by its name and by its number, whatever it hol
     expect(all).toEqual([["x", ...pairs.map(([, text]) => `${text}|${text}`)]]);
   });
   await fc.assert(property);
-});
-
-test("a placeholder that the shell has split at its space is refused", async () => {
-  const rows = [{ "Sample ID": "s1" }];
-  await expect(ran(["x", "{Sample", "ID}.bam"], rows)).rejects.toThrow("has split {Sample ID}");
-  expect((await ran(["x", "{Sample ID}.bam"], rows)).all).toEqual([["x", "s1.bam"]]);
 });

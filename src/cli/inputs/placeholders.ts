@@ -20,9 +20,16 @@ import {
   checkShellScripts,
   nestedPlaceholders,
 } from "./bash-values.ts";
-import { unknownPlaceholders } from "./line-checks.ts";
+import {
+  checkUnambiguous,
+  columnNamed,
+  marksIn,
+  noColumn,
+  placeholdersIn,
+  withoutPart,
+} from "./braces.ts";
 import { asArgument, InputFile } from "./input-file.ts";
-import { checkColumns, noColumn } from "./near-columns.ts";
+import { settingVariables } from "./option-placeholders.ts";
 import { type FilledInput, ownFilesOf, type OwnPath, type PlaceholderValue } from "./own-files.ts";
 
 export interface FilledCommand {
@@ -34,6 +41,8 @@ export interface FilledCommand {
   readonly notices: readonly string[];
   /** Whether {out} was replaced by `outFolder`. */
   readonly usesOut: boolean;
+  /** The variables that are equal for all inputs. The command sets the others. */
+  readonly env: Variables | undefined;
 }
 
 export interface FillOptions {
@@ -45,10 +54,14 @@ export interface FillOptions {
   readonly appended?: readonly string[];
   /** The values of --in that have placeholders. */
   readonly ownPaths?: readonly OwnPath[];
+  readonly env?: Variables | undefined;
+  /** The marks that --literal declares to be text. */
+  readonly literal?: readonly string[];
   readonly cwd?: string;
 }
 
 type Items = Iterable<unknown> | AsyncIterable<unknown>;
+type Variables = Readonly<Record<string, string>>;
 type Row = Readonly<Record<string, unknown>>;
 
 /** $SKEIN_OUT, as a command sees it from its own working folder. */
@@ -56,7 +69,8 @@ export const outFolder = "../out";
 
 /** In a script, ${out} is a variable. */
 const outMarks = /(?<!\$)\{out\}/g;
-const marks = /\{([^{}]*)\}/g;
+/** An empty field, which keeps a worker from seeing the literal braces around it. Labels omit a name that ends with "/". */
+const literalKey = "(literal)/";
 /** Placeholder suffixes, longest first. */
 const parts: readonly (readonly [end: string, of: (path: string) => string])[] = [
   ["/.", (path) => withoutExtension(baseName(path))],
@@ -79,49 +93,88 @@ export async function fillCommand(
   inputs: Items,
   options: FillOptions = {},
 ): Promise<FilledCommand> {
-  const { hasOut = false, hasFiles = false, appended = [""], ownPaths = [] } = options;
+  const { hasFiles = false, appended = [""], ownPaths = [], literal = [] } = options;
   const isLine = typeof typed === "string";
-  const words = isLine ? [typed] : typed;
   const items = iterate(inputs);
-  const asked = marksIn(words);
-  const ofFiles = marksIn(ownPaths.map(({ template }) => template));
-  const { ahead, columns, unknown } = await readAhead(items, [...asked, ...ofFiles]);
-  const lacking = ofFiles.find((mark) => unknown.includes(mark));
-  if (lacking !== undefined && ahead.length > 0) throw noColumn(lacking, columns);
-  const used = asked.filter((mark) => !unknown.includes(mark));
-  const usesOut = hasOut && unknown.includes("out") && words.some((word) => word.match(outMarks));
-  const left = unknown.filter((mark) => !usesOut || mark !== "out");
-  const hasRows = isRow(ahead[0]);
-  const notices = hasRows ? checkColumns(words, { known: used, unknown: left, columns }) : [];
-  notices.push(...doubtsAbout(words, used, columns));
+  const variables = Object.entries(options.env ?? {});
+  const texts = [typed, variables.map(([, value]) => value)].flat();
+  const { ahead, columns, used, unknown, usesOut } = await resolveMarks(texts, items, options);
+  const notices = doubtsAbout(texts, used, columns);
   const known = used.length > 0 ? used : appended;
   if (isLine && options.hasColumns) checkColumnsNamed(known, ahead[0]);
+  if (known.some((mark) => literal.includes(mark)))
+    throw usageError("--literal leaves the command without its input.", "Write {1} for the input.");
+  const own = variables.filter(([, value]) =>
+    marksIn([value]).some((mark) => used.includes(mark) || (usesOut && mark === "out")),
+  );
+  const env = options.env && Object.fromEntries(variables.filter((one) => !own.includes(one)));
+  const assignments = own.map(([name, value]) => `${name}=${value}`);
+  const words = settingVariables([typed].flat(), assignments, { isLine });
   const [program = "", ...args] = [
     ...(usesOut ? words.map((word) => word.replace(outMarks, outFolder)) : words),
     ...(used.length > 0 ? [] : appended.map((mark) => `{${mark}}`)),
   ];
   const line = isLine ? joinedLine(program, args) : undefined;
-  const hasInputs = ahead.length > 0;
-  const argv =
-    line === undefined ? ([program, ...args] as const) : lineCommand(line, known, hasInputs);
-  if (line === undefined) checkShellScripts(argv, known);
+  const plain = line === undefined ? ([program, ...args] as const) : bashCommand(line, known);
+  if (line === undefined) checkShellScripts(plain, known);
+  const hidden = literal.filter((mark) => valueOf(ahead[0], mark, columns) || mark === "");
+  const argv = withLiterals(plain, hidden);
+  const hasLiterals = argv.some((word, i) => word !== plain[i]);
   // A worker replaces any name that a row has, which must never happen in the script of --bash.
-  const absent = isLine ? marksIn(argv.slice(2, 3)) : hasCells(ahead[0]) ? unknown : [];
+  const absent = isLine
+    ? marksIn(argv.slice(2, 3))
+    : hasCells(ahead[0])
+      ? marksIn(argv).filter((mark) => unknown.includes(mark))
+      : [];
   const rows = again(ahead, items);
   const all = absent.length > 0 ? checked(rows, absent) : rows;
   // A grid makes each input a row, so a worker that replaced {} by itself would insert the row as JSON.
   const isWhole = [...known, ...appended].every((mark) => mark === "");
-  const isPlain = isWhole && !hasFiles && ownPaths.length === 0;
-  const command = { argv, notices, usesOut };
+  const isPlain = isWhole && !hasFiles && ownPaths.length === 0 && !hasLiterals;
+  const command = { argv, env, notices, usesOut };
   const watch = line === undefined ? undefined : bashWatch(line, known);
   if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
-  const filling = { ...options, known, columns, watch };
+  const filling = { ...options, known, columns, watch, hasLiterals };
   return { ...command, fill: "fields", items: filled(all, filling) };
 }
 
-export function marksIn(words: readonly string[]): string[] {
-  const found = words.flatMap((word) => [...word.matchAll(marks)]);
-  return [...new Set(found.map(([, mark = ""]) => mark))];
+/** Divides the braces into those that are filled in and those that stay, and refuses a placeholder that names nothing. */
+async function resolveMarks(
+  texts: readonly string[],
+  items: AsyncIterator<unknown>,
+  { hasOut = false, ownPaths = [], literal = [] }: FillOptions,
+) {
+  const isMeant = (mark: string) => !literal.includes(mark);
+  const asked = marksIn(texts);
+  const placeholders = placeholdersIn(texts).filter(isMeant);
+  const ofFiles = marksIn(ownPaths.map(({ template }) => template));
+  const { ahead, columns, lacking } = await readAhead(items, [...asked, ...ofFiles]);
+  // A column "Print" or "Out" must not capture awk's {print} or {out}.
+  const isColumn = (mark: string) =>
+    (placeholders.includes(mark) && mark !== "out") ||
+    /^(?:\d*|#)$/.test(withoutPart(mark)) ||
+    [mark, withoutPart(mark)].some((name) => columns.includes(name));
+  const used = asked.filter((mark) => isMeant(mark) && !lacking.includes(mark) && isColumn(mark));
+  const unknown = asked.filter((mark) => !used.includes(mark));
+  const usesOut =
+    hasOut && unknown.includes("out") && isMeant("out") && texts.some((one) => one.match(outMarks));
+  const missing =
+    ofFiles.find((mark) => lacking.includes(mark)) ??
+    placeholders.find((mark) => !used.includes(mark) && !(usesOut && mark === "out"));
+  if (missing !== undefined) throw noColumn(missing, columnsShown(ahead[0], columns));
+  checkUnambiguous(texts, used);
+  return { ahead, columns, used, unknown, usesOut };
+}
+
+function columnsShown(first: unknown, columns: readonly string[]): readonly string[] {
+  return Array.isArray(first) ? first.map((_, i) => String(i + 1)) : columns;
+}
+
+function withLiterals(argv: readonly [string, ...string[]], marks: readonly string[]) {
+  const hide = (word: string) =>
+    marks.reduce((text, mark) => text.split(`{${mark}}`).join(`{{${literalKey}}${mark}}`), word);
+  const [program, ...args] = argv;
+  return [hide(program), ...args.map(hide)] as const;
 }
 
 /** In GNU parallel, {} stands for all values. Here it would be the row as JSON, or would omit the values of a grid. */
@@ -145,12 +198,6 @@ function joinedLine(line: string, appended: readonly string[]): string {
   );
 }
 
-function lineCommand(line: string, known: readonly string[], hasInputs: boolean) {
-  // Without inputs, any name could be a column, and nothing runs.
-  const assumed = hasInputs ? [] : marksIn(unknownPlaceholders(line, known));
-  return bashCommand(line, [...known, ...assumed]);
-}
-
 async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]) {
   const ahead: unknown[] = [];
   const columns = new Set<string>();
@@ -165,7 +212,7 @@ async function readAhead(items: AsyncIterator<unknown>, asked: readonly string[]
     if (unknown.length === 0 || !isRow(item)) break;
     chars += textOf(item).length;
   }
-  return { ahead, columns: [...columns], unknown };
+  return { ahead, columns: [...columns], lacking: unknown };
 }
 
 /** Braces that name no column stay as they are, as in `awk '{print}'`. That is wrong if a later row has it. */
@@ -173,7 +220,9 @@ async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[
   let number = 0;
   for await (const item of items) {
     number++;
-    const late = hasCells(item) ? unknown.find((mark) => valueOf(item, mark, [])) : undefined;
+    const late = unknown.find((mark) =>
+      isRow(item) ? Object.hasOwn(item, mark) : Array.isArray(item) && valueOf(item, mark, []),
+    );
     if (late === undefined) yield item;
     else
       throw usageError(
@@ -221,6 +270,7 @@ interface Filling extends FillOptions {
   readonly known: readonly string[];
   readonly columns: readonly string[];
   readonly watch: ScriptWatch | undefined;
+  readonly hasLiterals: boolean;
 }
 
 async function* filled(items: AsyncIterable<unknown>, filling: Filling): AsyncGenerator<unknown> {
@@ -240,6 +290,7 @@ async function* filled(items: AsyncIterable<unknown>, filling: Filling): AsyncGe
     yield {
       ...knownBy(item, own !== undefined),
       ...Object.fromEntries(known.map((mark) => [mark, mark === "#" ? number : textAt(mark)])),
+      ...(filling.hasLiterals && { [literalKey]: "" }),
       ...(sent && { [sentFileKey]: sent }),
     };
   }
@@ -307,7 +358,9 @@ function columnOf(item: unknown, name: string, columns: readonly string[]): unkn
   if (Array.isArray(item)) return nthOf(item, name);
   // An input that is not a row counts as column 1.
   if (!isRow(item)) return nthOf([item], name);
-  const key = Object.hasOwn(item, name) ? name : nthOf(columns, name);
+  const key = Object.hasOwn(item, name)
+    ? name
+    : (nthOf(columns, name) ?? columnNamed(Object.keys(item), name));
   return key !== undefined && Object.hasOwn(item, key) ? item[key] : undefined;
 }
 

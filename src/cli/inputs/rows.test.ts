@@ -80,10 +80,9 @@ describe("rows of a table", () => {
   });
 
   test("may have one column, or no names", async () => {
-    expect(await saved("one.csv", "url\nhttp://a/?x=1,2\nhttp://b/\n", { named: ["url"] })).toEqual([
-      { url: "http://a/?x=1,2" },
-      { url: "http://b/" },
-    ]);
+    expect(await saved("one.csv", "url\nhttp://a/?x=1,2\nhttp://b/\n", { named: ["url"] })).toEqual(
+      [{ url: "http://a/?x=1,2" }, { url: "http://b/" }],
+    );
     expect(await saved("bare.csv", "a,1\nb,2\n", { header: false })).toEqual([
       ["a", "1"],
       ["b", "2"],

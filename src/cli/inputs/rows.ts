@@ -68,7 +68,8 @@ function rowsOfOneValue(
     );
   }
   if (fields.length > 0 && fields.every(([, inner]) => isRow(inner) && "0" in inner)) {
-    const hint = 'If pandas wrote it, use to_json(orient="records"). For one row, put it in a list.';
+    const hint =
+      'If pandas wrote it, use to_json(orient="records"). For one row, put it in a list.';
     throw usageError(`${name} is a single object that seems to hold columns.`, hint);
   }
   if (list !== undefined) {

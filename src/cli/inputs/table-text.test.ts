@@ -20,7 +20,11 @@ test.each([
   ["a comma in only its first row", "1;2;0,5\n3;4;1\n", "--no-header -- x {1} {2}"],
   ["a quoted #", 'c,a,b\n"#7",1,2\n8,3,4\n', "-- x {a} {b}"],
   ["a # in every row", "c,a,b\n#fff,1,2\n#000,3,4\n", "-- x {a} {b}"],
-  ["runs of blanks", '  a \t b c\r\n1   2 "x y"  \r\n \r\n3\t4 5,"\r\n', "--separator whitespace -- x {a} {b}"],
+  [
+    "runs of blanks",
+    '  a \t b c\r\n1   2 "x y"  \r\n \r\n3\t4 5,"\r\n',
+    "--separator whitespace -- x {a} {b}",
+  ],
 ])("a table with %s gives every row", async (_, table, flags) => {
   const { code, stdout } = await map(table, `--rows - ${flags}`);
   expect([code, stdout.replace(/^env A=\d /gm, "")]).toEqual([0, "x 1 2\nx 3 4\n"]);

@@ -137,7 +137,10 @@ function rowReader(name: string, titles: number | undefined, mayLackName: boolea
 
 /** Another file may have the same columns in another order or letter case. */
 function cellSet(record: readonly string[]): string {
-  return record.flatMap((cell) => cell.toLowerCase() || []).toSorted().join("\0");
+  return record
+    .flatMap((cell) => cell.toLowerCase() || [])
+    .toSorted()
+    .join("\0");
 }
 
 /** "#" may begin a comment or a value. It is a value if it is quoted, or if every row has it, as in a list of colors. */

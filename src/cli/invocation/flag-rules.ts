@@ -52,7 +52,7 @@ export const flagRules: Readonly<Record<string, readonly FlagRule[]>> = {
       hint: "Omit it. For a command's results as JSON, use --detach, and then `skein results JOB -f`.",
     },
     {
-      flags: ["--separator", "--no-header"],
+      flags: ["--separator", "--header", "--no-header"],
       require: ["--rows"],
       hint: "Read a table with --rows FILE. The lines of --input are not split.",
     },

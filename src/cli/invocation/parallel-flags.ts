@@ -16,9 +16,9 @@ const hints: readonly (readonly [flags: string, hint: string])[] = [
   ],
   [
     "-C --colsep --col-sep --csv",
-    "Use --rows FILE --separator MARK, and --no-header unless its first row names the columns.",
+    "Use --rows FILE --separator MARK, with --header or --no-header.",
   ],
-  ["--header --skip-first-line", "Use --rows FILE, whose first row names the columns."],
+  ["--header --skip-first-line", "Use --rows FILE --header."],
   ["--delimiter", "Inputs are lines. With -0, they end with NUL."],
   ["-k --keep-order --group", "Omit it. Output is always grouped by task, in input order."],
   ["-u --ungroup --line-buffer --linebuffer --lb", "Use --detach, and then skein logs JOB -f."],

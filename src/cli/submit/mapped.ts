@@ -1,9 +1,12 @@
 // Turns the arguments of `skein map` into its task and its inputs, without contacting a cluster.
 
 import { existsSync } from "node:fs";
+import { withSlashes } from "../../lib/platform/paths.ts";
+import { programName } from "../../protocol/command-line.ts";
 import { plural } from "../../protocol/text.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
+import { checkNotSplit, columnNamed, marksIn, namedIn, withoutPart } from "../inputs/braces.ts";
 import { checkGrid, crossed, parseGrid } from "../inputs/grid.ts";
 import {
   allOf,
@@ -12,8 +15,9 @@ import {
   readRowFiles,
   type RowOptions,
 } from "../inputs/inputs.ts";
+import { literalMarks } from "../inputs/option-placeholders.ts";
 import type { OwnPath } from "../inputs/own-files.ts";
-import { again, fillCommand, marksIn } from "../inputs/placeholders.ts";
+import { again, fillCommand } from "../inputs/placeholders.ts";
 import { withoutClashes } from "../inputs/shared-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
@@ -34,7 +38,8 @@ export interface MapFlags extends CommandFlags {
   readonly encoding?: string;
   readonly separator?: string;
   readonly send?: boolean;
-  readonly header: boolean;
+  readonly header?: boolean;
+  readonly literal?: readonly string[];
 }
 
 export interface Mapped {
@@ -111,18 +116,24 @@ async function mappedCommand(
     );
   }
   const sends = movesFiles(options) || templates.length > 0;
-  const use = { command: typed, paths: templates, grid: gridNames(options) };
-  const read = await inputsOf(options, { isCommand: true, use, sends }, cli);
+  checkNotSplit([typed].flat());
+  const literal = literalMarks(options.literal);
+  const named = namedIn([typed, templates, Object.values(options.env ?? {})].flat()).filter(
+    (mark) => !literal.includes(mark) && !columnNamed(gridNames(options), withoutPart(mark)),
+  );
+  const read = await inputsOf(options, { isCommand: true, named, sends }, cli);
   const ownPaths = [...linesToSend(options, read, templates), ...templates.map(asOwnPath)];
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
   const say = (text: string) => cli.say(text);
-  const { argv, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
+  const { argv, env, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
     hasColumns: (options.rows ?? options.grid) !== undefined,
     hasOut: sends,
     hasFiles: Boolean(inputs.files?.length),
     appended: appendedMarks(options),
     ownPaths,
+    env: options.env,
+    literal,
   });
   if (usesOut && options.cwd !== undefined) {
     throw usageError(
@@ -135,8 +146,11 @@ async function mappedCommand(
   const mayClash = sends && (options.in ?? options.dir) !== undefined;
   const checked = mayClash ? withoutClashes(items, { ...options, in: shared }) : items;
   const isChecked = inputs.hasOwnFiles && !inputs.isLive;
+  // The command may have become an argument of env.
+  const name =
+    options.name ?? programName(withSlashes(typeof typed === "string" ? argv[0] : typed[0]));
   return {
-    task: commandTask(argv, options, { fill }),
+    task: commandTask(argv, { ...options, name, ...(env && { env }) }, { fill }),
     inputs: { ...inputs, items: isChecked ? await readAhead(checked) : checked },
     shows: "output",
     sharedPaths: shared?.length ? shared : undefined,
@@ -218,7 +232,11 @@ function tooMany(input: string | undefined, file = "", words: readonly string[] 
 
 async function inputsOf(
   options: MapFlags,
-  { isCommand, sends, use }: Pick<RowOptions, "isCommand" | "use"> & { readonly sends: boolean },
+  {
+    isCommand,
+    sends,
+    named,
+  }: Pick<RowOptions, "isCommand" | "named"> & { readonly sends: boolean },
   cli: Cli,
 ): Promise<MapInputs> {
   const { input = [], rows = [], grid = [], encoding, separator, header } = options;
@@ -242,7 +260,9 @@ async function inputsOf(
   };
   const parts = [
     ...(input.length > 0 ? [await readInputs(input, lines)] : []),
-    ...(rows.length > 0 ? [await readRowFiles(rows, { ...reading, separator, header, use })] : []),
+    ...(rows.length > 0
+      ? [await readRowFiles(rows, { ...reading, separator, header, named })]
+      : []),
   ];
   if (axes.length === 0) return allOf(parts);
   return crossed(parts.length > 0 ? allOf(parts) : undefined, axes, isCommand);

@@ -10,7 +10,8 @@ import { commandArguments, sentFileKey } from "../../protocol/data/command-input
 import { listed } from "../../protocol/text.ts";
 import { lineOf } from "../../protocol/wrapped-line.ts";
 import { crossedField } from "../inputs/input-file.ts";
-import { isRow, marksIn, outFolder } from "../inputs/placeholders.ts";
+import { marksIn } from "../inputs/braces.ts";
+import { isRow, outFolder } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { failureOf, isOwnExit } from "../text/task-error.ts";
 import { linesOf, type Suggestion } from "../text/wrap.ts";

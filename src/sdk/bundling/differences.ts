@@ -69,7 +69,10 @@ export function nearestConfig(folder: string): string | undefined {
 
 /** A tsconfig may have comments and trailing commas, so it is searched instead of parsed. */
 function emitsMetadata(config: string, depth = 0): boolean | undefined {
-  const text = readFileSync(config, "utf8").replace(/("(?:\\.|[^"\\])*")|\/\/.*|\/\*[^]*?\*\//g, "$1");
+  const text = readFileSync(config, "utf8").replace(
+    /("(?:\\.|[^"\\])*")|\/\/.*|\/\*[^]*?\*\//g,
+    "$1",
+  );
   const [, own] = /"emitDecoratorMetadata"\s*:\s*(true|false)/.exec(text) ?? [];
   if (own !== undefined) return own === "true";
   const [, bases = ""] = /"extends"\s*:\s*(\[[^\]]*\]|"[^"]*")/.exec(text) ?? [];
