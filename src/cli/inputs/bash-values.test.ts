@@ -10,7 +10,7 @@ async function inputsOf(typed: Typed, items: unknown[]) {
 }
 
 test.each([
-  ['n=1; echo "${n}"', "directly after $"],
+  ['n=1; echo "${n}"', "could be a shell's variable"],
   ["echo \\{n}", "after a backslash"],
   ["cat <<'END'\n{n}\nEND", "here-document"],
   ["true;", "does not end with a command"],

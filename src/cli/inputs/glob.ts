@@ -269,7 +269,8 @@ async function skip(
     throw usageError(`--input: ${shown} cannot be read (${code}), so files may be missing.`, hint);
   }
   // A link that is part of a cycle can be examined only without its trailing separator.
-  if ((await lstat(resolve(path.toString())).catch(() => undefined))?.isSymbolicLink())
+  const link = code === "ELOOP" ? resolve(path.toString()) : path;
+  if ((await lstat(link).catch(() => undefined))?.isSymbolicLink())
     search.skipped.add(`${shown}, which is a broken link`);
 }
 

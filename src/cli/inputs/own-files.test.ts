@@ -79,7 +79,7 @@ test("an empty cell in place of a file's name does not send the folder around it
 
 test.each([
   ["{a}.csi", 'input 1: there is no file or directory "r/a.fq.csi"'],
-  ["{b}", "no column for {b}"],
+  ["{b}", "{b} names no input or column"],
   ["../far/{a/}", "not inside the task's directory"],
   ["{a//}/..", "not inside the task's directory"],
   ["{c//}", "the task's directory itself"],

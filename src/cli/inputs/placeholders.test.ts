@@ -94,8 +94,8 @@ test("a tag has each cell once, even if a row without a header equals the grid's
 test("braces that are a column and also a variable or a repetition are refused", async () => {
   for (const word of ["${price}", "${#}", "[a-z]{2}"])
     await expect(ran(["x", word], [{ id: 1, price: 25 }])).rejects.toThrow("could be");
-  expect(await ran(["x", "${} ${HOME} ${2} ${1:-} [a]{2} a{1,1}\\t{1}"], [25])).toMatchObject({
-    all: [["x", "$25 ${HOME} ${2} ${1:-} [a]{2} a{1,1}\\t25"]],
+  expect(await ran(["x", "${} ${HOME} ${2} ${1:-} [a]{2} a{1,1} -{1}"], [25])).toMatchObject({
+    all: [["x", "$25 ${HOME} ${2} ${1:-} [a]{2} a{1,1} -25"]],
     notices: [],
   });
 });

@@ -5,6 +5,8 @@
 //   {name} {2}                  a column of --rows or --grid, by name or number; {name/} {2.} and so on work too
 //   {out}  the output folder, with --out or --send
 //
+// braces.ts tells them from the braces of other languages.
+//
 // A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
 // so that a retried task runs the same command even if a new job gives it another number.
 

@@ -140,7 +140,7 @@ describe("rows of a table", () => {
     const cell = fc.string({
       unit: fc.constantFrom(...('ab1 ,;|\t"\r\nü€😀'.match(/./gsu) ?? [])),
     });
-    const tables = fc.array(fc.tuple(cell, cell, cell), { maxLength: 5 });
+    const tables = fc.array(fc.tuple(cell, cell, cell), { minLength: 1, maxLength: 5 });
     const saving = fc.record({
       separator: fc.constantFrom(",", ";", "\t", "|"),
       end: fc.constantFrom("\n", "\r\n", "\r"),

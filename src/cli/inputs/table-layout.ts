@@ -48,7 +48,7 @@ const common = {
   trim: true,
   // A file written by several programs can mix line endings.
   record_delimiter: ["\r\n", "\n", "\r"],
-  // This accepts 5" disk.
+  // This accepts 5" disk. Beside `trim`, text after a closing quote remains an error, so no open quote swallows rows.
   relax_quotes: true,
   // The reader checks the widths, to allow for titles and for a separator at the end of each line.
   relax_column_count: true,

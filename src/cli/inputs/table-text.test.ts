@@ -46,7 +46,7 @@ test.each([
   ["a,b\n1,2\n#3,4\n", "-- x {a}", 'Line 3 of stdin begins with "#"'],
   ["# note\n1\n", "--no-header -- x {1}", 'Line 1 of stdin begins with "#"'],
   ["1,5;2,5\n", "--no-header -- x {1}", "comma or semicolon"],
-  ['a,b\n1,"x\n2,"y"\n', "-- x {a}", "a quote that is not closed"],
+  ['a,b\n1,"x\n2,"y"\n', "-- x {a}", "Check the quotes"],
   ["0.1 32\n", "--no-header -- x {2}", "--separator"],
   ["rate batch\n0.1 32\n", "-- x {rate}", "--separator whitespace"],
   ["a,b\n", "-- x {a}", "stdin has no rows"],

@@ -3,7 +3,6 @@
 
 import { pipeline, Readable } from "node:stream";
 import { CsvError, type Options, parse } from "csv-parse";
-import { CsvError as SyncCsvError, parse as parseSync } from "csv-parse/sync";
 import { objectInOrder } from "../../protocol/data/exact-json.ts";
 import { plural } from "../../protocol/text.ts";
 import { usageError } from "../text/errors.ts";
@@ -22,7 +21,6 @@ interface Line {
 
 /** How much of a table is checked before its first row can run. */
 const checkedAheadChars = 4 * 2 ** 20;
-const quotesHint = "Check the quotes in that line.";
 
 /**
  * Yields rows as objects of strings, or as arrays if there is no header. The text is `head` followed by blocks of
@@ -78,30 +76,12 @@ async function* linesOf(blocks: AsyncIterable<string>, csv: Options, name: strin
   pipeline(Readable.from(blocks, { highWaterMark: 1 }), parser, () => {});
   const lines: AsyncIterable<Line> = parser;
   try {
-    for await (const line of lines) {
-      if (swallowsRows(line, csv)) {
-        const message = `The row that ends on line ${line.info.lines} of ${name} has a quote that is not closed.`;
-        throw usageError(message, quotesHint);
-      }
-      yield line;
-    }
+    yield* lines;
   } catch (cause) {
     if (!(cause instanceof CsvError)) throw cause;
     if (cause.code === "CSV_MAX_RECORD_SIZE")
       throw tooLarge(`A row of ${name}`, "Check its quotes.");
-    throw usageError(`${name}: ${cause.message}.`, quotesHint);
-  }
-}
-
-/** Under `relax_quotes`, a cell that lacks its closing quote extends to any quote in a later row. */
-function swallowsRows({ record, raw }: Line, csv: Options): boolean {
-  if (!record.some((cell) => /[\r\n]/.test(cell))) return false;
-  try {
-    parseSync(raw, { ...csv, relax_quotes: false });
-    return false;
-  } catch (error) {
-    if (!(error instanceof SyncCsvError)) throw error;
-    return true;
+    throw usageError(`${name}: ${cause.message}.`, "Check the quotes in that line.");
   }
 }
 
