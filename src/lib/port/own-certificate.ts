@@ -76,13 +76,16 @@ export class OwnCertificate {
 
 async function readPair({ certFile, keyFile }: CertificateFiles): Promise<KeyPair> {
   const read = (flag: string, file: string) =>
-    readFile(file).then((bytes) => orSay(`${file} is not a PEM file in UTF-8.`, () => decodeSaved(bytes, file)), ({ code }: NodeJS.ErrnoException) => {
-      // Somebody may have passed the content in place of the file's name.
-      const name = file.includes("-----") ? "you specified" : file;
-      throw new PortRefused("usage", `The ${flag} file ${name} cannot be read (${code}).`, {
-        hint: "Specify a file that the current user can read.",
-      });
-    });
+    readFile(file).then(
+      (bytes) => orSay(`${file} is not a PEM file in UTF-8.`, () => decodeSaved(bytes, file)),
+      ({ code }: NodeJS.ErrnoException) => {
+        // Somebody may have passed the content in place of the file's name.
+        const name = file.includes("-----") ? "you specified" : file;
+        throw new PortRefused("usage", `The ${flag} file ${name} cannot be read (${code}).`, {
+          hint: "Specify a file that the current user can read.",
+        });
+      },
+    );
   return { certificate: await read("--cert", certFile), key: await read("--key", keyFile) };
 }
 
