@@ -62,6 +62,8 @@ test.each([
 
 test("a column may be named in another letter case", async () => {
   expect((await ran(["x", "{Sample}", "{FASTQ_1/.}"], [sample])).all).toEqual([["x", "a", "b"]]);
+  const [input] = await Array.fromAsync((await fillCommand(["x", "{a}"], [{ A: 1, b: 1 }])).items);
+  expect(inputTag(encodeValue(input))).toBe("1 1");
 });
 
 test.each([

@@ -64,16 +64,12 @@ export function layoutOf(head: string, options: LayoutOptions): Layout {
   const declared = separator === undefined ? ofR : typedSeparator(separator);
   const delimiters = declared ? [declared] : [noSeparator, ...Object.keys(separators)];
   const readings = delimiters.map((delimiter) => read(head.slice(0, headCharsMax), delimiter));
-  const [first] = named;
-  if (first !== undefined && header !== false) {
-    const found = withNamedHeader(readings, named, name);
-    if (found) return found;
-  }
+  if (named.length > 0 && header !== false && readings.some(({ rows }) => rows.length > 0))
+    return withNamedHeader(readings, named, name);
   const { csv, rows } = byFirstRow(readings, name);
   const [top] = rows;
   // The reader reports a table that is empty, or whose first row is malformed.
   if (!top) return { csv, titles: header === false ? undefined : 0 };
-  if (header !== false && first !== undefined) throw noHeader(rows, named, name);
   if (header !== undefined) return { csv, titles: header ? 0 : undefined };
   throw usageError(
     `The first row of ${name} could be a header or an input: ${JSON.stringify(top.join(", ").slice(0, 80))}.`,
@@ -129,7 +125,7 @@ function withNamedHeader(readings: readonly Reading[], named: readonly string[],
   });
   const [only, second] = found;
   if (second) throw ambiguous(found, name);
-  if (!only) return undefined;
+  if (!only) throw noHeader(readings, named, name);
   const { csv, rows, titles } = only;
   const filled = (row: readonly string[] = []) => row.filter((cell) => cell !== "").length;
   const full = rows.slice(0, titles).filter((row) => filled(row) >= filled(rows[titles]));
@@ -178,8 +174,10 @@ function ambiguous(readings: readonly Pick<Reading, "csv">[], name: string) {
 }
 
 /** Reports the row that comes closest to being the header. */
-function noHeader(rows: Rows, named: readonly string[], name: string) {
-  const header = rows.find((row) => named.some((mark) => hasColumn(row, mark))) ?? rows[0] ?? [];
+function noHeader(readings: readonly Reading[], named: readonly string[], name: string) {
+  const all = readings.flatMap(({ rows }) => rows);
+  const near = all.filter((row) => named.some((mark) => hasColumn(row, mark)));
+  const header = (near.length > 0 ? near : all).reduce((a, b) => (b.length > a.length ? b : a));
   const error = noColumn(named.find((mark) => !hasColumn(header, mark)) ?? "", header);
   return usageError(`${name}: ${error.message}`, error.hint);
 }

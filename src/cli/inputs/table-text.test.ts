@@ -36,6 +36,7 @@ test.each([
   ["1,2\n3,4\n", "--grid k=1 -- x {1} {k}", "--no-header"],
   ["print,2\n3,4\n", "-- awk {print} {1}", "--no-header"],
   ["a,b\n1,2\n", "-- x {a} {city}", '{city} names no input or column. fix The columns are "a"'],
+  ["Title\n\na,b\n1,2\n", "-- x {a} {city}", "{city} names no input or column"],
   ["ab,AB\n1,2\n", "-- x {Ab}", "{Ab} names no input or column"],
   ["1,2\n3,4\na,b\n5,6\n", "-- x {a}", "rows above its header"],
   ["a,b\n1,2\na,b\n3,4\n", "-- x {a}", "Line 3 of stdin repeats the header"],

@@ -81,7 +81,14 @@ function cellsOf(json: string): readonly Cell[] | undefined {
 function cellsOfFields(fields: ReadonlyMap<string, string>): readonly Cell[] {
   const all = [...fields].map(([name, text]) => ({ name, text }));
   const own = all.filter(({ name }) => name !== "#" && !name.startsWith("{"));
-  const columns = own.filter(({ name }) => name !== "" && !/[./]$/.test(name));
+  // `{name}` repeats the column "Name".
+  const columns = own.filter(
+    ({ name, text }, i) =>
+      name !== "" &&
+      !/[./]$/.test(name) &&
+      own.findIndex((one) => one.text === text && one.name.toLowerCase() === name.toLowerCase()) ===
+        i,
+  );
   const named = columns.filter(({ name }) => !/^\d+$/.test(name));
   if (named.length > 0) {
     // `{2}` repeats a named column, but a column may also be named "2025".
