@@ -62,7 +62,8 @@ async function slowResume() {
     await over.promise;
     return results(job, query);
   };
-  const resume = start("--resume --input 8..9");
+  // The check for changes would wait for the results too.
+  const resume = start("--resume --allow-changes --input 8..9");
   await reading.promise;
   await world.pass(5_000);
   await resume.says("Copying the earlier results");

@@ -17,7 +17,7 @@ import { viewOfRow } from "../jobs/view.ts";
 import { isByWorker, liveTasks } from "./filter.ts";
 import { withInputs } from "./input-preview.ts";
 import { tasksByWorker } from "./list-by-worker.ts";
-import { withReusedRuns } from "./reused-runs.ts";
+import { withReusedRuns } from "../jobs/resuming/reused-runs.ts";
 import { readProgress } from "../jobs/progress.ts";
 import { endedTaskView, liveSight, ranOf, type TaskSight } from "./view.ts";
 

@@ -10,7 +10,7 @@ import type { OutcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../../http/handler.ts";
-import { withReusedRuns } from "../../tasks/reused-runs.ts";
+import { withReusedRuns } from "./reused-runs.ts";
 import { hashLayers } from "../environment.ts";
 import { outcomeReason } from "../outcome-json.ts";
 import { type MapSpec, sameJobs, sentContents } from "./same-jobs.ts";

@@ -1,7 +1,7 @@
 // Finds where and when the inputs that a resumed map has skipped really ran (K17).
 
-import type { Archive } from "../../storage/archive/archive.ts";
-import type { RanTask } from "../../storage/archive/ran-tasks.ts";
+import type { Archive } from "../../../storage/archive/archive.ts";
+import type { RanTask } from "../../../storage/archive/ran-tasks.ts";
 
 /** A filtered page may be sparse, and should not read the facts of an entire job. */
 const spanMax = 4_096;
