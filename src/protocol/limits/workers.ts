@@ -84,18 +84,11 @@ export const workerLimits = {
    */
   killGraceMs: 5_000,
   /**
-   * Time for a command's background processes to end after it has exited. A helper such as a server never ends, so
-   * this is short.
-   * @reached They are killed, with a note in the log, and the result is not cached.
-   * @user
-   */
-  leftoversMs: 1_000,
-  /**
-   * Time for the processes that are still writing a command's output to end after it has exited with 0.
+   * Time for a command's background processes to end after it has exited with 0.
    * @reached They are killed, and the attempt fails.
    * @user
    */
-  outputWritersMs: 30_000,
+  leftoversMs: 30_000,
   /**
    * Fraction of a slot's memory, or of the memory still free after its first task, that finished tasks can leave
    * allocated. Leaked memory must not cause later tasks to fail.

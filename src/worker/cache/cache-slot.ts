@@ -50,8 +50,7 @@ export class CacheSlot implements Slot {
       onOutcomes: (outcomes) => handlers.onOutcomes(outcomes.map((one) => this.#computed(one))),
       onUncacheable: (given, why) => {
         this.#keepOut(given, why);
-        if (why !== "stdout" && why !== "stopped")
-          this.#unstoredByName.set(why === "kept" ? "" : given.job.task, why);
+        if (why !== "stdout") this.#unstoredByName.set(why === "kept" ? "" : given.job.task, why);
       },
       onInterrupted: (given) => {
         this.#keepOut(given, "stopped");

@@ -343,17 +343,12 @@ describe("the end of a command", () => {
     await using trial = new Trial({
       command: shell(`sleep 1000 & echo $!
         setsid sleep 1000 < /dev/null > /dev/null 2>&1 & echo $!
-        (setsid sleep 1000 &) ; sleep 0.1; pgrep -f 'sleep 1000' > "$SKEIN_OUT/pids"`),
+        (setsid sleep 1000 & echo $!); exit 3`),
     });
-    const { reason, value } = await trial.one();
-    expect(reason).toBe("succeeded");
-    const pids = value.stdout.trim().split("\n").map(Number);
-    expect(pids.length).toBe(2);
+    expect((await trial.one()).value).toMatchObject({ exitCode: 3 });
+    const pids = (await trial.output(0)).trim().split("\n").map(Number);
+    expect(pids.length).toBe(3);
     await trial.until(() => !pids.some(isAlive));
-    const all = trial.payloads.get(value.outputs.pids.hash)?.toString().trim().split("\n") ?? [];
-    const mine = all.filter((pid) => environ(pid).includes(trial.dataDir));
-    expect(mine).toEqual([]);
-    expect(await trial.output(0, "stderr")).toContain("Killed the processes that the command left");
     expect(trial.exit).toBe(undefined);
   });
 
@@ -366,7 +361,7 @@ describe("the end of a command", () => {
 
   test("nor does a daemon that has no environment any more, as redis and nginx", async () => {
     await using trial = new Trial({
-      command: shell(`env -i setsid sh -c 'echo $$; : > up; exec sleep 1000' &
+      command: shell(`env -i setsid sh -c 'echo $$; : > up; exec sleep 1000 > /dev/null 2>&1' &
         until [ -e up ]; do sleep 0.02; done`),
     });
     const { value } = await trial.one();
@@ -385,13 +380,19 @@ describe("the end of a command", () => {
     expect(await trial.output(0, "stderr")).toBe("");
   });
 
-  test("a server does not fail it, even with piped input and a log among the outputs", async () => {
-    const server = `require("net").createServer().listen(0, "127.0.0.1", () => console.log("up"))`;
-    const script = `echo '${server}' | "${process.execPath}" > "$SKEIN_OUT/log" &
-      until [ -s "$SKEIN_OUT/log" ]; do sleep 0.02; done`;
-    await using trial = new Trial({ command: shell(script) });
-    expect((await trial.one()).value).toMatchObject({ outputs: { log: { size: 3 } } });
-    expect(await trial.output(0, "stderr")).toContain("Killed the processes");
+  test.each([
+    'nohup sh -c "$WORK" > /dev/null 2>&1 &',
+    'setsid sh -c "$WORK" &',
+    'setsid sh -c "$WORK" > "$SKEIN_OUT/log" 2>&1 &',
+  ])("the background work of `%s` is waited for, with a notice", async (line) => {
+    const WORK = `dir=$(tr -d '"' < "$SKEIN_INPUT")
+      until [ -e "$dir/go" ]; do sleep 0.05; done; echo done > "$SKEIN_OUT/a"`;
+    await using trial = new Trial({ command: shell(line, { env: { WORK } }) });
+    const end = trial.one(trial.dataDir);
+    await trial.until(() => trial.progress.length > 0);
+    writeFileSync(join(trial.dataDir, "go"), "");
+    expect((await end).value).toMatchObject({ outputs: { a: { size: 5 } } });
+    expect(await trial.output(0, "stderr")).toMatch(/Waiting up to .* left running: .*sh/);
   });
 
   test("a cancel is SIGTERM to all of its processes, so that it can tidy up", async () => {
@@ -478,11 +479,3 @@ describe("the end of a command", () => {
     expect((await trial.one()).value.stdout).toBe("two\n");
   });
 });
-
-function environ(pid: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/environ`, "latin1");
-  } catch {
-    return "";
-  }
-}

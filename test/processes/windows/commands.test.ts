@@ -240,7 +240,7 @@ describe.skipIf(!hasWine)("on Windows (needs Wine)", { timeout: 120_000 }, () =>
     const run = skein("run -- node", daemon, "command", "exit");
     const left = await watch("exit");
     wine.write({ "exit.exit": "" });
-    expect(await run).toMatchObject({ code: 0, stderr: expect.stringContaining("left running") });
+    expect(await run).toMatchObject({ code: 1, stderr: expect.stringContaining("left running") });
     await left.died;
   });
 

@@ -15,9 +15,7 @@ import { isFullTail, outputTailBytes } from "../../../protocol/data/command-resu
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
 import { withoutSpellings } from "../../../protocol/data/spellings.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
-import { limits } from "../../../protocol/limits.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
-import { duration, listed } from "../../../protocol/text.ts";
 import { ProgressScanner, OutputTail } from "../common/command-output.ts";
 import { CommandStdout } from "../common/command-stdout.ts";
 import { commandRefusal, killCommand, terminateCommand } from "../common/descendants.ts";
@@ -31,7 +29,8 @@ import { MaskedOutput, type Print, type SecretMask } from "../common/secret-mask
 import { errorJson } from "../common/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../common/wire.ts";
 import { createFolder, pathIn, removeFolder } from "./command-folder.ts";
-import { awaitLeftovers, findLeftovers, isOfCommand, type Leftovers } from "./command-leftovers.ts";
+import { awaitLeftovers, findLeftovers, isOfCommand, leftoversText } from "./command-leftovers.ts";
+import type { Leftovers } from "./command-leftovers.ts";
 import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
 import { asInShell, withUmask } from "./here-command.ts";
@@ -51,8 +50,6 @@ const backlogMax = 1_024 * 1_024;
 const signalMs = 20;
 /** That wait would slow down shorter commands noticeably, so they notice only a signal that has already arrived. */
 const shortRunMs = 1_000;
-const waitAdvice =
-  "Have the command wait for its background processes, or stop them, before it exits";
 
 /** Each `import` resolves its path again, which costs more than placing a small file. */
 let commandInputs: Promise<typeof import("./command-inputs.ts")> | undefined;
@@ -288,13 +285,20 @@ class CommandRun {
 
   #endRest(pid: number, exitCode: number | null, done: () => void): void {
     const { census } = this.#options;
-    const find = () => {
-      if (census.rulesOutLeftovers(pid, (other) => isOfCommand(other, pid))) return undefined;
-      const left = findLeftovers(pid, census.before, this.#folder);
-      // A failure has no outputs, so it waits only briefly, for the last lines of its log.
-      return exitCode === 0 ? left : left && { ...left, writers: [] };
+    const wait = {
+      clock: systemClock,
+      hasSucceeded: exitCode === 0,
+      find: () =>
+        census.rulesOutLeftovers(pid, (other) => isOfCommand(other, pid))
+          ? undefined
+          : findLeftovers(pid, census.before, this.#folder),
+      killAt: () => this.#killAt,
+      say: (notice: string) => {
+        this.#options.print("stderr", Buffer.from(`[skein] ${notice}\n`));
+        sendProgress(this.#runner, this.#attempt, this.#percent, notice);
+      },
     };
-    awaitLeftovers({ clock: systemClock, find, killAt: () => this.#killAt }, (left) => {
+    awaitLeftovers(wait, (left) => {
       this.#left = left;
       this.#wasSignalled = this.#attempt.abort !== undefined;
       this.#killRest(pid);
@@ -351,17 +355,7 @@ class CommandRun {
       this.fail(endReasons.error, message, { tail: this.#tail.toString() });
     // A command that traps SIGTERM may exit with 0 halfway (K14). The worker reports the abort's reason instead.
     if (this.#wasSignalled) return failWith("it was stopped before it had finished");
-    const { writers = [], isAnyLeft } = this.#left ?? {};
-    if (writers.length > 0) {
-      return failWith(
-        `its output is incomplete: ${listed(writers)} had not finished writing ${duration(limits.outputWritersMs)} after the command exited. ${waitAdvice}`,
-      );
-    }
-    if (isAnyLeft) {
-      const note = `[skein] Killed the processes that the command left running, so any further output of theirs is missing. ${waitAdvice}.\n`;
-      this.#options.print("stderr", Buffer.from(note));
-      if (this.#attempt.job.isCached) this.#runner.outbox.uncacheable(this.#attempt.seq, "stopped");
-    }
+    if (this.#left?.names.length) return failWith(leftoversText(this.#left));
     this.#succeed();
   }
 
