@@ -27,8 +27,11 @@ test("what docs/commands.md shows is what one sees", async () => {
   const folder = await mkdtemp(join(tmpdir(), "skein-document-"));
   const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token, NO_COLOR: "1" };
   const said = await new Promise<string>((resolve) => {
-    execFile("bash", ["-c", `exec 2>&1\n${script}`], { cwd: folder, env }, (_, stdout) =>
-      resolve(stdout),
+    execFile(
+      "bash",
+      ["-c", `exec 2>&1 < /dev/null\n${script}`],
+      { cwd: folder, env },
+      (_, stdout) => resolve(stdout),
     );
   });
   await rm(folder, { recursive: true });

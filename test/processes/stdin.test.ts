@@ -1,6 +1,6 @@
 // Tests how `skein run` handles stdin from shells and other programs.
 
-import { execFile, spawn } from "node:child_process";
+import { execFile } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -26,7 +26,7 @@ const env = () => ({ ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluste
 
 /** Runs a bash script in which `skein` is this checkout's CLI. */
 async function shell(script: string) {
-  const text = `skein() { "${process.execPath}" "${main}" "$@"; }\n${script}`;
+  const text = `exec < /dev/null; skein() { "${process.execPath}" "${main}" "$@"; }\n${script}`;
   const { stdout, stderr } = await promisify(execFile)("bash", ["-c", text], {
     cwd: folder,
     env: env(),
@@ -56,13 +56,10 @@ test("each attempt has stdin from its beginning, and so has a retry of the job",
   expect(stdout).toBe("again\nagain\nlater\n");
 });
 
-test("a loop that reads a file keeps its lines", async () => {
+test("a loop that reads a file keeps its lines, and each command gets the rest", async () => {
   await writeFile(join(folder, "list"), "a\nb\n");
-  const { stdout, stderr } = await shell(
-    "while read -r name; do skein run -- echo $name; done < list",
-  );
-  expect(stdout).toBe("a\nb\n");
-  expect(stderr.match(/stdin is not sent/g)).toHaveLength(1);
+  const loop = 'while read -r name; do skein run -- sh -c "echo $name; wc -l"; done < list';
+  expect(await shell(loop)).toEqual({ stdout: "a\n1\nb\n0\n", stderr: "" });
 });
 
 /** Runs the CLI under a wrapper that shares its stdin. The wrapper is not a shell. */
@@ -100,11 +97,16 @@ test("a loop is told when its lines cannot go back", async () => {
   expect(stderr.match(/In a loop that reads stdin, add -n/g)).toHaveLength(2);
 });
 
-test("a pipe that nobody closes does not keep a command waiting", async () => {
-  const child = spawn(process.execPath, [main, "run", "--", "echo", "hi"], { env: env() });
-  let text = "";
-  child.stdout.on("data", (chunk) => (text += String(chunk)));
-  child.stderr.on("data", (chunk) => (text += String(chunk)));
-  const code = await new Promise((resolve) => child.on("close", resolve));
-  expect([code, text]).toEqual([0, "hi\n"]);
+test("a pipe is waited for, even if its writer has no stdout on it", async () => {
+  const writer = "exec 3>&1 >&-; until grep -q Waiting said; do sleep 0.1; done; echo late >&3";
+  const { stdout } = await shell(`: > said; { ${writer}; } | skein run -- cat 2> said`);
+  expect(stdout).toBe("late\n");
+});
+
+test("a program that leaves stdin open and silent is told what to do", async () => {
+  const running = promisify(execFile)(process.execPath, [main, "run", "--", "echo"], {
+    env: env(),
+  });
+  const stderr = expect.stringContaining("Add -n");
+  await expect(running).rejects.toMatchObject({ code: 2, stdout: "", stderr });
 });

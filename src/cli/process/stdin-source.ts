@@ -1,28 +1,16 @@
-// Detects where stdin comes from, so that `skein run` can decide whether to read it.
-//
-// Parent programs, test runners and ssh without -n often leave an unused pipe open. In a shell pipeline, by
-// contrast, the pipe is another process's stdout. Only Linux exposes that. Elsewhere the pipe's type decides.
+// Finds out whether another process may read stdin after `skein run`, and how to leave it intact for that one.
 
-import {
-  createReadStream,
-  fstatSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  type Stats,
-} from "node:fs";
+import { createReadStream, fstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { borrowPipe, isMarked } from "./borrow-pipe.ts";
 
 export type StdinSource =
   | { readonly kind: "none" }
-  /** An enclosing loop or script is in the middle of stdin, and may want the rest. */
-  | { readonly kind: "begun" }
+  /** An earlier `skein run` has sent this pipe, and has put its bytes back for an enclosing loop. */
+  | { readonly kind: "sent" }
   | {
       readonly kind: "data";
-      /** This is a pipe into which no process of this machine seems to write. */
-      readonly idle: boolean;
-      /** The parent is sshd, so the writer is on another machine. */
-      readonly remote: boolean;
+      /** Node gives its children a socket, which stays open even if the parent has nothing to send. */
+      readonly isSocket: boolean;
       /** Another process may read stdin after this one. */
       readonly shared: boolean;
       /** Reads stdin and leaves it to that process too, or else calls `onTaken`. Only Linux allows it. */
@@ -31,32 +19,29 @@ export type StdinSource =
 
 export function stdinSource(): StdinSource {
   const stats = fstatSync(0);
-  if (stats.isFile()) return fileSource(stats);
+  if (stats.isFile()) return fileSource();
   if (!stats.isFIFO() && !stats.isSocket()) return { kind: "none" };
   const pipe = linkOf("self", 0);
   const isNameless = pipe?.startsWith("pipe:") === true;
-  if (isNameless && isMarked(stats)) return { kind: "begun" };
+  if (isNameless && isMarked(stats)) return { kind: "sent" };
   const parent = String(process.ppid);
-  const remote = nameOf(parent).startsWith("sshd");
   // A loop passes its stdin on through every process between it and this one. In doubt it is shared.
-  const shared = !remote && (linkOf(parent, 0) ?? pipe) === pipe;
-  const isFed = stats.isFIFO() && (pipe === undefined || hasWriter(pipe));
+  const shared = !nameOf(parent).startsWith("sshd") && (linkOf(parent, 0) ?? pipe) === pipe;
   return {
     kind: "data",
-    idle: !isFed,
-    remote,
+    isSocket: stats.isSocket(),
     shared,
-    borrow: isNameless && shared ? (onTaken) => borrowPipe(isFed, onTaken) : undefined,
+    borrow: isNameless && shared ? (onTaken) => borrowPipe(hasWriter(pipe), onTaken) : undefined,
   };
 }
 
-function fileSource({ size }: Stats): StdinSource {
-  const file = { kind: "data", idle: false, remote: false, shared: true } as const;
+function fileSource(): StdinSource {
+  const file = { kind: "data", isSocket: false, shared: true } as const;
   const [, position] = /^pos:\s*(\d+)/m.exec(read("/proc/self/fdinfo/0")) ?? [];
   if (position === undefined) return file;
-  if (position !== "0") return { kind: Number(position) < size ? "begun" : "none" };
   // Reads at given positions do not move the position that the processes share.
-  return { ...file, borrow: () => createReadStream("", { fd: 0, start: 0, autoClose: false }) };
+  const options = { fd: 0, start: Number(position), autoClose: false };
+  return { ...file, borrow: () => createReadStream("", options) };
 }
 
 /** Whether the pipe is some process's stdout or stderr. */

@@ -8,7 +8,7 @@ import { fakeIo, type FakeOptions } from "../fakes.fixture.ts";
 import { sendStdin } from "./send-stdin.ts";
 import type { StdinSource } from "../process/stdin-source.ts";
 
-const pipe = { kind: "data", idle: false, remote: false, shared: false } as const;
+const pipe = { kind: "data", isSocket: false, shared: false } as const;
 const never = new AbortController().signal;
 
 async function sent(
@@ -36,9 +36,9 @@ async function sent(
   return { pieces, text: bytes?.toString("latin1"), said: fake.text.stderr };
 }
 
-async function* silence(): AsyncGenerator<Uint8Array> {
-  await new Promise(() => {});
-  yield Buffer.of();
+async function* late(): AsyncGenerator<Uint8Array> {
+  await delay(3_600_000);
+  yield Buffer.from("a");
 }
 
 test("stdin is cut into pieces, however it comes", async () => {
@@ -64,9 +64,18 @@ test("a terminal, an empty pipe, and what is not meant give nothing", async () =
   expect(await sent("a", pipe, { stdin: false })).toEqual(nothing);
 });
 
-test("a pipe into which nobody seems to write is left alone", async () => {
-  const { pieces, said } = await sent(silence(), { ...pipe, idle: true });
-  expect([pieces, said]).toEqual([undefined, ""]);
+test("a silent pipe is waited for, and a silent socket is refused unless it is asked for", async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const socket = { ...pipe, isSocket: true };
+  const all = [sent(late(), pipe), sent(late(), socket), sent(late(), socket, { stdin: true })];
+  const settled = Promise.allSettled(all);
+  await vi.runAllTimersAsync();
+  expect(await settled).toMatchObject([
+    { value: { text: "a", said: expect.stringMatching(/Waiting for stdin.* -n/) } },
+    { reason: { code: "usage", hint: expect.stringMatching(/-n .* --stdin/) } },
+    { value: { text: "a" } },
+  ]);
 });
 
 test.for([
@@ -84,8 +93,8 @@ test.for([
   expect(await sending).toMatchObject({ text: "a", said });
 });
 
-test("stdin that somebody has begun to read stays theirs, unless it is asked for", async () => {
-  const file = { kind: "begun" } as const;
+test("a pipe that was sent before stays with its loop, unless it is asked for", async () => {
+  const file = { kind: "sent" } as const;
   const { pieces, said } = await sent("b\n", file);
   expect([pieces, said]).toEqual([undefined, expect.stringContaining("stdin is not sent")]);
   expect(await sent("b\n", file, { stdin: true })).toMatchObject({ text: "b\n", said: "" });

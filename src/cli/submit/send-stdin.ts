@@ -1,9 +1,9 @@
 // Uploads the stdin of `skein run` in pieces before the command starts. Every attempt can then read it from
 // the beginning, and memory use does not grow with its size.
 //
-// Like ssh, `skein run` reads stdin by default. It skips a pipe that appears idle, which would block the
-// command forever. Unlike ssh, it leaves stdin to an enclosing loop as well, or says that it could not.
-// --stdin and -n override all of this.
+// Like ssh, `skein run` reads stdin by default, and waits for its end. Unlike ssh, it leaves stdin to an enclosing loop
+// as well, or says that it could not. A silent socket is refused: its parent is a program, which may never close it,
+// and may show no message before this process has exited. --stdin and -n override all of this.
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
@@ -13,26 +13,23 @@ import { limits } from "../../protocol/limits.ts";
 import type { StdinPiece } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { StdinSource } from "../process/stdin-source.ts";
+import { usageError } from "../text/errors.ts";
 
 export interface StdinOptions {
-  /** True always waits for stdin, false never reads it, and undefined guesses. */
+  /** True always waits for stdin and consumes it, and false never reads it. */
   readonly stdin?: boolean | undefined;
   readonly signal: AbortSignal;
 }
 
-/** How long to wait for the first byte from a pipe with no known writer. */
-const idleMs = 1_000;
-/** The wait is longer over ssh, where the writer cannot be inspected. */
-const idleRemoteMs = 10_000;
+/** How long to wait for the first byte from a socket. */
+const socketMs = 10_000;
 /** After this long, a message explains the wait. */
 const tellMs = 3_000;
 
-const unknownPipe: StdinSource = { kind: "data", idle: false, remote: false, shared: false };
+const unknownPipe: StdinSource = { kind: "data", isSocket: false, shared: false };
 
-const begunText =
-  "stdin is not sent: the enclosing loop or script has already read from it. Use --stdin to send the rest, or -n to hide this message.";
-const lateText =
-  "Data arrived on stdin after the command had started without it. Use --stdin to wait for it, or -n to leave it for an enclosing loop.";
+const sentText =
+  "stdin is not sent, because an earlier `skein run` has sent it. Use --stdin to send what is left, or -n to hide this message.";
 const takenText =
   "The command consumes all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.";
 
@@ -46,19 +43,18 @@ export async function sendStdin(
   if (wanted === false || stdin.isTTY) return undefined;
   const found = (await stdin.source?.()) ?? unknownPipe;
   const source = wanted && found.kind !== "none" ? unknownPipe : found;
-  if (source.kind === "begun") cli.say(begunText);
+  if (source.kind === "sent") cli.say(sentText);
   if (source.kind !== "data") return undefined;
   const chunks = (source.borrow?.(() => cli.say(takenText)) ?? stdin)[Symbol.asyncIterator]();
   const first = chunks.next();
-  const silentMs = source.remote ? idleRemoteMs : idleMs;
-  if (source.idle && (await told(cli, signal, isSilent(first, silentMs, signal)))) {
-    sayIfData(cli, first, lateText);
-    return undefined;
-  }
   if (source.shared && !source.borrow) sayIfData(cli, first, takenText);
   const closed = new AbortController();
   const all = again(first, chunks, () => closed.abort());
-  const pieces = await told(cli, signal, store(client, all, signal), closed);
+  const storing = async () => {
+    if (source.isSocket && (await isSilent(first, socketMs, signal))) throw silentSocket();
+    return store(client, all, signal);
+  };
+  const pieces = await told(cli, signal, storing(), closed);
   return pieces.length > 0 ? pieces : undefined;
 }
 
@@ -90,10 +86,13 @@ async function told<T>(
   cli: Cli,
   signal: AbortSignal,
   storing: Promise<T>,
-  stop = new AbortController(),
+  stop: AbortController,
 ): Promise<T> {
   delay(tellMs, AbortSignal.any([signal, stop.signal])).then(
-    () => cli.say("The command starts when stdin is closed. Use -n to start without stdin."),
+    () =>
+      cli.say(
+        "Waiting for stdin: the command starts when it is closed. Use -n to start without it.",
+      ),
     () => {},
   );
   const aborted = new Promise<never>((_, reject) => {
@@ -150,6 +149,13 @@ async function store(
   }
   await flush();
   return pieces;
+}
+
+function silentSocket(): SkeinError {
+  return usageError(
+    `stdin is open, but nothing has arrived on it for ${socketMs / 1_000} s. The command was not started.`,
+    "Add -n if the command needs no input, or --stdin to wait for it.",
+  );
 }
 
 function tooLarge(): SkeinError {

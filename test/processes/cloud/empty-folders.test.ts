@@ -25,7 +25,9 @@ function container(given: Variables) {
 }
 
 async function skein(env: Variables, ...args: string[]): Promise<string> {
-  return (await promisify(execFile)(process.execPath, [cli, ...args], { env })).stdout;
+  const running = promisify(execFile)(process.execPath, [cli, ...args], { env });
+  running.child.stdin?.end();
+  return (await running).stdout;
 }
 
 /** A worker is ready only once it has a leader. */
