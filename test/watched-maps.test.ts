@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { fakeIo, run, wordsOf } from "../src/cli/fakes.fixture.ts";
+import { type Io, PipeClosed } from "../src/cli/process/io.ts";
 import { runCli } from "../src/cli/program.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { holder, waiting } from "../src/master/api/tokens/holders.fixture.ts";
@@ -24,25 +25,50 @@ afterEach(() => world[Symbol.asyncDispose]());
 const failure = { code: endReasons.exit.code, text: '{"name":"CommandFailed","message":"1"}' };
 
 /** Maps six lines of stdin, so each worker gets three tasks. */
-async function start() {
-  const io = fakeIo({ env, stdin: "1\n2\n3\n4\n5\n6\n" });
+async function start(more: Partial<Io> = {}) {
+  const io = { ...fakeIo({ env, stdin: "1\n2\n3\n4\n5\n6\n" }), ...more };
   const code = runCli(wordsOf("map --input - -- echo {}"), io);
   const firstId = () => world.master.loop.peek(({ jobs }) => jobs.get(1)?.id ?? "");
   await expect.poll(firstId, waiting).not.toBe("");
   const job = firstId();
   const view = async () => (await world.get(`/v1/jobs/${job}`)).json;
   await expect.poll(view, waiting).toMatchObject({ open: false, counts: { assigned: 6 } });
-  return { io, code, job, said: () => io.text.stderr.replaceAll(/\s+/g, " ") };
+  return { io, code, job, view, said: () => io.text.stderr.replaceAll(/\s+/g, " ") };
 }
 
-test("Ctrl-C reports the job's total, even if the inputs were not counted in advance", async () => {
-  const { io, code, job, said } = await start();
+test("Ctrl-C cancels the job, and says how far it got and how to continue", async () => {
+  const { io, code, job, view, said } = await start();
   await world.work(good, job, () => failure);
   await expect.poll(said, waiting).toContain("failed");
   io.interrupt();
   expect(await code).toBe(130);
-  expect(said()).toContain("keeps running (3 of 6 done)");
+  expect(await view()).toMatchObject({ state: "cancelled" });
+  expect(said()).toContain("was cancelled (3 of 6 done)");
   expect(said()).toContain("begin it with `skein map --resume`");
+});
+
+test("SIGTERM cancels the job", async () => {
+  let terminate = () => {};
+  const { code, view } = await start({ onTerminate: (one) => ((terminate = one), () => {}) });
+  terminate();
+  expect([await code, await view()]).toMatchObject([143, { state: "cancelled" }]);
+});
+
+test("a closed stdout cancels the job", async () => {
+  const pipe = new AbortController();
+  const { code, view } = await start({ signal: pipe.signal });
+  pipe.abort(new PipeClosed());
+  expect([await code, await view()]).toMatchObject([141, { state: "cancelled" }]);
+});
+
+test("Ctrl-C cancels the job that a resume has attached to", async () => {
+  const job = (await run("map -d --input 1..2 -- echo {}", { env })).stdout.trim();
+  const io = fakeIo({ env });
+  const code = runCli(wordsOf("map --resume --input 1..2 -- echo {}"), io);
+  await expect.poll(() => io.text.stderr, waiting).toContain("Skipped 0");
+  io.interrupt();
+  expect(await code).toBe(130);
+  expect((await world.get(`/v1/jobs/${job}`)).json).toMatchObject({ state: "cancelled" });
 });
 
 test("the summary names a worker on which tasks only failed", async () => {
@@ -85,15 +111,48 @@ test("-j says when the CPUs allow fewer tasks", async () => {
     expect(await detached(`${flags} -- c`)).not.toContain("CPUs");
 });
 
-test("a rerun names the earlier job that it repeats or waits behind", async () => {
-  const { io, code, job } = await start();
-  io.interrupt();
-  await code;
-  expect(await detached("--input 1..6 -- echo {}")).toMatch(
-    /same command .* waits behind it.* twice/,
-  );
+test("a map is refused while an unfinished job of the same command has one of its inputs", async () => {
+  const job = (await run("map -d --input 1..6 -- echo {}", { env })).stdout.trim();
+  for (const inputs of ["1..6", "3..4", "0..1", "1..100000"]) {
+    const { code, stderr } = await run(`map -d --input ${inputs} -- echo {}`, { env });
+    expect(code).toBe(5);
+    expect(stderr.replaceAll(/\s+/g, " ")).toMatch(/--resume.*skein job cancel/);
+  }
+  expect((await world.get("/v1/jobs")).json["items"]).toHaveLength(1);
   expect(await detached("--input 1..6 -- echo corrected {}")).toContain(
     `skein job cancel ${job.slice(0, 6)}`,
   );
   expect(await detached("--input 1..6 -- other")).not.toContain("earlier job");
+  for (const flags of ["--input 7..9", "--input 1..6 --unique u", "--input 1..6 --key k"])
+    await detached(`${flags} -- echo {}`);
 });
+
+test("of simultaneous starts of the same map, only one runs", async () => {
+  const starts = [1, 2, 3].map(() => run("map -d --input 1..6 -- echo {}", { env }));
+  const codes = (await Promise.all(starts)).map(({ code }) => code);
+  expect(codes.toSorted((a, b) => a - b)).toEqual([0, 5, 5]);
+});
+
+test.each(["", "--resume"])(
+  "a rerun %s waits until the cancelled tasks have stopped",
+  async (flag) => {
+    const first = await start();
+    const attempts = [good, other].map(
+      (worker) => [worker, world.assigned(worker, first.job)] as const,
+    );
+    first.io.interrupt();
+    await first.code;
+    const io = fakeIo({ env });
+    const code = runCli(wordsOf(`map -d ${flag} --input 1..6 -- echo {}`), io);
+    await expect.poll(() => io.text.stderr, waiting).toContain("Waiting for the tasks of job");
+    expect((await world.get("/v1/jobs")).json["items"]).toHaveLength(1);
+    const end = { code: endReasons.cancelled.code, value: Buffer.from("{}") };
+    for (const [worker, running] of attempts)
+      await world.report(
+        worker,
+        first.job,
+        running.map(({ task, attempt }) => ({ task, attempt, ...end })),
+      );
+    expect(await code).toBe(0);
+  },
+);

@@ -161,7 +161,7 @@ test("run: a first Ctrl-C cancels, a second leaves a command that will not end",
   expect((await skein.job(items[0]?.id ?? "").wait({ timeout: "20s" })).state).toBe("cancelled");
 });
 
-test("map: Ctrl-C stops watching and says how to go on; the job goes on", async () => {
+test("map: Ctrl-C cancels the job, and says how to continue", async () => {
   const module = fileURLToPath(new URL("fault-tasks.ts", import.meta.url));
   const said = new Said(["map", `${module}#endless`, "--input", "1..4"], at(cluster));
   await until(async () => (await skein.client.jobs({ limit: 1 })).items[0]?.task === "endless");
@@ -170,9 +170,7 @@ test("map: Ctrl-C stops watching and says how to go on; the job goes on", async 
   await until(async () => (await job.view()).counts.assigned > 0);
   said.child.kill("SIGINT");
   expect(await said.ended()).toBe(130);
-  expect(said.stderr).toMatch(/keeps running[^]*skein output .*[^]*skein job cancel/);
-  expect((await job.view()).state).toBe("running");
-  await job.cancel();
+  expect(said.stderr).toMatch(/was cancelled[^]*skein job retry/);
   expect((await job.wait({ timeout: "20s" })).state).toBe("cancelled");
 });
 

@@ -24,7 +24,6 @@ import { duration, sizeText } from "../../protocol/text.ts";
 import { truncate } from "../text/render.ts";
 
 const redrawMs = 100;
-const terminatedExit = 143;
 
 export class Transfer implements Disposable {
   readonly signal: AbortSignal;
@@ -42,7 +41,7 @@ export class Transfer implements Disposable {
     this.#small = smallUploads(client, this.signal);
     this.#stops = [
       cli.io.onInterrupt(() => stop.abort(new Quit(exitCodes.interrupted))),
-      cli.io.onTerminate(() => stop.abort(new Quit(terminatedExit))),
+      cli.io.onTerminate(() => stop.abort(new Quit(exitCodes.terminated))),
     ];
     // A second signal ends the process, even if a write is stuck.
     stop.signal.addEventListener("abort", () => this[Symbol.dispose]());

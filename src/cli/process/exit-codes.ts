@@ -16,6 +16,7 @@ export const exitCodes = {
   noProgram: 127,
   interrupted: 130,
   pipe: 141,
+  terminated: 143,
 } as const;
 
 export const exitCodeTexts: readonly (readonly [code: number, text: string])[] = [

@@ -1,4 +1,4 @@
-// Handles the first and the second Ctrl-C separately.
+// Handles the signals that interrupt a command.
 
 import type { Io } from "./io.ts";
 
@@ -11,4 +11,15 @@ export function onInterrupts(io: Io, first: () => void, second: () => void): Dis
     else if (count === 2) second();
   });
   return { [Symbol.dispose]: stop };
+}
+
+/** How long an interrupted command waits for the cluster to confirm a cancel. */
+export const cancelMs = 5_000;
+
+/**
+ * Calls `listener` on SIGTERM, or when the terminal closes. Inside a task the signal comes from the worker, and the
+ * cluster decides about the children, which the next attempt may continue.
+ */
+export function onTermination(io: Io, isInTask: boolean, listener: () => void): Disposable {
+  return { [Symbol.dispose]: isInTask ? () => {} : io.onTerminate(listener) };
 }

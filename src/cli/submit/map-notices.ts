@@ -1,6 +1,9 @@
-// Explains why a map that was just submitted runs fewer tasks than its user expects.
+// Explains why a map starts later, or runs fewer tasks, than its user expects.
 
+import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
 import { resumeLabel } from "../../protocol/compute/resume.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
 import { parseCores } from "../../protocol/policy/units.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
@@ -18,6 +21,29 @@ interface SubmittedMap extends Pick<MapWork, "skein" | "task"> {
 
 const patienceMs = 5_000;
 const workersMax = 10_000;
+const resubmitMs = 500;
+
+/** Repeats a submit that the leader refuses only because the tasks of the same map are still being stopped. */
+export function awaitingStops(client: Client, cli: Cli): Client {
+  const submit: Client["submit"] = async (body, options) => {
+    const { spec } = "head" in body ? body.head : body;
+    const isGuarded = "labels" in spec && resumeLabel in (spec.labels ?? {}) && !spec.unique;
+    const signal = options?.signal;
+    for (let tries = 0; ; tries++) {
+      try {
+        return await client.submit(body, options);
+      } catch (error) {
+        const job = error instanceof SkeinError && error.code === "conflict" && error.details.job;
+        if (!isGuarded || !job) throw error;
+        const { reason, ended } = await client.job(job, { signal });
+        if (reason === null && ended === null) throw error;
+        if (tries === 0) cli.say(`Waiting for the tasks of job ${shortId(job)} to stop.`);
+        await delay(resubmitMs, signal);
+      }
+    }
+  };
+  return { ...client, submit };
+}
 
 export async function sayMapNotices(map: SubmittedMap, cli: Cli, stop: AbortSignal): Promise<void> {
   const signal = AbortSignal.any([stop, AbortSignal.timeout(patienceMs)]);
@@ -58,7 +84,7 @@ async function sayCpuLimit(map: SubmittedMap, cli: Cli, signal: AbortSignal): Pr
   );
 }
 
-/** Ctrl-C leaves a job running, unlike in a shell. The user may have corrected the arguments since. */
+/** The leader refuses only the same map, and compares only its first inputs. The user may have corrected it since. */
 async function sayEarlierJob(map: SubmittedMap, cli: Cli, signal: AbortSignal): Promise<void> {
   const {
     skein: { client },

@@ -1,6 +1,7 @@
 // Runs a map: submits the inputs, follows the outcomes, handles Ctrl-C and prints the summary.
 
-import { delay } from "../../lib/abort.ts";
+import { once } from "node:events";
+import type { JobView } from "../../client/index.ts";
 import { commandArguments } from "../../protocol/data/command-input.ts";
 import type { Task } from "../../sdk/task.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
@@ -10,15 +11,15 @@ import type { TaskAddress } from "../task-output/follow-task.ts";
 import { watchAttention } from "../task-output/attention.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { cacheText, count, shortId } from "../../protocol/text.ts";
+import { cacheText, shortId } from "../../protocol/text.ts";
 import type { JobFiles } from "../data/job-files.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
-import { onInterrupts } from "../process/interrupts.ts";
+import { cancelMs, onTermination } from "../process/interrupts.ts";
 import type { CommandFlags } from "./command-options.ts";
 import { detachedOption, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions } from "./job-options.ts";
 import { JobOutput, outputStep, type OutputFlags } from "./job-output.ts";
-import { doneTasks, incompleteText } from "../text/job-text.ts";
+import { incompleteText } from "../text/job-text.ts";
 import { sayMapNotices } from "./map-notices.ts";
 import type { SubmitFlags } from "./map-submit.ts";
 import type { MapSubmit } from "./map-work.ts";
@@ -38,29 +39,28 @@ interface Delivery {
   readonly submit: MapSubmit;
 }
 
-/** How long to wait for a second Ctrl-C. */
-const secondMs = 3_000;
-/** How long Ctrl-C waits for the job's counts. */
-const countsMs = 1_000;
 /** It names the place, because an option at the end of the line would be an argument of the command. */
 const resumeAdvice =
-  "If you repeat this command, begin it with `skein map --resume` to skip the inputs that have succeeded.";
+  "To continue, repeat this command, and begin it with `skein map --resume`. That skips the inputs that have succeeded.";
 
 export class MapRun {
   readonly #cli: Cli;
   readonly #skein: Skein;
   readonly #options: MapRunOptions;
-  /** Aborted by Ctrl-C while inputs are still being sent, which cancels the job. */
+  /** Aborted by an interruption while inputs are still being sent. */
   readonly #feeding = new AbortController();
-  /** Aborted by Ctrl-C after all inputs are sent. The job keeps running. */
+  /** Aborted by any interruption. */
   readonly #watching = new AbortController();
-  readonly #second = new AbortController();
+  /** Aborted when the cluster has had its time to confirm the cancel. */
+  readonly #patience = new AbortController();
   readonly #shows: Delivery["shows"];
   readonly #out: Delivery["out"];
   readonly #submitMap: MapSubmit;
   #job: JobHandle<unknown> | undefined;
   #fed = false;
   #isSkipped = false;
+  #isDetached = false;
+  #cancelling: Promise<JobView | undefined> | undefined;
 
   constructor(cli: Cli, skein: Skein, options: MapRunOptions, { shows, out, submit }: Delivery) {
     this.#cli = cli;
@@ -72,14 +72,31 @@ export class MapRun {
   }
 
   async run(task: Task<unknown, unknown>, inputs: MapInputs): Promise<void> {
+    const { io } = this.#cli;
+    const stop = (reason: unknown) => this.#stop(reason);
+    const onClosed = () => stop(io.signal.reason);
+    using listeners = new DisposableStack();
+    listeners.defer(io.onInterrupt(() => stop(new Quit(exitCodes.interrupted))));
+    const isInTask = this.#skein.client.hasPass === true;
+    listeners.use(onTermination(io, isInTask, () => stop(new Quit(exitCodes.terminated))));
+    io.signal.throwIfAborted();
+    io.signal.addEventListener("abort", onClosed);
+    listeners.defer(() => io.signal.removeEventListener("abort", onClosed));
+    const { signal } = this.#watching;
+    try {
+      await Promise.race([this.#run(task, inputs), once(this.#patience.signal, "abort")]);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
+    if (!signal.aborted) return;
+    await this.#sayStopped(task);
+    signal.throwIfAborted();
+  }
+
+  async #run(task: Task<unknown, unknown>, inputs: MapInputs): Promise<void> {
     const cli = this.#cli;
     const begin = performance.now();
-    using _interrupts = onInterrupts(
-      cli.io,
-      () => this.#interrupted(),
-      () => this.#second.abort(new Quit(exitCodes.interrupted)),
-    );
-    const signal = AbortSignal.any([this.#watching.signal, this.#feeding.signal, cli.io.signal]);
+    const { signal } = this.#watching;
     // An earlier job may have another number of tasks.
     const size = this.#options.overlap === "skip" ? undefined : inputs.size;
     const shown = { ...this.#options, shows: this.#shows, isCommand: task.kind === "command" };
@@ -112,6 +129,7 @@ export class MapRun {
       const submitted = { skein: this.#skein, task, id: job.id, flags: this.#options };
       if (!this.#isSkipped) await sayMapNotices(submitted, cli, signal);
       if (this.#options.detach) {
+        signal.throwIfAborted();
         this.#detached(job.id, steps(job.id));
         return await warnIfStuck(this.#skein.client, job.id, cli);
       }
@@ -129,7 +147,7 @@ export class MapRun {
       output.repeatWarning();
     } catch (error) {
       if (started) await watched.promise.catch(() => {});
-      if (this.#watching.signal.aborted) await this.#left(output, steps);
+      if (signal.aborted) output.repeatWarning();
       else if (this.#out && this.#job) {
         const isOngoing = this.#fed ? " That does not stop the job." : "";
         cli.sayNext(`Not all files were saved.${isOngoing}`, this.#out.step(this.#job.id));
@@ -142,7 +160,7 @@ export class MapRun {
     const job = await this.#submitMap({
       ...toSubmitOptions(this.#options),
       ...detachedOption(this.#options, this.#skein.client),
-      signal: AbortSignal.any([this.#feeding.signal, this.#cli.io.signal]),
+      signal: this.#feeding.signal,
       onJob: (handle) => {
         this.#job = handle;
         onJob(handle);
@@ -170,36 +188,58 @@ export class MapRun {
     }
   }
 
-  #interrupted(): void {
-    if (this.#fed || this.#isSkipped) return this.#watching.abort(new Quit(exitCodes.interrupted));
-    // A resume may still be waiting for an earlier job, which keeps running.
-    if (this.#options.resume && !this.#job) this.#cli.say("\nThe job was not resumed.");
-    else this.#cli.say("\nNot all inputs were sent, so the job was cancelled.");
-    this.#feeding.abort(new Quit(exitCodes.interrupted));
+  /** Further signals are ignored, because npx and `timeout` deliver one twice, and the cancel must not be lost. */
+  #stop(reason: unknown): void {
+    if (this.#watching.signal.aborted) return;
+    this.#watching.abort(reason);
+    if (!this.#fed) this.#feeding.abort(reason);
+    setTimeout(() => this.#patience.abort(), cancelMs).unref();
+    // The terminal has echoed "^C".
+    if (this.#cli.io.stderr.isTTY) this.#cli.raw("\n");
+    // A slow reader of the output must not delay this.
+    if (this.#job) void this.#cancel(this.#job);
   }
 
-  /** Handles the first Ctrl-C: the job keeps running unless a second one follows soon. */
-  async #left(output: JobOutput, stepsOf: (job: string) => Suggestion[]): Promise<void> {
+  /** Resolves to the job if it was cancelled. */
+  #cancel({ id }: JobHandle<unknown>): Promise<JobView | undefined> {
+    if (this.#isSkipped || this.#isDetached) {
+      const text = `Job ${shortId(id)} keeps running.`;
+      if (!this.#cancelling) this.#cli.sayNext(text, ["cancel", `skein job cancel ${shortId(id)}`]);
+      return (this.#cancelling ??= Promise.resolve(undefined));
+    }
+    return (this.#cancelling ??= import("./cancel-job.ts").then(({ cancelJob }) =>
+      cancelJob(this.#cli, this.#skein.client, id, this.#patience.signal),
+    ));
+  }
+
+  async #sayStopped(task: Task<unknown, unknown>): Promise<void> {
     const cli = this.#cli;
     const job = this.#job;
-    if (!job) return;
-    const id = shortId(job.id);
-    const soon = `Press Ctrl-C again within ${secondMs / 1_000} s to cancel it.`;
-    const asks = cli.io.stderr.isTTY && !this.#isSkipped;
-    const state = `keeps running${await progressText(job)}`;
-    cli.say(`\nNo longer watching: job ${id} ${state}. ${asks ? soon : ""}`.trimEnd());
-    cli.raw(stepsText([...stepsOf(job.id), ["cancel", `skein job cancel ${id}`]], cli.err));
-    if (this.#shows === "output" && !this.#isSkipped) cli.say(resumeAdvice);
-    output.repeatWarning();
-    if (!asks) return;
-    await delay(secondMs, this.#second.signal).catch(() => {});
-    if (!this.#second.signal.aborted) return;
-    await job.cancel("cancelled with Ctrl-C", { signal: cli.io.signal });
-    cli.say(`${cli.err.symbols.ok} Job ${id} was cancelled.`);
+    if (!job) return this.#sayUnsubmitted();
+    const cancelled = await this.#cancel(job);
+    if (this.#out) cli.sayNext("Not all files were saved.", this.#out.step(job.id));
+    if (!cancelled) return;
+    const { unique, key } = this.#options;
+    if (task.command && (unique ?? key) === undefined) cli.say(resumeAdvice);
+    else if (!cancelled.incomplete)
+      cli.raw(stepsText([["continue", `skein job retry ${shortId(job.id)} --force`]], cli.err));
+  }
+
+  /** The client cancels the job of an interrupted submit, but only if it reaches the cluster. */
+  async #sayUnsubmitted(): Promise<void> {
+    const cli = this.#cli;
+    try {
+      await this.#skein.client.jobs({ limit: 1 }, { signal: this.#patience.signal });
+      cli.say(this.#options.resume ? "The job was not resumed." : "The map was not started.");
+    } catch {
+      const text = "The cluster does not respond. If it has received the job, that may still run.";
+      cli.sayNext(`${cli.err.symbols.warn} ${text}`, ["check", "skein job list"]);
+    }
   }
 
   #detached(id: string, steps: readonly Suggestion[]): void {
     const cli = this.#cli;
+    this.#isDetached = true;
     if (this.#options.json) return cli.json({ job: id, ...(this.#isSkipped && { skipped: true }) });
     cli.print(`${id}\n`);
     cli.raw(stepsText([...steps, ["state", `skein job get ${shortId(id)}`]], cli.err));
@@ -239,11 +279,4 @@ export class MapRun {
     const argv = commandArguments(command, JSON.stringify(view?.input ?? null));
     sayUnsent(argv, this.#options, this.#cli, view?.input);
   }
-}
-
-/** Only the cluster knows the total, because most inputs are not counted before they are sent. */
-async function progressText(job: JobHandle<unknown>): Promise<string> {
-  // Ctrl-C must also work while no master responds.
-  const view = await job.view({ signal: AbortSignal.timeout(countsMs) }).catch(() => undefined);
-  return view && !view.open ? ` (${count(doneTasks(view))} of ${count(view.tasks)} done)` : "";
 }

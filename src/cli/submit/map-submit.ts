@@ -75,7 +75,7 @@ export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Pr
   };
 }
 
-/** Returns undefined for a job that cannot be resumed. */
+/** Returns undefined for a job that a later map must not find. */
 export function labelOf(
   { skein, task }: Pick<MapWork, "skein" | "task">,
   flags: SubmitFlags,
@@ -84,7 +84,7 @@ export function labelOf(
     if (flags.resume) throw usageError(`--resume ${why}.`, hint);
     return undefined;
   };
-  if (!task.command)
+  if (!task.command && flags.resume)
     return without("is only for commands", "Use --cache to reuse a TypeScript task's results.");
   // A child and a job with a key must match their earlier submits, which may come from another directory or release.
   if (skein.client.hasPass)
@@ -92,7 +92,7 @@ export function labelOf(
   if (flags.key !== undefined) return undefined;
   if (Object.keys(flags.label ?? {}).length + (flags.allowChanges ? 2 : 1) > limits.labelsMax)
     return without("needs one of the job's labels", "Remove a label.");
-  return digest([process.cwd(), task.command.argv[0]]);
+  return digest([process.cwd(), task.command?.argv[0] ?? task.name]);
 }
 
 /** -j is a concurrency key that no other job has. A job has only one key, so it shares that of --rate or of its task. */

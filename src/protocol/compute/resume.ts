@@ -3,8 +3,8 @@
 import type { Labels } from "../model.ts";
 
 /**
- * A hidden label on every map of a command, so that a later `--resume` can find it. Its value is a hash of the
- * submitter's directory and the program. Arguments and variables may be secret, so only the leader compares those.
+ * A hidden label on every `skein map`, so that a repeat or a `--resume` finds it. Its value is a hash of the
+ * submitter's directory and the program or task. Arguments and variables may be secret, so only the leader compares those.
  */
 export const resumeLabel = "skein.resume";
 

@@ -15,6 +15,7 @@
 import { setTimeout } from "node:timers/promises";
 import type { Client, JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
+import { resumeLabel } from "../../protocol/compute/resume.ts";
 import { incompleteJob, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
@@ -118,7 +119,10 @@ export class JobWriter {
     const { code, environment } = this.#plan.spec;
     const hasFiles = code.kind === "command" && code.files !== undefined;
     // The first part keeps the files of a command or a layer from being freed, so the master wants it with the job.
-    const needsPart = hasFiles || environment !== undefined || this.#plan.hasInputKeys === true;
+    // It also shows whether a `skein map` repeats one that still runs.
+    const isMap = resumeLabel in (this.#plan.spec.labels ?? {});
+    const needsPart =
+      hasFiles || environment !== undefined || this.#plan.hasInputKeys === true || isMap;
     const opensJob = !this.#opening && needsPart;
     this.#opening ??= this.#open(jobs, opensJob ? part : undefined);
     this.#checkKnown(jobs);

@@ -40,6 +40,7 @@ import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { invokeOf, retryInvoked } from "./retrying/invoked.ts";
 import { awaitsProgress, startRun, submitWithRuns } from "./retrying/submitted.ts";
+import { mayRepeatMap, unlessRepeated } from "./resuming/repeated-map.ts";
 import { submitResume, type AcceptedJob } from "./resuming/submit-resume.ts";
 import { workOf } from "./child-identity.ts";
 import { resolveHead } from "./named-head.ts";
@@ -177,6 +178,7 @@ async function decide<Answer>(
   }
   const proposal = { decision, bytes, isOwn, span };
   if (head.resume) return proposeResume(context, proposal, head.resume, onAccepted);
+  if (mayRepeatMap(decision)) return proposeMap(context, proposal, onAccepted);
   return propose(context, proposal, onAccepted);
 }
 
@@ -220,6 +222,18 @@ function propose<Answer>(
       else respond(answer);
     });
   });
+}
+
+async function proposeMap<Answer>(
+  context: ApiContext,
+  proposal: Proposal,
+  onAccepted: (accepted: AcceptedJob) => Answer | Promise<Answer>,
+): Promise<Answer> {
+  // The wrapper keeps an answer that waits for the job's end from holding the lock.
+  const { answer } = await unlessRepeated(context, proposal.decision, () =>
+    propose(context, proposal, (accepted) => ({ answer: onAccepted(accepted) })),
+  );
+  return answer;
 }
 
 async function proposeResume<Answer>(

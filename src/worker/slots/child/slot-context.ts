@@ -5,6 +5,7 @@ import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../../../lib/log.ts";
 import { orElse } from "../../../lib/untrusted.ts";
+import { withoutResumeLabels } from "../../../protocol/compute/resume.ts";
 import { checked, checkMethods } from "../../../protocol/calls/check-call.ts";
 import { removedMembers } from "../../../protocol/removed-names.ts";
 import {
@@ -92,7 +93,7 @@ export class SlotTaskContext {
     this.attempt = attempt.attempt;
     this.fence = attempt.fence;
     this.setup = setup;
-    this.labels = job.labels;
+    this.labels = withoutResumeLabels(job).labels;
     this.worker = job.worker;
     this.traceparent = attempt.trace?.traceparent;
     this.#attempt = attempt;

@@ -117,10 +117,15 @@ export async function inputsFrom(
   from: number,
   most: number,
 ): Promise<InputIdentity[]> {
-  if (code.kind !== "command") throw new TypeError("only a command can be resumed");
-  const { bytes, count: length } = await archive.inputs(number, from, most);
+  return inputsIn(code, await archive.inputs(number, from, most));
+}
+
+export function inputsIn(
+  code: JobSpec["code"],
+  { bytes, count: length }: { readonly bytes: Uint8Array; readonly count: number },
+): InputIdentity[] {
   const offsets = splitLines(bytes, length);
-  const identify = inputIdentifier(code);
+  const identify = code.kind === "command" ? inputIdentifier(code) : (key: string) => ({ key });
   return Array.from({ length }, (_, i) => {
     const line = bytes.subarray(offsets[i], (offsets[i + 1] ?? 1) - 1);
     return identify(Buffer.from(line).toString(), isReferenceLine(line));

@@ -14,6 +14,7 @@ import type { Archive } from "../../../storage/archive/archive.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { liveStates } from "../list.ts";
+import { checkNoneStopping, mapLock } from "./repeated-map.ts";
 import { closeResumed } from "./reuse-results.ts";
 import { hasSameContents, sameJobs } from "./same-jobs.ts";
 
@@ -46,12 +47,11 @@ export async function submitResume<Decision extends SubmitRequest>(
     // Even a first job waits for all its inputs. If a failure stopped it sooner, no other resume could recognize it.
     const resumed = { ...spec, resumes: newest?.id ?? "", ifClientGone: "cancel" } as const;
     const skipped = await skipFor(master.archive, concurrent, spec, resume);
-    return skipped ?? create({ ...decision, spec: resumed, open: true });
+    if (skipped) return skipped;
+    await checkNoneStopping(context, spec);
+    return create({ ...decision, spec: resumed, open: true });
   };
-  const accepted = await idLocks.holding(
-    [`/resume ${spec.by} ${spec.labels[resumeLabel]}`],
-    decide,
-  );
+  const accepted = await idLocks.holding([mapLock(spec)], decide);
   if (!decision.open && !accepted.skipped) await closeResumed(context, accepted.job);
   return accepted;
 }

@@ -1,0 +1,32 @@
+// Cancels the job of an interrupted `skein run` or `skein map`, and says so only if the cluster has confirmed it.
+
+import type { Client, JobView } from "../../client/index.ts";
+import { count, shortId } from "../../protocol/text.ts";
+import type { Cli } from "../invocation/cli.ts";
+
+/** Returns the job if it was cancelled. `signal` ends the wait for the cluster. */
+export async function cancelJob(
+  cli: Cli,
+  client: Client,
+  job: string,
+  signal: AbortSignal,
+): Promise<JobView | undefined> {
+  const id = shortId(job);
+  let view: JobView;
+  try {
+    view = await client.cancelJob(job, { reason: "its client was interrupted" }, { signal });
+  } catch (error) {
+    const why = signal.aborted ? "The cluster does not respond." : (error as Error).message;
+    const text = `${cli.err.symbols.warn} Job ${id} may still be running. ${why}`;
+    return void cli.sayNext(text, ["cancel", `skein job cancel ${id}`]);
+  }
+  if (view.state === "succeeded" || view.state === "failed") {
+    const text = `Job ${id} had already ${view.state}.`;
+    return void cli.sayNext(text, ["output", `skein output ${id}`]);
+  }
+  const { succeeded, failed } = view.counts;
+  const done = `${count(succeeded + failed)} of ${count(view.tasks)} done`;
+  const note = view.incomplete ? " before it had all inputs" : view.tasks > 1 ? ` (${done})` : "";
+  cli.say(`Job ${id} was cancelled${note}.`);
+  return view;
+}
