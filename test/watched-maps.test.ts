@@ -42,7 +42,7 @@ test("Ctrl-C cancels the job, and says how far it got and how to continue", asyn
   await expect.poll(said, waiting).toContain("failed");
   io.interrupt();
   expect(await code).toBe(130);
-  expect(await view()).toMatchObject({ state: "cancelled" });
+  expect(await view()).toMatchObject({ reason: "cancelled", counts: { cancelled: 3 } });
   expect(said()).toContain("was cancelled (3 of 6 done)");
   expect(said()).toContain("begin it with `skein map --resume`");
 });
@@ -108,7 +108,7 @@ test("-j says when the CPUs allow fewer tasks", async () => {
     "-j 8 --input 1..6",
     "-j 8 --needs cpu=0.5 --input 1..9",
   ])
-    expect(await detached(`${flags} -- c`)).not.toContain("CPUs");
+    expect(await detached(`${flags} -- c ${flags}`)).not.toContain("CPUs");
 });
 
 test("a map is refused while an unfinished job of the same command has one of its inputs", async () => {

@@ -20,8 +20,9 @@ export async function cancelJob(
     const text = `${cli.err.symbols.warn} Job ${id} may still be running. ${why}`;
     return void cli.sayNext(text, ["cancel", `skein job cancel ${id}`]);
   }
-  if (view.state === "succeeded" || view.state === "failed") {
-    const text = `Job ${id} had already ${view.state}.`;
+  // A cancelled job has the state "failed" if one of its tasks has failed.
+  if (view.reason !== "cancelled") {
+    const text = `Job ${id} had already ended.`;
     return void cli.sayNext(text, ["output", `skein output ${id}`]);
   }
   const { succeeded, failed } = view.counts;
