@@ -42,7 +42,7 @@ test("Ctrl-C cancels the job, and says how far it got and how to continue", asyn
   await expect.poll(said, waiting).toContain("failed");
   io.interrupt();
   expect(await code).toBe(130);
-  expect(await view()).toMatchObject({ reason: "cancelled", counts: { cancelled: 3 } });
+  expect(await view()).toMatchObject({ counts: { cancelled: 3 } });
   expect(said()).toContain("was cancelled (3 of 6 done)");
   expect(said()).toContain("begin it with `skein map --resume`");
 });

@@ -21,7 +21,7 @@ export async function cancelJob(
     return void cli.sayNext(text, ["cancel", `skein job cancel ${id}`]);
   }
   // A cancelled job has the state "failed" if one of its tasks has failed.
-  if (view.reason !== "cancelled") {
+  if (view.ended !== null && view.counts.cancelled === 0 && !view.incomplete) {
     const text = `Job ${id} had already ended.`;
     return void cli.sayNext(text, ["output", `skein output ${id}`]);
   }

@@ -82,7 +82,7 @@ function scan(leader: number, before: ReadonlySet<string>, folder: string): Left
   const isOutput = (path: string) => isRealPipe(path) || path.startsWith(out);
   const names = processes
     .filter(({ pid, isInSession }) => isInSession || openFilesOf(pid).some(isOutput))
-    .map(({ pid }) => readProc(`${pid}/comm`).trim() || "a process");
+    .map(({ pid }) => nameOf(pid));
   return { names: [...new Set(names)] };
 }
 
@@ -104,6 +104,11 @@ function processesOfCommand(leader: number, before: ReadonlySet<string>) {
       const isOwn = state !== "Z" && (isInSession || isOf(pid, cookie));
       return isOwn ? [{ pid: Number(pid), isInSession }] : [];
     });
+}
+
+/** Linux reports the name of the main thread, which Node changes. */
+function nameOf(pid: number): string {
+  return readProc(`${pid}/comm`).replace(/(-MainThread)?\n$/, "") || "a process";
 }
 
 function openFilesOf(pid: number): string[] {
