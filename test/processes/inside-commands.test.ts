@@ -135,8 +135,10 @@ describe("a script that was written before commands had passes", () => {
     const script = `
       export HOME="$TMPDIR"
       skein up --port 0 --workers 0 --json > up.json &
+      up=$!
       until [ -s up.json ]; do sleep 0.05; done
       skein worker --id inner > /dev/null &
+      trap "kill $! $up" EXIT
       skein run -- true
       skein job list --json
       ! grep -q skn_ "$HOME/.local/state/skein/token"`;
