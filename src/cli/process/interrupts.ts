@@ -13,9 +13,6 @@ export function onInterrupts(io: Io, first: () => void, second: () => void): Dis
   return { [Symbol.dispose]: stop };
 }
 
-/** How long an interrupted command waits for the cluster to confirm a cancel. */
-export const cancelMs = 5_000;
-
 /**
  * Calls `listener` on SIGTERM, or when the terminal closes. Inside a task the signal comes from the worker, and the
  * cluster decides about the children, which the next attempt may continue.

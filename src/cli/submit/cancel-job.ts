@@ -4,12 +4,15 @@ import type { Client, JobView } from "../../client/index.ts";
 import { count, shortId } from "../../protocol/text.ts";
 import type { Cli } from "../invocation/cli.ts";
 
+/** How long an interrupted command waits for the cluster to confirm a cancel. */
+export const cancelMs = 5_000;
+
 /** Returns the job if it was cancelled. `signal` ends the wait for the cluster. */
 export async function cancelJob(
   cli: Cli,
   client: Client,
   job: string,
-  signal: AbortSignal,
+  signal: AbortSignal = AbortSignal.timeout(cancelMs),
 ): Promise<JobView | undefined> {
   const id = shortId(job);
   let view: JobView;

@@ -14,7 +14,8 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { cacheText, shortId } from "../../protocol/text.ts";
 import type { JobFiles } from "../data/job-files.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
-import { cancelMs, onTermination } from "../process/interrupts.ts";
+import { onTermination } from "../process/interrupts.ts";
+import { cancelJob, cancelMs } from "./cancel-job.ts";
 import type { CommandFlags } from "./command-options.ts";
 import { detachedOption, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions } from "./job-options.ts";
@@ -207,9 +208,8 @@ export class MapRun {
       if (!this.#cancelling) this.#cli.sayNext(text, ["cancel", `skein job cancel ${shortId(id)}`]);
       return (this.#cancelling ??= Promise.resolve(undefined));
     }
-    return (this.#cancelling ??= import("./cancel-job.ts").then(({ cancelJob }) =>
-      cancelJob(this.#cli, this.#skein.client, id, this.#patience.signal),
-    ));
+    const { client } = this.#skein;
+    return (this.#cancelling ??= cancelJob(this.#cli, client, id, this.#patience.signal));
   }
 
   async #sayStopped(task: Task<unknown, unknown>): Promise<void> {
