@@ -9,7 +9,7 @@ import { installRelease, previousRelease, type Installed } from "./releases.ts";
 const files = {
   "in/a b.txt": "one 1\ntwo 2\n",
   "in/it's.txt": "three 3\n",
-  "samples.csv": 'name,note\nann,"a, b"\n#7,x[$(id)]\n',
+  "samples.csv": 'name,note\nann,"a, b"\n"#7",x[$(id)]\n',
   "cities.csv": "New York\nSan Jose\n",
   "pairs.tsv": "a b\t1\nc d\t2\n",
   "rows.jsonl": '{"n":1}\n{"n":2.50}\n',
