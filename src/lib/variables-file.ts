@@ -38,6 +38,17 @@ export function daysKept(name: string): number | undefined {
   return days === undefined ? undefined : Number(days);
 }
 
+/** For the file's owner, who needs no reference. Returns undefined if it is gone or has been changed. */
+export function ownVariables(path: string): Variables | undefined {
+  try {
+    if (daysKept(basename(path)) === undefined) return undefined;
+    const content = JSON.parse(readFileSync(path, "utf8")) as VariablesFile;
+    return basename(path).startsWith(idOf(proofOf(content))) ? content.variables : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 /** Reading counts as a use. A `problem` never quotes the content. */
 export function readVariables(reference: string): SavedVariables | { readonly problem: string } {
   const [, proof = "", path = ""] = /^([\da-f]{64}):(.+)$/s.exec(reference) ?? [];

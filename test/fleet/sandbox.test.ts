@@ -56,6 +56,13 @@ describe.skipIf(!mayNetwork)("a task that looks for tokens (needs root and names
     expect(await foundOn("sandbox=on")).toEqual([]);
   });
 
+  test("has the variables of its own --here, and finds no file with them", async () => {
+    const script = `echo $HOME; ls -A ${at(".local/state/skein-variables")}`;
+    const { stdout } = await a.skein(["run", "-n", "--here", "--", "sh", "-c", script]);
+    expect(stdout).toBe(`${a.home}\n`);
+    expect(a.sh(`ls ${at(".local/state/skein-variables")}`)).toContain(".60d");
+  });
+
   test("finds all of them on a plain worker", async () => {
     a.start(["worker", "--id", "plain", "--label", "is=plain"]);
     expect(await foundOn("is=plain")).toEqual(["own", "key", "person", "process", "any"]);

@@ -28,7 +28,7 @@ const programs: readonly Program[] = [
   ["skein map --rows pairs.tsv --no-header -- printf '<%s>' {2} {1}", 0],
   ["skein map --rows rows.jsonl -- echo {n} {}", 0],
   ["skein run --here -- ls in", 0],
-  ["skein map --here --input 'in/*' --tag -- wc -l", 0],
+  [`skein map --here --input "$PWD/in/*" --tag -- wc -l`, 0],
   ["skein map --here --input 'in/*' --bash 'echo {} {//}; { grep one {} || true; } | wc -l'", 0],
   ["skein map --input 'in/*' --cache --bash 'cat {} | wc -l'", 0],
   ["skein map --here --grid 'p=in/*' -- find in -path {p} -name 'a*'", 0],
@@ -79,6 +79,20 @@ describe(`with ${previousRelease}`, () => {
       cwd,
     });
     expect(resumed.stdout, resumed.stderr).toBe("1\n2\n3\n");
+  });
+
+  test("its cluster does not run a command of --here without the variables", async () => {
+    const result = await runScript("skein run --here -- echo ran", { cli, cluster, cwd: old.project });
+    expect(result).toMatchObject({ code: 2, stdout: "", stderr: expect.stringContaining("--cwd .") });
+  });
+
+  test("a map of its --here is neither repeated nor continued unasked", async () => {
+    const cwd = (await folderWith())();
+    const map = "VIRTUAL_ENV=/venv skein map --here --resume --input 1..2 --bash 'echo {} >> ran'";
+    await runScript(map, { cli: old.cli, cluster: today, cwd });
+    const script = `${map}; echo $?; ${map} --allow-changes; sort ran`;
+    const resumed = await runScript(script, { cli, cluster: today, cwd });
+    expect(resumed.stdout, resumed.stderr).toBe("2\n1\n2\n");
   });
 
   test("its worker runs a line of --bash, and checks its pipeline", async () => {

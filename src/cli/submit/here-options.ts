@@ -5,7 +5,6 @@ import { savedVariablesName } from "../../protocol/compute/saved-variables.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type Labels, variablesLabel } from "../../protocol/model.ts";
 import { ms } from "../../protocol/policy/policy-spec.ts";
-import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import type { CommandFlags } from "./command-options.ts";
@@ -18,11 +17,11 @@ const jobDays = (2 * limits.archiveMs) / dayMs;
 /** A schedule may run only once a year. */
 const scheduleDays = 400;
 
-export async function hereOptions(
+export function hereOptions(
   cli: Cli,
-  flags: ClusterOptions & CommandFlags & JobOptions,
+  flags: CommandFlags & JobOptions,
   schedule: string | undefined,
-): Promise<{ readonly env: Labels; readonly require: Labels }> {
+): { readonly env: Labels; readonly require: Labels } {
   const { env } = cli.io;
   const delayDays = Math.ceil((ms(flags.delay, "--delay") ?? 0) / dayMs);
   const saving = {
@@ -41,14 +40,24 @@ export async function hereOptions(
       "Set XDG_STATE_HOME to a directory that you can write and the workers can read, or use --cwd . with --env.",
     );
   }
-  // The submit reports a cluster that cannot be reached, and the next day's command deletes the files.
-  await deleteExpired(folder, Date.now(), async () => hasOldJob(await cli.client(flags))).catch(
-    () => {},
-  );
   return {
     env: { ...flags.env, [savedVariablesName]: reference },
     require: { ...flags.require, [variablesLabel.name]: variablesLabel.value },
   };
+}
+
+/** Call this before the submit. */
+export async function prepareCluster(cli: Cli, client: Client): Promise<void> {
+  // Such a master would resume no job from another terminal, and would advise giving its workers the label.
+  if ((await client.version({ signal: cli.io.signal })).version.startsWith("0.11.")) {
+    throw usageError(
+      "--here cannot pass your variables to a cluster that runs Skein 0.11.",
+      "Upgrade its masters and workers, or use --cwd . with --env.",
+    );
+  }
+  // A failure must not stop the submit. The next day's command tries again.
+  const folder = variablesFolder(cli.io.env);
+  await deleteExpired(folder, Date.now(), () => hasOldJob(client)).catch(() => {});
 }
 
 /** The system can only exchange it. */

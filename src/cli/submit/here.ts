@@ -15,7 +15,7 @@ export function hereOption(command: Command, cli: Cli): Command {
     if (dryRun) return;
     const schedule = command.parent?.name() === "schedule" ? command.args[0] : undefined;
     const { hereOptions } = await import("./here-options.ts");
-    const { env, require } = await hereOptions(cli, command.opts(), schedule);
+    const { env, require } = hereOptions(cli, command.opts(), schedule);
     command.setOptionValue("env", env).setOptionValue("require", require);
   });
 }

@@ -5,3 +5,8 @@ export const savedVariablesName = "SKEIN_VARIABLES";
 
 /** In a task, the submitter's XDG_STATE_HOME. Unlike one that the task's script sets, it names no other cluster. */
 export const savedStateHomeName = "SKEIN_SAVED_STATE_HOME";
+
+/** The path in a reference. Without the hash before it, no worker opens the file. */
+export function savedVariablesPath(env: Readonly<Record<string, string>>): string | undefined {
+  return env[savedVariablesName]?.replace(/^[^:]*:/, "");
+}
