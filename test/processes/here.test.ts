@@ -126,3 +126,40 @@ test("inside a task, the child has the script's variables, and a retry does not 
   expect(code, stderr).toBe(0);
   expect(readFileSync("ran", "utf8")).toBe("ab\n");
 });
+
+const resume = (inputs: number, env: Variables, flags = "") =>
+  skein(`map --here --resume ${flags} --input 1..${inputs} --bash 'echo {}$RATE >> ran'`, env);
+const ran = () => readFileSync("ran", "utf8").trim().split("\n").sort();
+
+test("a resume names the changed variables and runs nothing, until the change is allowed", async () => {
+  await resume(1, { RATE: "slow", GONE: "1" });
+  const changed = { RATE: "fast", ...greet };
+  const { code, stderr } = await resume(2, changed);
+  expect([code, ran()]).toEqual([2, ["1slow"]]);
+  expect(stderr).toMatch(/\$GONE, \$RATE and \$greet\(\).*omit --resume.*--allow-changes/s);
+  expect(stderr).not.toMatch(/slow|fast/);
+  await resume(2, changed, "--allow-changes");
+  await resume(3, changed);
+  expect(ran()).toEqual(["1slow", "2fast", "3fast"]);
+});
+
+test("a resume from another terminal runs only the rest", async () => {
+  await resume(1, { RATE: "a", SSH_TTY: "/dev/pts/1", TERM: "xterm", SHLVL: "1", OLDPWD: "/" });
+  const PATH = `/more:${process.env["PATH"]}`;
+  await resume(2, { RATE: "a", TMUX_PANE: "%1", XDG_SESSION_ID: "7", SHLVL: "2", PATH });
+  expect(ran()).toEqual(["1a", "2a"]);
+});
+
+test("a resume does not attach to a waiting job that has other variables", async () => {
+  const flags = "--detach --require absent=1";
+  const { stdout } = await resume(1, { RATE: "a" }, flags);
+  expect((await resume(1, { RATE: "b" }, flags)).stderr).toContain("$RATE has changed");
+  expect(await resume(1, { RATE: "a", TMUX: "1" }, flags)).toMatchObject({ code: 0, stdout });
+});
+
+test("a resume is refused if the earlier variables are gone", async () => {
+  await resume(1, { RATE: "a" });
+  rmSync(`${home}/.local`, { recursive: true });
+  expect((await resume(2, { RATE: "a" })).stderr).toMatch(/is gone.*--allow-changes/s);
+  expect(ran()).toEqual(["1a"]);
+});

@@ -82,8 +82,16 @@ describe(`with ${previousRelease}`, () => {
   });
 
   test("its cluster does not run a command of --here without the variables", async () => {
-    const result = await runScript("skein run --here -- echo ran", { cli, cluster, cwd: old.project });
-    expect(result).toMatchObject({ code: 2, stdout: "", stderr: expect.stringContaining("--cwd .") });
+    const result = await runScript("skein run --here -- echo ran", {
+      cli,
+      cluster,
+      cwd: old.project,
+    });
+    expect(result).toMatchObject({
+      code: 2,
+      stdout: "",
+      stderr: expect.stringContaining("--cwd ."),
+    });
   });
 
   test("a map of its --here is neither repeated nor continued unasked", async () => {

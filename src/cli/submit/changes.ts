@@ -10,6 +10,9 @@ export interface Changes {
   readonly variables?: readonly string[];
 }
 
+export const changesHint =
+  "To run all inputs again, omit --resume. To keep those results and run only the rest, add --allow-changes.";
+
 const shownMax = 10;
 
 /** Does nothing if there are no changes. */
@@ -19,6 +22,6 @@ export function refuseChanges({ files = [], variables = [] }: Changes): void {
   const subject = listed(names, shownMax);
   throw usageError(
     `Cannot resume, because ${subject} ${names.length === 1 ? "has" : "have"} changed since the earlier results.`,
-    "To run all inputs again, omit --resume. To keep those results and run only the rest, add --allow-changes.",
+    changesHint,
   );
 }

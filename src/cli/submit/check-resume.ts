@@ -13,6 +13,7 @@ import { isReferenceLine } from "../../protocol/lines.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { ChangedFiles } from "./changed-files.ts";
+import { changedVariables } from "./changed-variables.ts";
 import { refuseChanges } from "./changes.ts";
 
 export interface PlannedResume {
@@ -46,6 +47,7 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
   );
   const sentNow: Sent = common.map(({ name, hash }) => [name, hash]);
   const local = new ChangedFiles(code, cli.io.env, ownFiles(resume));
+  const variableFiles = new Set<string | undefined>();
   const changedSent = new Set<string>();
   const compare = (before: Sent = [], now: Sent = []) => {
     for (const name of differing(before, now)) changedSent.add(name);
@@ -57,6 +59,8 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
     for (const { success, ...input } of page.tasks) {
       const match = matcher.match(input);
       const line = match && lines[match.task];
+      // The rest of an unfinished job runs with its variables too.
+      if (line && (success || job.quietAt === null)) variableFiles.add(job.variablesFile);
       if (!line || !success) continue;
       match.reuse();
       reuses = true;
@@ -69,7 +73,11 @@ export async function checkResume(cli: Cli, resume: PlannedResume): Promise<void
     if (matcher.isDone) break;
     page = await client.earlierTasks({ spec, from: page.next }, { signal });
   }
-  refuseChanges({ files: [...new Set([...changedSent, ...local.names()])] });
+  const variables = new Set([...variableFiles].flatMap((file) => changedVariables(code.env, file)));
+  refuseChanges({
+    files: [...new Set([...changedSent, ...local.names()])],
+    variables: [...variables],
+  });
 }
 
 /** Both lists have the same names. */

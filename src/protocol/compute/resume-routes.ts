@@ -34,6 +34,8 @@ const page = z.object({
       quietAt: z.number().nullable(),
       isRetry: z.boolean(),
       isIncomplete: z.boolean(),
+      /** The file in which --here has saved its variables. */
+      variablesFile: z.string().optional(),
       sent,
     })
     .optional(),

@@ -3,6 +3,7 @@
 
 import { inputIdentifier } from "../../../../protocol/compute/input-matcher.ts";
 import type { EarlierTasks, InputIdentity } from "../../../../protocol/compute/resume-routes.ts";
+import { savedVariablesPath } from "../../../../protocol/compute/saved-variables.ts";
 import { limits } from "../../../../protocol/limits.ts";
 import { isReferenceLine, splitLines } from "../../../../protocol/lines.ts";
 import { jobStates, type JobSpec } from "../../../../protocol/model.ts";
@@ -53,8 +54,10 @@ export async function handleEarlierTasks(
   const task = first + tasks.length;
   const isLast = tasks.length === 0 || task >= job.tasks;
   const { id, number } = job;
+  const { code } = job.spec;
+  const variablesFile = code.kind === "command" ? savedVariablesPath(code.env) : undefined;
   return {
-    job: { id, quietAt: quietAt(job), ...kindOf(job), sent: sentContents(job.spec) },
+    job: { id, quietAt: quietAt(job), ...kindOf(job), sent: sentContents(job.spec), variablesFile },
     tasks,
     next: isLast ? { job: number - 1, task: 0 } : { job: number, task },
   };

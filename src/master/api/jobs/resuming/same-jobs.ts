@@ -28,12 +28,13 @@ export async function* sameJobs(
     fieldIs("by", spec.by),
     fieldIs(labelPrefix + resumeLabel, spec.labels[resumeLabel] ?? ""),
   ];
-  const isHere = spec.code.kind === "command" && savedVariablesName in spec.code.env;
-  const ignored = ["PATH", savedVariablesName, ...(isHere ? earlierHereVariables : [])];
-  const wanted = commandOf(spec, ignored);
+  const isHere = ({ code }: MapSpec) => code.kind === "command" && savedVariablesName in code.env;
   for (const { number } of await matchingJobs(context, terms, states, { upTo })) {
     const job = await unlessDeleted(context, number);
-    if (job && commandOf(job.spec, ignored) === wanted) yield job;
+    if (!job) continue;
+    const mayBeEarlier = isHere(spec) && !isHere(job.spec);
+    const ignored = ["PATH", savedVariablesName, ...(mayBeEarlier ? earlierHereVariables : [])];
+    if (commandOf(job.spec, ignored) === commandOf(spec, ignored)) yield job;
   }
 }
 
