@@ -5,7 +5,6 @@ import { homedir, hostname } from "node:os";
 import { basename, join, resolve } from "node:path";
 import { BadText, readSavedText } from "../lib/files/saved-text.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
-import { variablesFolderName } from "../lib/project-data.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
@@ -57,7 +56,8 @@ export function workerFiles(dataDir: string): string[] {
 /** A data directory can have any name, so it is also known by its files. It changes all the time, too. */
 export function holdsTokens(folder: string): boolean {
   if (basename(folder) === ".skein" || folder === resolve(configDir(process.env))) return true;
-  if (basename(folder) === variablesFolderName) return true;
+  // This is `variablesFolderName`, whose module would slow down every command.
+  if (basename(folder) === "skein-variables") return true;
   const has = (name: string) => existsSync(join(folder, name));
   if (has("token")) return has("masters") || has("journal.db") || has("joined-master");
   return has("workers") && workerFiles(folder).length > 0;

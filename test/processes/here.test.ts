@@ -136,7 +136,7 @@ test("a resume names the changed variables and runs nothing, until the change is
   const changed = { RATE: "fast", ...greet };
   const { code, stderr } = await resume(2, changed);
   expect([code, ran()]).toEqual([2, ["1slow"]]);
-  expect(stderr).toMatch(/\$GONE, \$RATE and \$greet\(\).*omit --resume.*--allow-changes/s);
+  expect(stderr).toMatch(/\$GONE, \$RATE, \$greet\(\).*omit --resume.*--allow-changes/s);
   expect(stderr).not.toMatch(/slow|fast/);
   await resume(2, changed, "--allow-changes");
   await resume(3, changed);

@@ -7,7 +7,6 @@ import { type Labels, variablesLabel } from "../../protocol/model.ts";
 import { ms } from "../../protocol/policy/policy-spec.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import type { CommandFlags } from "./command-options.ts";
 import type { JobOptions } from "./job-options.ts";
 import { dayMs, deleteExpired, saveVariables, variablesFolder } from "./save-variables.ts";
 import { shellVariables } from "./shell-variables.ts";
@@ -19,7 +18,7 @@ const scheduleDays = 400;
 
 export function hereOptions(
   cli: Cli,
-  flags: CommandFlags & JobOptions,
+  flags: JobOptions & { readonly env?: Labels },
   schedule: string | undefined,
 ): { readonly env: Labels; readonly require: Labels } {
   const { env } = cli.io;

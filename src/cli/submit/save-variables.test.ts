@@ -4,6 +4,7 @@ import { basename, join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
 import { readVariables } from "../../lib/variables-file.ts";
+import { holdsTokens } from "../../sdk/locate.ts";
 import { dayMs, deleteExpired, saveVariables, variablesFolder } from "./save-variables.ts";
 import { shellVariables } from "./shell-variables.ts";
 
@@ -25,6 +26,10 @@ test("only the owner can read the variables, and another user's reference to equ
   expect(save({ A: "secret" })).toBe(reference);
   rmSync(folder, { recursive: true });
   expect(save({ A: "secret" })).not.toBe(reference);
+});
+
+test("--dir omits the folder", () => {
+  expect(holdsTokens(folder)).toBe(true);
 });
 
 test("a reference opens no other file than its own", () => {
