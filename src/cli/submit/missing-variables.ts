@@ -121,7 +121,7 @@ function scriptsIn(text: string, folders: readonly string[], seen: Set<string>) 
     const [isRun, sources] =
       runner.exec(isComputed ? before.replace(/["']?\$.*$/, "") : before) ?? [];
     if (!isRun && !/[./]/.test(name)) return [];
-    const file = /-m $/.test(before) ? `${name.replaceAll(".", "/")}.py` : name;
+    const file = before.endsWith("-m ") ? `${name.replaceAll(".", "/")}.py` : name;
     const path = folders
       .map((folder) => resolve(folder, isComputed ? file.replace(/^\w*\//, "") : file))
       .find(isSmallFile);
