@@ -1,6 +1,5 @@
 // What the CLI shows of a job's output and inputs, against the real API.
 
-import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +9,6 @@ import { run } from "../src/cli/fakes.fixture.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { holder } from "../src/master/api/tokens/holders.fixture.ts";
 import { endReasons } from "../src/protocol/model.ts";
-import { encodeStored, storedBit } from "../src/protocol/outcome-block.ts";
 
 let world: ApiWorld;
 let worker: number;
@@ -152,31 +150,10 @@ test("the job log marks as text the inputs that a spreadsheet would change, and 
   expect(rows.map((row) => row["input"])).toEqual([...changed.map((one) => `'${one}`), ...kept]);
 });
 
-test("discarded files are named while the job runs, in the last line, and by job get", async () => {
-  const job = await world.submit(["a", "b", "c"]);
-  await world.report(worker, job, [{ task: 0, ...printed('"discarded":["no"]') }]);
-  expect((await skein(`job get ${job}`)).stdout).not.toContain("warning");
-  await world.report(worker, job, [{ task: 2, ...printed("", { discarded: ["model.npz"] }) }]);
-  expect((await skein(`output ${job}`)).stderr).toMatch(/Task \w+\/2 wrote "model.npz".*--out DIR/);
-  await world.report(worker, job, [{ task: 1, ...printed("", { discarded: ["other.npz"] }) }]);
-  const { code, stderr } = await skein(`output ${job}`);
-  expect(code).toBe(0);
-  expect(stderr).toMatch(/2 tasks wrote files such as "model.npz".*--here.*\n$/);
-  world.retire(job);
-  expect((await skein(`job get ${job}`)).stdout).toMatch(/warning +Task \w+\/2 wrote "model.npz"/);
-});
-
-test("job get names the discarded files of a result that is stored separately", async () => {
+test("a result of an earlier release that names discarded files is still read", async () => {
   const job = await world.submit(["a"]);
-  const bytes = Buffer.from(JSON.stringify({ stdout: "\0".repeat(4_096) }));
-  const [hash, size] = [createHash("sha256").update(bytes).digest("hex"), bytes.length];
-  await world.master.payloads.put(hash, bytes, { maxBytes: size, bytes: size });
-  const value = encodeStored(
-    { hash, size, encoding: "json" },
-    Buffer.from('{"discarded":["model.npz"]}'),
-  );
-  await world.work(worker, job, () => ({ code: storedBit, value }));
-  expect((await skein(`job get ${job}`)).stdout).toMatch(/warning +Task \w+\/0 wrote "model.npz"/);
+  await world.report(worker, job, [{ task: 0, ...printed("", { discarded: ["model.npz"] }) }]);
+  expect(await skein(`output ${job}`)).toMatchObject({ code: 0, stderr: "" });
 });
 
 test("results says that it has only the end of stdout, even if an older worker has not", async () => {

@@ -91,7 +91,7 @@ const signatures: AnySignatures = {
   hookWork: [call],
   hooks: [call],
   incidents: [names("since", "until"), call],
-  job: ["scalar", { ...read, ...names("waitMs"), ...booleans("deletion") }],
+  job: ["scalar", { ...read, ...names("waitMs"), ...booleans("deletion", "kept") }],
   jobAttempts: ["scalar", page, call],
   jobCounts: [{ ...names("filter"), ...booleans("phases") }, call],
   jobErrors: [names("filter"), call],

@@ -18,6 +18,7 @@ import { applyNameSet } from "./data/names.ts";
 import { applyForgotten, applyKeptLonger, applyPayloadsFreed } from "./data/payloads.ts";
 import { applyQueueSet } from "./jobs/queue.ts";
 import { applyWorkerRegistered } from "./workers/register.ts";
+import { applyFilesKept } from "./jobs/kept-files.ts";
 import { applyAttemptFailed, applyOutcomes, applyReleased, applyReported } from "./jobs/report.ts";
 import { applyReplicaChanged, applyServiceSet } from "./services/service-record.ts";
 import { applyDelayEnded, applyJobStopping, applySwept, applyWoken } from "./jobs/stop.ts";
@@ -109,6 +110,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyOutcomes(state, entry, effects);
     case "attemptFailed":
       return applyAttemptFailed(state, entry, effects);
+    case "filesKept":
+      return applyFilesKept(state, entry, effects);
     case "released":
       return applyReleased(state, entry);
     case "unassigned":

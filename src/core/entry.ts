@@ -2,7 +2,7 @@
 // version of Skein cannot disagree with its own history. Every kind has a version `v`.
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec } from "../protocol/model.ts";
+import type { KeptAttempt, JobSpec } from "../protocol/model.ts";
 import type {
   FeatureLevels,
   QueueSettings,
@@ -294,6 +294,13 @@ export interface Released {
   readonly job: JobNumber;
   readonly worker: WorkerNumber;
   readonly tasks: readonly number[];
+}
+/** A command that did not succeed has left files, which its job keeps. The attempt's end follows. */
+export interface FilesKept extends KeptAttempt {
+  readonly kind: "filesKept";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly blobs?: readonly PayloadHash[];
 }
 /** Attempts that never started are back in their class, uncharged. */
 export interface Unassigned {
@@ -610,6 +617,7 @@ export type Entry =
   | Outcomes
   | AttemptFailed
   | Released
+  | FilesKept
   | Unassigned
   | Reported
   | WorkerRegistered

@@ -201,28 +201,17 @@ export function outcomeItem(columns: OutcomeColumns, i: number): OutcomeItem {
 
 const hexDigits = "0123456789abcdef";
 
-/**
- * The value bytes of a stored payload.
- *
- * @param excerpt JSON with the fields of the value that a master needs. Released versions ignore these bytes.
- */
-export function encodeStored(
-  stored: { hash: string; size: number; encoding: "json" | "bytes" },
-  excerpt?: Uint8Array,
-): Uint8Array {
+/** The value bytes of a stored payload. Those of earlier releases may continue after the encoding. */
+export function encodeStored(stored: {
+  hash: string;
+  size: number;
+  encoding: "json" | "bytes";
+}): Uint8Array {
   const writer = new ByteWriter(48);
   for (let i = 0; i < 64; i += 2) writer.byte(Number.parseInt(stored.hash.slice(i, i + 2), 16));
   writer.varint(stored.size);
   writer.byte(stored.encoding === "json" ? 0 : 1);
-  if (excerpt) writer.bytes(excerpt);
   return writer.done();
-}
-
-/** Empty if `encodeStored` got no excerpt. */
-export function storedExcerpt(value: Uint8Array): Uint8Array {
-  const reader = new ByteReader(value, 32);
-  reader.skip(1);
-  return value.subarray(reader.offset + 1);
 }
 
 export function decodeStored(value: Uint8Array): {

@@ -203,6 +203,9 @@ export const routes = {
         .enum(["true", "false"])
         .optional()
         .meta({ description: "Also reports what deleting the job would remove." }),
+      kept: z.enum(["true", "false"]).optional().meta({
+        description: "Also lists the files of commands that did not succeed.",
+      }),
       scripts: z.enum(["true", "false"]).optional().meta({
         description: "Has no effect. The CLI of 0.11.0 sends it when it resumes a map.",
       }),

@@ -159,8 +159,15 @@ export const jobSchema = z.object({
   memoryRaisedMiB: z.number().optional(),
   /** The successes of a job with `cache`. `unstored` of the computed ones cannot be reused. */
   cache: z.object({ reused: z.int(), computed: z.int(), unstored: z.int() }).optional(),
-  /** Except in lists: the first task that left files in its temporary working directory, and up to three of them. */
-  discarded: z.object({ task: z.int(), files: z.array(z.string()) }).optional(),
+  /** With `?kept=true`: the stored files of attempts that did not succeed. `stopping` attempts may still add theirs. */
+  kept: z
+    .object({
+      attempts: z.array(
+        z.object({ task: z.int(), attempt: z.int(), hash: z.string(), size: z.int() }),
+      ),
+      stopping: z.int(),
+    })
+    .optional(),
   /** The schedule that created this job. */
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */

@@ -67,9 +67,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
     made.push(encodeTurn(made.at(-1) ?? last, turn));
   };
   const { term } = state;
-  for (const tell of [tellOfServices, tellOfWork]) {
+  for (const tell of [tellOfServices, tellOfWork])
     tell(state, (entries) => made.push(encodeTurn(made.at(-1) ?? last, { ...state, entries })));
-  }
   const lost = [...state.workers.values()].find((worker) => worker.state === "lost");
   add(term, { kind: "masterJoined", v: 1, id: "m2", incarnation: "1", addresses });
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
@@ -87,7 +86,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
   for (const entry of [...followsOf(state, moved.job), ...marksOfEnded(state, delayed?.id ?? "")])
     add(term, entry);
-  add(term, { kind: "jobClosed", v: 2, job: moved.job });
+  for (const entry of [{ kind: "jobClosed", v: 2, job: moved.job } as const, keptFiles(moved.job)])
+    add(term, entry);
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   for (const entry of marksOfTask(delayed?.number ?? 0)) add(term, entry);
@@ -122,6 +122,10 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };
   add(term + 1, { kind: "elected", v: 1, ...elected, digest: digestOf(state) });
   return made;
+}
+
+function keptFiles(job: number): Entry {
+  return { kind: "filesKept", v: 1, job, task: 0, attempt: 1, hash: "c".repeat(64), size: 2_048 };
 }
 
 function followsOf({ jobs }: State, job: number): Entry[] {

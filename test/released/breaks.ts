@@ -81,6 +81,7 @@ export const breaks: readonly Break[] = [
       ' "app" |',
     ],
   },
+  { name: "discarded" },
   { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
   { name: "`scripts`", offers: / \.scripts\b/ },

@@ -1,6 +1,6 @@
 // skein data put|get|list|rm.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { Client } from "../../client/index.ts";
 import type { FreedView } from "../../protocol/data/data-views.ts";
 import { parseTaskName } from "../../protocol/ids.ts";
@@ -60,7 +60,9 @@ const aboutGet = `Download a named value or a task's result, including its files
 
 A file or directory is saved as PATH. If a value contains files, they are saved in the directory PATH, and the value is printed as JSON with their paths. Any other value is saved as JSON, or printed if there is no PATH.
 
-For a job with several tasks, or with -f, the files of all succeeded tasks are saved in the directory PATH. Existing files are not downloaded again. 'PATH/{#}' creates one directory per task.`;
+For a job with several tasks, or with -f, the files of all succeeded tasks are saved in the directory PATH. Existing files are not downloaded again. 'PATH/{#}' creates one directory per task.
+
+--kept saves the files that commands wrote besides their outputs, and all files of attempts that did not succeed, in PATH/task-N/attempt-N.`;
 
 function defineGet(get: Command, cli: Cli): void {
   described(get, aboutGet, [
@@ -72,7 +74,13 @@ function defineGet(get: Command, cli: Cli): void {
   get
     .argument("<name|job/task>", "a name from `skein data list`, a job, or a task")
     .argument("[path]", "where to save it; - for stdout (default: NAME, JOB, or JOB-TASK)")
-    .option("-f, --follow", "save files as tasks finish, until the job has finished");
+    .option("-f, --follow", "save files as tasks finish, until the job has finished")
+    .addOption(
+      new Option(
+        "--kept",
+        "save the files that are not outputs (default PATH: JOB-kept)",
+      ).conflicts("follow"),
+    );
   clusterOptions(jsonOption(get)).action(
     (what: string, path: string | undefined, options: GetOptions) =>
       getData([what, path], options, cli),

@@ -82,7 +82,7 @@ async function printJob(skein: Skein, job: JobView, options: OutputOptions, cli:
     await output.nameFailingWorkers(cli.io.signal);
   }
   if (output.failedTask) await sayUnsent(client, output.failedTask, cli);
-  output.repeatWarning();
+  await output.mentionKept(job.id);
 }
 
 /** The original job and its retries, up to this one. A child that runs again has all its tasks itself. */

@@ -16,7 +16,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { shortId } from "../../protocol/text.ts";
 import { isFolder, makeFolder, saySaved } from "./save-files.ts";
-import { warnOfStaleFiles } from "./stale-files.ts";
+import { checkStaleFiles } from "./stale-files.ts";
 import { Transfer } from "./transfer.ts";
 import { WordSearch } from "./word-search.ts";
 
@@ -139,14 +139,14 @@ export async function saveOutputs(
   const files = new FilesToSave(folder);
   files.addOutputs(result);
   if (files.isEmpty) {
-    cli.say("Nothing was saved, because the command wrote no files to $SKEIN_OUT.");
-    return warnOfStaleFiles(cli, folder, []);
+    cli.say("Nothing was saved, because the command wrote no output files.");
+    return checkStaleFiles(cli, folder, []);
   }
   using transfer = new Transfer(cli, client);
   try {
     const saved = await transfer.save(files);
     if (cli.io.stderr.isTTY) saySaved(saved, folder, cli);
-    warnOfStaleFiles(cli, folder, files.paths);
+    checkStaleFiles(cli, folder, files.paths);
   } catch (error) {
     const again = `skein data get ${shortId(job)}/0`;
     cli.sayNext("The command succeeded, but not all of its files were saved.", [

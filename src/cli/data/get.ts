@@ -28,6 +28,7 @@ import {
   lostTasks,
 } from "../text/job-text.ts";
 import { JobFiles } from "./job-files.ts";
+import { getKept, mentionKept } from "./kept-files.ts";
 import { addValue, isFolder, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 import { writeOutput } from "../invocation/write-output.ts";
@@ -35,6 +36,7 @@ import { shownState } from "../../protocol/states/shown-states.ts";
 
 export interface GetOptions extends ClusterOptions {
   readonly follow?: boolean;
+  readonly kept?: boolean;
 }
 
 interface LocatedValue {
@@ -58,8 +60,12 @@ export async function getData(
       "--follow saves an entire job's files to a directory.",
       "Omit it, or run: skein data get JOB DIR -f",
     );
+  if (options.kept && (!named || path === "-"))
+    throw usageError("--kept saves a job's files to a directory.", "skein data get JOB DIR --kept");
   const client = await cli.client(options);
   using transfer = new Transfer(cli, client);
+  if (named && options.kept)
+    return getKept(cli, client, transfer, { ...named, path, json: options.json === true });
   const { signal } = transfer;
   const job = isJob && (await client.job(named.job, { signal }));
   if (job && job.incomplete && path === "-") throw incompleteJob("job_closed", job);
@@ -71,7 +77,16 @@ export async function getData(
   )
     return getJob(cli, client, job, { ...options, folder: path ?? shortId(job.id), signal });
   const isTask = named !== undefined;
-  const { json, place } = await (isTask ? findResult : findKept)(client, what, signal);
+  const found = await (isTask ? findResult : findKept)(client, what, signal);
+  return saveValue(cli, transfer, { ...found, isTask }, { ...options, path });
+}
+
+async function saveValue(
+  cli: Cli,
+  transfer: Transfer,
+  { json, place, isTask }: LocatedValue & { readonly isTask: boolean },
+  { path, ...options }: GetOptions & { readonly path: string | undefined },
+): Promise<void> {
   // Such JSON is an object.
   const file = json.startsWith('{"$skein"')
     ? fileOf(parseTags(json) as Record<string, unknown>)
@@ -119,6 +134,8 @@ async function getJob(
   const job = follow ? await client.job(id, { signal }) : before;
   if (json) cli.json({ job: id, state: job.state, incomplete: job.incomplete, files: files.saved });
   files.conclude(id, { isQuiet: json });
+  const hasFailures = job.kind === "command" && job.attempts > job.counts.succeeded;
+  await mentionKept(cli, client, id, { results: files.resultsWithKept, hasFailures });
   if (job.closedBySilence) cli.say(`${cli.err.symbols.warn} ${closedBySilenceText(job)}`);
   if (job.incomplete) {
     cli.exitCode = exitCodes.failed;
@@ -153,7 +170,7 @@ async function findResult(
   const id = shortId(view.job);
   if (view.state !== "succeeded") {
     const hint = hasEnded(view)
-      ? `\`skein why ${id}/${task}\` explains what happened.`
+      ? `\`skein why ${id}/${task}\` explains what happened.${view.attempts.length > 0 ? ` A command's files are saved by \`skein data get ${id}/${task} --kept\`.` : ""}`
       : `Wait for it with \`skein job get ${id} --wait\`.`;
     throw new SkeinError(
       "conflict",

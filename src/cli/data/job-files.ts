@@ -9,6 +9,7 @@ import type { Client } from "../../client/index.ts";
 import { DownloadTimes } from "../../files/download-times.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { shellWord } from "../../protocol/command-line.ts";
+import { withoutKept } from "../../protocol/data/kept-files.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { count, plural, shortId, sizeText } from "../../protocol/text.ts";
@@ -27,7 +28,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { NameClaims } from "./name-claims.ts";
 import { addValue, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
-import { warnOfStaleFiles } from "./stale-files.ts";
+import { checkStaleFiles } from "./stale-files.ts";
 import { oneLine } from "./transfer.ts";
 
 interface Reading {
@@ -47,6 +48,8 @@ export class JobFiles {
   readonly root: string;
   /** A map has the progress line until its tasks have ended. */
   showsProgress = false;
+  /** The number of results that name files besides their outputs. */
+  resultsWithKept = 0;
   readonly #cli: Cli;
   readonly #client: Client;
   readonly #folder: string;
@@ -109,7 +112,7 @@ export class JobFiles {
     const cli = this.#cli;
     const { fail, warn } = cli.err.symbols;
     if (this.#isEmpty && this.#unsaved === 0)
-      cli.say("Nothing was saved: no task has succeeded with files in $SKEIN_OUT or its result.");
+      cli.say("Nothing was saved: no task has succeeded with output files.");
     if (!isQuiet && this.saved.length > 0) saySaved(this.saved, this.#folder, cli);
     if (!isQuiet && this.#kept > 0)
       cli.say(`${plural(this.#kept, "file was", "files were")} already present.`);
@@ -120,7 +123,7 @@ export class JobFiles {
       else cli.sayNext(text, ["one directory per task", command]);
     }
     if (this.#moved > 0) {
-      const text = `${fail} ${plural(this.#moved, "file")} saved to task-N/ because of a name conflict.`;
+      const text = `${fail} ${plural(this.#moved, "file")} saved to task-N/ because of a name conflict. Scratch files belong in $TMPDIR, or can be omitted with --exclude.`;
       cli.sayNext(text, ["one directory per task", command]);
     }
     if (this.#unsaved > 0)
@@ -131,8 +134,8 @@ export class JobFiles {
     if (this.#moved + this.#unsaved > 0) cli.exitCode = exitCodes.failed;
   }
 
-  warnOfOthers(): void {
-    warnOfStaleFiles(this.#cli, this.root, this.#written);
+  checkOthers(): void {
+    checkStaleFiles(this.#cli, this.root, this.#written);
   }
 
   async *#tasks(job: string, reading: Reading) {
@@ -155,6 +158,7 @@ export class JobFiles {
       const { task, ranAs = { job, task }, value } = outcome;
       const name = `${shortId(ranAs.job)}/${ranAs.task}`;
       const files = new FilesToSave(this.#folder.replaceAll("{#}", String(task + 1)));
+      if (typeof value === "string" && withoutKept(value) !== value) this.resultsWithKept++;
       try {
         if (typeof value === "string") addValue(withOutputsAsFiles(value), files);
       } catch (error) {

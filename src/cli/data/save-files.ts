@@ -4,6 +4,7 @@ import { stat } from "node:fs/promises";
 import { resultNumbers } from "../../files/result-numbers.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { toPlain } from "../../protocol/data/decode.ts";
+import { withoutKept } from "../../protocol/data/kept-files.ts";
 import { layoutsIn } from "../../protocol/data/layout.ts";
 import { BadValue, fileTag } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -45,7 +46,8 @@ export function withOutputsAsFiles(json: string): string {
 }
 
 /** Adds the files and layouts of a value. Returns the value as plain JSON, with their paths. */
-export function addValue(json: string, files: FilesToSave): string {
+export function addValue(value: string, files: FilesToSave): string {
+  const json = withoutKept(value);
   try {
     const numberOf = resultNumbers(json, (name, n) => files.isFree(name, n));
     const names = new Map<string, number>();

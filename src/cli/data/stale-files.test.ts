@@ -7,6 +7,7 @@ const names = [
   "out/1/old",
   "out/2/a",
   "out/.hidden",
+  ...["part1.txt", "part2.txt", "notes.txt", "a.jpg", "b.jpg"].map((name) => `mixed/${name}`),
   "a.jpg",
   "b.jpg",
   "c.jpg",
@@ -19,12 +20,16 @@ const names = [
 test.each<[string, string[], string[]]>([
   ["out", ["out/1/a"], ["1/old", "2"]],
   ["out/.", ["out/1/a", "out/1/old", "out/2/a"], []],
-  ["out", [], ["1", "2"]],
+  ["out", [], []],
+  ["mixed", ["mixed/part1.txt"], ["part2.txt"]],
+  ["mixed", ["mixed/a.jpg"], ["b.jpg"]],
   [".", [], []],
-  [".", ["a.jpg"], []],
-  [".", ["a.jpg", "b.jpg"], ["c.jpg"]],
+  [".", ["a.jpg", "b.jpg"], []],
   [".", ["f1.png"], ["f20.png"]],
-])("in %s, beside the outputs %j, these may be stale: %j", async (folder, written, stale) => {
-  const at = await folderWith(Object.fromEntries(names.map((name) => [name, ""])));
-  expect(staleFiles(folder, written, at())).toEqual(stale);
-});
+])(
+  "in %s, beside the outputs %j, these are taken for stale: %j",
+  async (folder, written, stale) => {
+    const at = await folderWith(Object.fromEntries(names.map((name) => [name, ""])));
+    expect(staleFiles(folder, written, at()).stale).toEqual(stale);
+  },
+);

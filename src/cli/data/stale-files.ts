@@ -1,27 +1,36 @@
-// Warns of the files in an --out directory that the job did not write. They may be left from an earlier run with more
-// outputs, and the next stage's pattern would read them. They may also be the user's own, so they are never deleted.
+// Finds the files in an --out directory that the job did not write. Those that resemble its outputs are probably left
+// from an earlier run, and the next stage's pattern would read them. They may be the user's own, so none is deleted.
 
 import { readdirSync } from "node:fs";
-import { dirname, extname, join, relative, resolve, sep } from "node:path";
+import { basename, dirname, extname, join, relative, resolve, sep } from "node:path";
 import { quoted } from "../../lib/tar/format.ts";
 import { plural } from "../../protocol/text.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
 import { oneLine } from "./transfer.ts";
 
 const shownMax = 3;
 
-export function warnOfStaleFiles(cli: Cli, folder: string, written: readonly string[]): void {
-  const stale = staleFiles(folder, written, process.cwd());
-  if (stale.length === 0) return;
-  const shown = stale.slice(0, shownMax).map((name) => quoted(name));
-  const names = shown.join(", ") + (stale.length > shownMax ? " and more" : "");
-  const what = plural(stale.length, "entry", "entries");
-  const text = `The output directory also contains ${what} that this job did not write: ${names}. Delete any that are left from an earlier run.`;
-  cli.say(`${cli.err.symbols.warn} ${oneLine(text)}`);
+/** Sets the exit code. */
+export function checkStaleFiles(cli: Cli, folder: string, written: readonly string[]): void {
+  const { stale, others } = staleFiles(folder, written, process.cwd());
+  const found = stale.length > 0 ? stale : others;
+  if (found.length === 0) return;
+  const shown = found.slice(0, shownMax).map((name) => quoted(name));
+  const names = shown.join(", ") + (found.length > shownMax ? " and more" : "");
+  const what = plural(found.length, "entry", "entries");
+  const fact = `The output directory also contains ${what} that this job did not write: ${names}.`;
+  const { warn, fail } = cli.err.symbols;
+  if (stale.length === 0)
+    return cli.say(`${warn} ${oneLine(fact)} Delete any that are left from an earlier run.`);
+  cli.exitCode = exitCodes.failed;
+  cli.say(
+    `${fail} ${oneLine(fact)} A later step could mistake such entries for this job's outputs, which were saved. Delete them, or use a new directory for --out.`,
+  );
 }
 
 /** Returns paths relative to `folder`. It looks only into the directories that the job has written to. */
-export function staleFiles(folder: string, written: readonly string[], cwd: string): string[] {
+export function staleFiles(folder: string, written: readonly string[], cwd: string) {
   const root = resolve(cwd, folder);
   const own = new Set<string>();
   for (const path of written) {
@@ -32,19 +41,24 @@ export function staleFiles(folder: string, written: readonly string[], cwd: stri
     .filter((path) => !own.has(path));
   // The current directory and those above it hold the user's own work.
   const isShared = join(cwd, sep).startsWith(join(root, sep));
-  const stale = isShared ? others.filter(resembles(own)) : others;
-  return stale.map((path) => relative(root, path)).sort();
+  const shapes = new Set([...own].map(shapeOf));
+  // Numbered outputs have a pattern. Of others, only the kind is known.
+  const unnumbered = [...own].filter((path) => !/\d/.test(basename(path, extname(path))));
+  const kinds = new Set(isShared ? [] : unnumbered.map(kindOf));
+  const isStale = (path: string) => shapes.has(shapeOf(path)) || kinds.has(kindOf(path));
+  const names = (paths: readonly string[]) => paths.map((path) => relative(root, path)).sort();
+  return {
+    stale: names(others.filter(isStale)),
+    others: isShared ? [] : names(others.filter((path) => !isStale(path))),
+  };
 }
 
-/** A path resembles outputs that differ from it only in numbers, or several that have its directory and extension. */
-function resembles(outputs: ReadonlySet<string>): (path: string) => boolean {
-  const shapeOf = (path: string) => path.replaceAll(/\d+/g, "0");
-  const kindOf = (path: string) => join(dirname(path), extname(path));
-  const shapes = new Set([...outputs].map(shapeOf));
-  const counts = new Map<string, number>();
-  for (const path of outputs) counts.set(kindOf(path), (counts.get(kindOf(path)) ?? 0) + 1);
-  return (path) =>
-    shapes.has(shapeOf(path)) || (extname(path) !== "" && (counts.get(kindOf(path)) ?? 0) > 1);
+function shapeOf(path: string): string {
+  return path.replaceAll(/\d+/g, "0");
+}
+
+function kindOf(path: string): string {
+  return join(dirname(path), `*${extname(path)}`);
 }
 
 function visibleIn(folder: string): string[] {

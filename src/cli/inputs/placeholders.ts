@@ -10,6 +10,7 @@
 // A worker only substitutes fields of an input (`fill` in protocol/model.ts). The values are computed here,
 // so that a retried task runs the same command even if a new job gives it another number.
 
+import { outMark } from "../../protocol/data/kept-files.ts";
 import { withSlashes } from "../../lib/platform/paths.ts";
 import { columnsKey, crossedInputKey, sentFileKey } from "../../protocol/data/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
@@ -41,8 +42,6 @@ export interface FilledCommand {
   readonly items: AsyncIterable<unknown>;
   /** What the user should know about the placeholders. */
   readonly notices: readonly string[];
-  /** Whether {out} was replaced by `outFolder`. */
-  readonly usesOut: boolean;
   /** The variables that are equal for all inputs. The command sets the others. */
   readonly env: Variables | undefined;
 }
@@ -51,6 +50,8 @@ export interface FillOptions {
   /** Whether the inputs come from --rows or --grid. */
   readonly hasColumns?: boolean;
   readonly hasOut?: boolean;
+  /** With --here or --cwd, only the worker knows the path of {out}. */
+  readonly hasOwnDirectory?: boolean;
   readonly hasFiles?: boolean;
   /** The placeholders to append to a command that has none. They include the names of a grid. */
   readonly appended?: readonly string[];
@@ -112,8 +113,9 @@ export async function fillCommand(
   const env = options.env && Object.fromEntries(variables.filter((one) => !own.includes(one)));
   const assignments = own.map(([name, value]) => `${name}=${value}`);
   const words = settingVariables([typed].flat(), assignments, { isLine });
+  const out = options.hasOwnDirectory ? outMark : outFolder;
   const [program = "", ...args] = [
-    ...(usesOut ? words.map((word) => word.replace(outMarks, outFolder)) : words),
+    ...(usesOut ? words.map((word) => word.replace(outMarks, out)) : words),
     ...(used.length > 0 ? [] : appended.map((mark) => `{${mark}}`)),
   ];
   const line = isLine ? joinedLine(program, args) : undefined;
@@ -133,7 +135,7 @@ export async function fillCommand(
   // A grid makes each input a row, so a worker that replaced {} by itself would insert the row as JSON.
   const isWhole = [...known, ...appended].every((mark) => mark === "");
   const isPlain = isWhole && !hasFiles && ownPaths.length === 0 && !hasLiterals;
-  const command = { argv, env, notices, usesOut };
+  const command = { argv, env, notices };
   const watch = line === undefined ? undefined : bashWatch(line, known);
   if (isPlain) return { ...command, fill: undefined, items: watch ? watched(all, watch) : all };
   const filling = { ...options, known, columns, watch, hasLiterals };

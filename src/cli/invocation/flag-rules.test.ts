@@ -16,7 +16,7 @@ test.each([
   ["schedule set a --every 1h --ignore-mtimes -- true", "--ignore-mtimes requires --in"],
   ["map --input 1..2 --no-header -- true", "--no-header requires --rows"],
   ["map --input 1..2 -d --joblog log -- true", "--joblog cannot be combined with --detach"],
-  ["map --input 1..2 --exclude a -- true", "--exclude applies only to files that are sent"],
+  ["map --input 1..2 --cwd . --exclude a -- true", "--exclude applies only to files that are sent"],
   ["enqueue mail 1 --encoding latin1", "--encoding applies only to stdin"],
   ["worker --url a --master b", "--url cannot be combined with --master"],
   ["up --no-prepare --prepare-env A", "--prepare-env cannot be combined with --no-prepare"],

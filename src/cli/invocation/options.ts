@@ -57,7 +57,7 @@ export function dryRunOption(command: Command): Command {
   return command.option("-n, --dry-run", "show what would be done, without doing it");
 }
 
-export function excludeOption(command: Command): Command {
+export function excludeOption(command: Command, from = "directories"): Command {
   const parse = (text: string, before?: readonly string[]) => {
     const name = text.replace(/\/$/, "");
     if (/^[^/*]+$/.test(name)) return collected(name, before);
@@ -67,7 +67,7 @@ export function excludeOption(command: Command): Command {
   };
   return command.option(
     "--exclude <name>",
-    "exclude this name from directories; may be repeated",
+    `exclude this name from ${from}; may be repeated`,
     parse,
   );
 }

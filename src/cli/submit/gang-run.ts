@@ -1,7 +1,7 @@
 // What `skein run` does differently with --gang.
 
 import type { Client } from "../../client/index.ts";
-import { discardedIn } from "../../protocol/data/command-result.ts";
+import { keptIn } from "../../protocol/data/kept-files.ts";
 import type { LaidOut } from "../../protocol/data/layout.ts";
 import type { CommandResult, StoredPayload } from "../../protocol/model.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
@@ -42,9 +42,9 @@ export async function awaitGang(
   const layout = members.flatMap(({ rank, layout: own = [] }) =>
     own.map((entry) => ({ ...entry, name: `${rank}/${entry.name}` })),
   );
-  const discarded = members.map(discardedIn).find(Boolean);
+  const keeper = members.find(keptIn);
   const outputs = Object.fromEntries(files);
-  return { ...cause, value: { ...cause.value, outputs, layout, discarded } };
+  return { ...cause, value: { ...cause.value, ...keeper, outputs, layout } };
 }
 
 async function allOutcomes<Output>(job: JobHandle<Output>, signal: AbortSignal) {

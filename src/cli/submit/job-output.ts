@@ -2,8 +2,8 @@
 // so they print the same.
 
 import { shellWord } from "../../protocol/command-line.ts";
-import { discardedIn } from "../../protocol/data/command-result.ts";
 import { inputTag } from "../../protocol/data/input-label.ts";
+import { keptIn } from "../../protocol/data/kept-files.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { count, duration, plural, shortId } from "../../protocol/text.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
@@ -21,7 +21,6 @@ import { isOwnExit } from "../text/task-error.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { replacedText } from "./flow-submit.ts";
 import { addressOf, MapWatch, resultLine, type Show } from "./map-watch.ts";
-import { discardedAdvice } from "./out-advice.ts";
 
 export interface OutputFlags {
   readonly tag?: boolean;
@@ -66,9 +65,9 @@ export class JobOutput {
   readonly #failures = new Set<number | undefined>();
   readonly #warnings = new Set<string>();
   #hasBuildFailed = false;
-  /** The tasks that left files in their working directories, and the files of the first. */
-  #discarded: { tasks: number; readonly names: readonly string[] } | undefined;
-  /** The number of files in $SKEIN_OUT. */
+  readonly #kept = { results: 0, hasFailures: false };
+  /** The names of the output files, until two tasks have the same one. */
+  #names: Set<string> | undefined = new Set();
   #files = 0;
 
   constructor(cli: Cli, skein: Skein, options: OutputOptions) {
@@ -115,6 +114,7 @@ export class JobOutput {
 
   /** Sees each command's outcome as it arrives, which may be long before its turn. */
   #note(outcome: Outcome<unknown>, address: TaskAddress): void {
+    this.#kept.hasFailures ||= outcome.attempt > (outcome.state === "succeeded" ? 1 : 0);
     if (outcome.state !== "succeeded") {
       this.#failures.add(outcome.error.exitCode);
       if (outcome.state === "failed" && isOwnExit(outcome.reason)) this.failedTask ??= address;
@@ -123,13 +123,9 @@ export class JobOutput {
     }
     // A task that an operator has marked as succeeded may have any value.
     const result = outcome.value as Partial<CommandResult> | null | undefined;
-    this.#files += Object.keys(result?.outputs ?? {}).length;
-    const names = discardedIn(result);
-    if (!names) return;
-    this.#discarded ??= { tasks: 0, names };
-    if (++this.#discarded.tasks > 1) return;
-    const text = discardedAdvice(names, `Task ${shortId(address.job)}/${address.task}`);
-    this.#cli.say(`${this.#cli.err.symbols.warn} ${text}`);
+    for (const name of Object.keys(result?.outputs ?? {}))
+      if (this.#names?.add(name).size !== ++this.#files) this.#names = undefined;
+    if (keptIn(result)) this.#kept.results++;
   }
 
   #shown(own: TaskAddress, outcome: Outcome<unknown>, signal: AbortSignal, tag?: string) {
@@ -145,11 +141,22 @@ export class JobOutput {
     };
   }
 
-  /** For a reader that does not save the files in $SKEIN_OUT. */
+  /** For a reader that does not save the outputs. */
   mentionFiles(job: string): void {
     if (this.#files === 0) return;
-    const text = `${plural(this.#files, "file")} from $SKEIN_OUT ${this.#files === 1 ? "is" : "are"} stored in the cluster.`;
-    this.#cli.sayNext(text, ["save", `skein data get ${shortId(job)} .`]);
+    const id = shortId(job);
+    const folder = this.#names ? id : `'${id}/{#}'`;
+    const text = `${plural(this.#files, "output file is", "output files are")} stored in the cluster.`;
+    this.#cli.sayNext(text, ["save", `skein data get ${id} ${folder} -f`]);
+  }
+
+  /** After an interruption, not all outcomes have been seen. */
+  async mentionKept(job: string, { isInterrupted = false } = {}): Promise<void> {
+    const { results } = this.#kept;
+    const hasFailures = this.#kept.hasFailures || (isInterrupted && this.#options.isCommand);
+    if (results === 0 && !hasFailures) return;
+    const { mentionKept } = await import("../data/kept-files.ts");
+    await mentionKept(this.#cli, this.#skein.client, job, { results, hasFailures });
   }
 
   /** Says how the job ended, and sets the exit code. */
@@ -182,14 +189,6 @@ export class JobOutput {
     if (!this.failedTask || failed === 1 || succeeded === 0) return;
     const { sayFailingWorkers } = await import("./failing-workers.ts");
     await sayFailingWorkers(this.#skein.client, this.failedTask, this.#cli, signal);
-  }
-
-  /** Call this last, because the first warning may have scrolled away. */
-  repeatWarning(): void {
-    if (!this.#discarded) return;
-    const { tasks, names } = this.#discarded;
-    const text = discardedAdvice(names, plural(tasks, "task"), { areExamples: tasks > 1 });
-    this.#cli.say(`${this.#cli.err.symbols.warn} ${text}`);
   }
 
   /** For a map without a success. Returns 126 or 127, like `skein run`, if every task had that code. */

@@ -136,7 +136,7 @@ export class MapRun {
       }
       await watched.promise;
       this.#out?.conclude(job.id, { isQuiet: !cli.io.stderr.isTTY });
-      this.#out?.warnOfOthers();
+      this.#out?.checkOthers();
       if (!this.#out) output.mentionFiles(job.id);
       if (this.#options.cache ?? task.policy.cache) await this.#sayCached(job, signal);
       if (this.#options.memoryMax ?? task.policy.retry?.memoryMax)
@@ -145,10 +145,10 @@ export class MapRun {
       output.conclude(job.id, performance.now() - begin);
       await output.nameFailingWorkers(signal);
       await this.#sayUnsent(task, output.failedTask, signal);
-      output.repeatWarning();
+      await output.mentionKept(job.id);
     } catch (error) {
       if (started) await watched.promise.catch(() => {});
-      if (signal.aborted) output.repeatWarning();
+      if (signal.aborted) await this.#mentionFilesAfterStop(output);
       else if (this.#out && this.#job) {
         const isOngoing = this.#fed ? " That does not stop the job." : "";
         cli.sayNext(`Not all files were saved.${isOngoing}`, this.#out.step(this.#job.id));
@@ -210,6 +210,14 @@ export class MapRun {
     }
     const { client } = this.#skein;
     return (this.#cancelling ??= cancelJob(this.#cli, client, id, this.#patience.signal));
+  }
+
+  async #mentionFilesAfterStop(output: JobOutput): Promise<void> {
+    const job = this.#job;
+    // Only the cancel makes the running commands leave their files.
+    if (!job || !(await this.#cancelling)) return;
+    if (!this.#out) output.mentionFiles(job.id);
+    await output.mentionKept(job.id, { isInterrupted: true });
   }
 
   async #sayStopped(task: Task<unknown, unknown>): Promise<void> {

@@ -25,7 +25,6 @@ import { type CommandFlags, commandTask } from "./command-options.ts";
 import { loadTask } from "./load-task.ts";
 import { checkVariables } from "./missing-variables.ts";
 import { checkNotShellLine } from "./one-argument.ts";
-import { inOwnDirectory } from "./out-advice.ts";
 
 export interface MapFlags extends CommandFlags {
   readonly input?: readonly string[];
@@ -126,21 +125,16 @@ async function mappedCommand(
   const inputs = { ...read, hasOwnFiles: ownPaths.length > 0 };
   checkSend(options, inputs);
   const say = (text: string) => cli.say(text);
-  const { argv, env, fill, items, notices, usesOut } = await fillCommand(typed, inputs.items, {
+  const { argv, env, fill, items, notices } = await fillCommand(typed, inputs.items, {
     hasColumns: (options.rows ?? options.grid) !== undefined,
     hasOut: sends,
+    hasOwnDirectory: options.cwd !== undefined,
     hasFiles: Boolean(inputs.files?.length),
     appended: appendedMarks(options),
     ownPaths,
     env: options.env,
     literal,
   });
-  if (usesOut && options.cwd !== undefined) {
-    throw usageError(
-      "{out} cannot be combined with --cwd or --here, because it is relative to the task's own directory.",
-      `${inOwnDirectory} To use --out, run the command with --bash and write to $SKEIN_OUT.`,
-    );
-  }
   // The SDK would otherwise repeat those about ambiguous placeholders.
   for (const notice of notices) warnOnce(notice, say);
   const mayClash = sends && (options.in ?? options.dir) !== undefined;

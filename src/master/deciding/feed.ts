@@ -12,7 +12,6 @@ import { factsOf } from "../storage/archive/job-json.ts";
 import { measuresOf, type Measure } from "../storage/archive/named/measures.ts";
 import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
 import type { OutcomeHub } from "./hub.ts";
-import { discardsOf } from "./discards.ts";
 import { withAncestors } from "../../core/parking/stuck.ts";
 
 export interface FedBatch {
@@ -34,8 +33,6 @@ export function feedArchive(
   for (const [n, effect] of batch.effects.entries()) {
     const event = toEvent(state, effect, n);
     if (event) events.push(event);
-    const discards = effect.kind === "outcomes" && discardsOf(state, effect);
-    if (discards) events.push(discards);
   }
   const measures = measuresOf(state, batch.effects);
   if (measures.length > 0) events.push({ kind: "measures", measures });

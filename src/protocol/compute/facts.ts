@@ -2,6 +2,7 @@
 // clients reject a longer block.
 
 import { z } from "zod";
+import type { KeptAttempt } from "../model.ts";
 import { devicesSchema, hash } from "../fields.ts";
 import { jobIdPattern } from "../ids.ts";
 import { unstoredReasons } from "./cache.ts";
@@ -53,6 +54,8 @@ export const factsSchema = z.strictObject({
   attempt: whole,
   use: attemptUseSchema.optional(),
   devices: devicesSchema.optional(),
+  /** From feature level 12: the directory with the files of a command that has not succeeded. */
+  kept: z.strictObject({ hash, size: whole }).optional(),
   /** The leader adds this, so that the archive finds such an attempt without reading all failures. */
   outOfMemory: z.literal(true).optional(),
   /** For a success of a map: the worker's files that its command names (K17). */
@@ -70,4 +73,6 @@ export const factsSchema = z.strictObject({
 export type AttemptFacts = z.infer<typeof factsSchema> & {
   /** For an input that a resumed map has skipped: the task that ran it. No worker may report this. */
   readonly reusedFrom?: { readonly job: string; readonly task: number };
+  /** Only for `wholeJob`. */
+  readonly keptBy?: KeptAttempt;
 };

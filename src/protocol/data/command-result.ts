@@ -12,13 +12,6 @@ export const outputTailBytes = 4 * 1_024;
 /** Begins the warning in a command's log, by which `skein map` prints it only once. */
 export const stdoutSecretMark = "[skein] Stdout contains the secret in ";
 
-/** The files that the command left in its temporary working directory, if any. */
-export function discardedIn(result: unknown): readonly string[] | undefined {
-  const { discarded } = fieldsOf(result);
-  const names = Array.isArray(discarded) ? discarded.filter((one) => typeof one === "string") : [];
-  return names.length > 0 ? names : undefined;
-}
-
 /** Whether the result's `stdout` differs from what the command printed. */
 export function hasPartialStdout(result: unknown): boolean {
   const { stdout, stdoutBytes } = fieldsOf(result);

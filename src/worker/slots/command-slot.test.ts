@@ -47,11 +47,6 @@ describe("a command", () => {
     expect((await trial.one()).value).toMatchObject({ stdoutBytes: 4_094 });
   });
 
-  test("names its discarded files beside a result that is stored separately", async () => {
-    await using trial = new Trial({ command: shell("head -c 4000 /dev/zero; touch model") });
-    expect(await trial.one()).toMatchObject({ stored: true, excerpt: '{"discarded":["model"]}' });
-  });
-
   test("fails with its exit code and its last output", async () => {
     await using trial = new Trial({ command: shell("echo out; echo err >&2; exit 3") });
     const { reason, value } = await trial.one();

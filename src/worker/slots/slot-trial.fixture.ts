@@ -8,12 +8,7 @@ import { silentLog } from "../../lib/log.ts";
 import { unusableIn } from "../../protocol/data/unusable.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { type Code, endReason } from "../../protocol/model.ts";
-import {
-  decodeStored,
-  storedExcerpt,
-  type OutcomeItem,
-  storedBit,
-} from "../../protocol/outcome-block.ts";
+import { decodeStored, type OutcomeItem, storedBit } from "../../protocol/outcome-block.ts";
 import type { ResultSource } from "../payloads/upload.ts";
 import type { Executor, SlotAttempt } from "./executor.ts";
 import {
@@ -49,7 +44,6 @@ export interface TrialEnd {
   readonly micros: number;
   readonly logBytes: number;
   readonly stored: boolean;
-  readonly excerpt?: string;
   readonly facts?: OutcomeItem["facts"];
   /** The stored payloads that the value refers to. */
   readonly payloads: readonly string[];
@@ -241,7 +235,6 @@ export class Trial {
       micros: item.micros,
       logBytes: item.logBytes,
       stored,
-      ...(stored && { excerpt: Buffer.from(storedExcerpt(item.value)).toString() }),
       facts: item.facts,
       payloads: item.payloads ?? [],
       value: valueIn(Buffer.from(bytes ?? "")),

@@ -90,13 +90,15 @@ test("with --ignore-mtimes, another checkout reuses the result and the layer", a
   expect(await printed(`${checkout("two", "src/b src")}; ${ids}`)).toBe(first);
 });
 
-test("a second run with fewer outputs names the old ones, and leaves them", async () => {
+test("a second run with fewer outputs fails, names the old ones, and leaves them", async () => {
   const map = (last: number) =>
     `skein map --input 1..${last} --out parts --cache -- touch {out}/{}.part`;
   expect((await typed(map(2))).stderr).toBe("0 reused, 2 computed.\n");
-  expect((await typed(map(1))).stderr).toContain('did not write: "2.part".');
+  expect((await typed(`${map(1)} && exit 9; test $? = 1`)).stderr).toContain(
+    'did not write: "2.part".',
+  );
   const { stdout, stderr } = await typed(
-    "skein run -n --out parts -- sh -c 'touch $SKEIN_OUT/2.part'; ls parts",
+    "skein run -n --out parts -- sh -c 'touch $SKEIN_OUT/2.part' && exit 9; ls parts",
   );
   expect(stderr).toContain('did not write: "1.part".');
   expect(stdout).toBe("1.part\n2.part\n");

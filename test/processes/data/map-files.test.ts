@@ -250,7 +250,6 @@ test("bad input is refused before a job exists", async () => {
   const before = await newestJob();
   const map = `map --input ${at("a")}`;
   for (const [line, words] of [
-    [`${map} --out ${at()} --cwd ${at()} -- cp {} {out}`, "{out} cannot be combined with --cwd"],
     [`${map} --send --cwd ${at()} -- cat`, "passes inputs as paths"],
     [`${map} --input ${at("none")} --out ${at()} -- cat`, "there is no file"],
     [`${map} --out ${at("a")} -- cat`, "is not a directory"],

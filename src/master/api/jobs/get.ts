@@ -2,8 +2,8 @@
 
 import { hasUnlimitedAttempts } from "../../../core/apps/policy.ts";
 import type { Job, State } from "../../../core/state.ts";
+import { wholeJob } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import { wholeJob } from "../../storage/archive/attempt-facts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
@@ -17,7 +17,7 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
   const number = await findJob(context, call.params.job);
   noteWaiting(context.master, call, number);
   const ms = call.query.wait ?? 0;
-  const see = () => viewWithDetails(context, number);
+  const see = () => viewWithDetails(context, number, call.query);
   if (ms === 0) return see();
   // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};
@@ -38,7 +38,11 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
 }
 
 /** The response carries the index at which it is sent (L5), so the state is read again if the details took a batch's time. */
-async function viewWithDetails(context: ApiContext, number: number): Promise<JobView> {
+async function viewWithDetails(
+  context: ApiContext,
+  number: number,
+  query: Call<"job">["query"],
+): Promise<JobView> {
   const { master } = context;
   const found = await seeJob(context, number, liveView, wholeViewOfRow);
   const index = master.loop.durableIndex;
@@ -46,23 +50,24 @@ async function viewWithDetails(context: ApiContext, number: number): Promise<Job
   const details = {
     ...(progress && { progress }),
     ...(await retryWarningOf(context, found)),
-    ...(await discardedBy(context, found)),
+    ...(query.kept === "true" && { kept: await keptFiles(context, found) }),
     ...(await undosOfJob(master, found)),
   };
   if (found.ended !== null || master.loop.durableIndex === index)
     return Object.assign(found, details);
   const fresh = await seeJob(context, number, liveView, wholeViewOfRow);
   // A job that has ended has other details.
-  if (fresh.ended !== null) return viewWithDetails(context, number);
+  if (fresh.ended !== null) return viewWithDetails(context, number, query);
   return Object.assign(fresh, details);
 }
 
-async function discardedBy({ master }: ApiContext, job: JobView) {
-  if (job.kind !== "command" || job.cwd !== undefined || job.counts.succeeded === 0) return {};
-  // The job is worth showing even if the archive is in trouble.
-  const facts = await master.archive.facts(job.number, wholeJob).catch(() => []);
-  const discarded = facts.find((one) => one.discarded)?.discarded;
-  return discarded ? { discarded } : {};
+async function keptFiles({ master }: ApiContext, { number }: JobView) {
+  // This is read first, so that an attempt that ends meanwhile is not missed.
+  const stopping = await new Promise<number>((resolve) =>
+    master.loop.read((state) => state.jobs.get(number)?.tasks.terminating ?? 0, resolve),
+  );
+  const facts = await master.archive.facts(number, wholeJob);
+  return { attempts: facts.flatMap(({ keptBy }) => keptBy ?? []), stopping };
 }
 
 function liveView(job: Job, state: State): JobView {

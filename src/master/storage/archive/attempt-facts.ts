@@ -6,23 +6,12 @@
 import type { Effect } from "../../../core/effect.ts";
 import type { AttemptFacts, CacheKey, CacheOrigin } from "../../../protocol/compute/facts.ts";
 import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
-import type { JobView } from "../../../protocol/views.ts";
 
-/** The task number under which the facts about an entire job are kept. */
-export const wholeJob = -1;
-
-export interface RecordedFacts extends AttemptFacts {
-  /** Only for `wholeJob`. */
-  readonly discarded?: JobView["discarded"];
-}
-
-export interface FactsRecorded extends Extract<Effect, { kind: "facts" }> {
-  readonly facts: readonly RecordedFacts[];
-}
+export type FactsRecorded = Extract<Effect, { kind: "facts" }>;
 
 export interface FactReads {
   /** Those of `count` tasks, or else of one. They are in the order of the tasks, and then of the attempts. */
-  facts(job: number, task: number, count?: number): Promise<readonly RecordedFacts[]>;
+  facts(job: number, task: number, count?: number): Promise<readonly AttemptFacts[]>;
   /** The entry with this key, or else the newest with the same input. */
   cached(by: string, key: CacheKey): Promise<CacheEntry | undefined>;
   /** What the attempts of these jobs have used. */

@@ -212,7 +212,8 @@ export class Runner implements AttemptHost {
     if (this.#running !== attempt) return;
     this.#beforeOutcome(attempt, outputs.micros / 1_000);
     this.outbox.send({ kind: "outputs", seq: attempt.seq, ...outputs });
-    this.#ended(performance.now(), endReasons.succeeded.code);
+    const { code = endReasons.succeeded.code, error } = outputs.failure ?? {};
+    this.#ended(performance.now(), code, error);
   }
 
   #beforeOutcome({ seq, output }: RunnerAttempt, runMs: number): void {

@@ -20,6 +20,7 @@ import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/ta
 import { keptMode, partsOf, quoted, TarError } from "../../../lib/tar/format.ts";
 import { unpackFolder } from "../../../lib/tar/unpack.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
+import { withoutKept } from "../../../protocol/data/kept-files.ts";
 import { isSentLayout, layoutsIn, type SentFile } from "../../../protocol/data/layout.ts";
 import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -55,8 +56,9 @@ export async function placeFiles(
   files: SlotFiles,
   work: string,
   ofJob: readonly CommandFile[],
-  input: string,
+  given: string,
 ): Promise<PlacedInput> {
+  const input = withoutKept(given);
   const isWorkFolder = (file: FileRef) => file.name === "." && file.encoding === "tar";
   const names = new FreeNames(work);
   const paths = new Map<FileRef, { readonly name: string; readonly forCommand: string }>();

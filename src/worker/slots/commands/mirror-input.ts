@@ -5,7 +5,7 @@
 // times more than checking that the previous command has left it unchanged.
 
 import { createHash } from "node:crypto";
-import { constants, lstatSync, readdirSync, renameSync } from "node:fs";
+import { constants, lstatSync, readdirSync, renameSync, type Stats } from "node:fs";
 import { copyFile, link, lutimes, mkdir, readlink, symlink, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -25,7 +25,15 @@ interface Mirror {
   readonly key: string;
   readonly path: string;
   readonly ino: number;
-  readonly state: string | undefined;
+  readonly state: TreeState | undefined;
+}
+
+type Listing = readonly { readonly name: string; readonly stats: Stats }[];
+
+interface TreeState {
+  readonly entries: Listing;
+  /** It changes with any entry. */
+  readonly digest: string;
 }
 
 /** The mirrors of the last attempt that had files, by key. They are removed with the slot's folder at the latest. */
@@ -67,8 +75,9 @@ export class AttemptMirrors {
     return (await placing) !== undefined;
   }
 
-  isMirror(path: string): boolean {
-    return this.#placed.some((mirror) => mirror.path === path);
+  /** The entries of the mirror at this path when it was placed, beginning with its root. */
+  listingOf(path: string): Listing | undefined {
+    return this.#placed.find((mirror) => mirror.path === path)?.state?.entries;
   }
 
   /** Call this when the command's processes are dead, and before its folder is removed. */
@@ -95,11 +104,11 @@ function keyOf({ hash, encoding, mode }: FileRef): string {
 }
 
 /** Moves an unchanged mirror to `to`, and returns its state. */
-async function reuse(key: string, to: string): Promise<string | undefined> {
+async function reuse(key: string, to: string): Promise<TreeState | undefined> {
   const mirror = kept.get(key)?.pop();
   if (!mirror) return undefined;
   const state = await stateOf(mirror.path);
-  if (state === undefined || state !== mirror.state) {
+  if (state === undefined || state.digest !== mirror.state?.digest) {
     discard(mirror);
     return undefined;
   }
@@ -107,8 +116,8 @@ async function reuse(key: string, to: string): Promise<string | undefined> {
   return state;
 }
 
-/** A digest that changes with any entry. It is undefined if the mirror cannot be listed. */
-async function stateOf(root: string): Promise<string | undefined> {
+/** Returns undefined if the mirror cannot be listed. */
+async function stateOf(root: string): Promise<TreeState | undefined> {
   const entries = await listTree(root).catch(() => undefined);
   if (!entries) return undefined;
   const digest = createHash("sha256");
@@ -117,7 +126,7 @@ async function stateOf(root: string): Promise<string | undefined> {
     const ctime = name !== "" && stats.nlink === 1 && stats.ctimeMs;
     digest.update(`${name}\0${stats.ino} ${stats.mode} ${stats.size} ${stats.mtimeMs} ${ctime}\0`);
   }
-  return digest.digest("hex");
+  return { entries, digest: digest.digest("hex") };
 }
 
 function discard({ path }: Mirror): void {

@@ -1,7 +1,7 @@
 // Runs a command for each attempt, with a fresh folder, a clean environment, and its own process group (K11).
 // None of its processes outlive the attempt.
 
-import { closeSync, openSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { type FileRecorder, fileRecorder } from "../../../files/named/record-files.ts";
@@ -10,8 +10,10 @@ import { isWindows } from "../../../lib/platform.ts";
 import { invocationOf, ownGroup } from "../../../lib/platform/programs.ts";
 import { mergeVariables, variableIn } from "../../../lib/platform/variables.ts";
 import type { SavedVariables } from "../../../lib/variables-file.ts";
+import { orElse } from "../../../lib/untrusted.ts";
 import { commandArguments } from "../../../protocol/data/command-input.ts";
 import { isFullTail, outputTailBytes } from "../../../protocol/data/command-result.ts";
+import { excludeVariable } from "../../../protocol/data/kept-files.ts";
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
 import { withoutSpellings } from "../../../protocol/data/spellings.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
@@ -27,14 +29,21 @@ import { onceAllRead, type Piped, type RealPipes } from "../common/real-pipes.ts
 import { phase } from "../common/rows.ts";
 import { MaskedOutput, type Print, type SecretMask } from "../common/secret-mask.ts";
 import { errorJson } from "../common/task-errors.ts";
-import type { SlotAbort, SlotCode, SlotJob } from "../common/wire.ts";
+import type { SlotAbort, SlotCode, SlotJob, SlotOutputs } from "../common/wire.ts";
 import { createFolder, pathIn, removeFolder } from "./command-folder.ts";
 import { awaitLeftovers, findLeftovers, isOfCommand, leftoversText } from "./command-leftovers.ts";
 import type { Leftovers } from "./command-leftovers.ts";
-import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
+import {
+  type FoundEntry,
+  handOver,
+  listEntries,
+  type Outputs,
+  outputsOf,
+} from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
 import { asInShell, withUmask } from "./here-command.ts";
-import { watchForWrites } from "./discarded-files.ts";
+import { withOutPath } from "./out-mark.ts";
+import { hasContent, listIfPresent, splitByProducts, watchForWrites } from "./written-files.ts";
 import type { AttemptMirrors } from "./mirror-input.ts";
 import type { ProcessCensus } from "./process-census.ts";
 import { firstLineOf, isWindowsShebang, windowsLineEndings } from "./shebang.ts";
@@ -45,6 +54,7 @@ import type { RunnerAttempt } from "../child/slot-attempt.ts";
 import type { AttemptPerformer, Runner } from "../child/slot-runner.ts";
 import { traceAttempt } from "../child/slot-trace.ts";
 
+const failedName = "CommandFailed";
 const backlogMax = 1_024 * 1_024;
 /** Stopping a service signals its processes one by one, so the slot's signal may follow the command's. */
 const signalMs = 20;
@@ -131,7 +141,13 @@ export class CommandPerformer implements AttemptPerformer {
       mask: this.#mask,
       ...this.#options,
     });
-    run.start(this.#job, this.#code, input, mirrors);
+    let code: Command;
+    try {
+      code = withOutPath(this.#code, () => pathIn(folder, "out"));
+    } catch (error) {
+      return run.fail(endReasons.load, (error as Error).message);
+    }
+    run.start(this.#job, code, input, mirrors);
   }
 
   /** A full disk is the worker's problem. The command may succeed elsewhere or later. */
@@ -155,7 +171,9 @@ class CommandRun {
   /** The job's working directory. If undefined, the command starts in an empty folder. */
   #cwd: string | undefined;
   #path: string | undefined;
-  #findWrites: (() => string[]) | undefined;
+  #findWrites: (() => FoundEntry[]) | undefined;
+  /** Its process may have written files that must be kept. */
+  #hasRun = false;
   #mirrors: AttemptMirrors | undefined;
   #namedFiles: ReturnType<FileRecorder> | undefined;
   #hasFiles = false;
@@ -206,8 +224,10 @@ class CommandRun {
         cpus,
         saved?.variables,
       );
-      if (code.cwd === undefined && !code.isBuild)
-        this.#findWrites = watchForWrites(pathIn(this.#folder, "work"), mirrors);
+      if (!code.isBuild && (code.cwd === undefined || mirrors)) {
+        const excluded = code.env[excludeVariable]?.split("/") ?? [];
+        this.#findWrites = watchForWrites(pathIn(this.#folder, "work"), excluded, mirrors);
+      }
       this.#namedFiles = this.#options.recordFiles?.(plainInput, variables);
       this.#options.census.begin();
       const place = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
@@ -246,6 +266,7 @@ class CommandRun {
 
   #watch({ child, stdout, stderr }: Piped, pid: number): void {
     this.#options.onGroup(pid);
+    this.#hasRun = !this.#isBuild;
     passOnPriority(pid);
     this.#attempt.onAbort = (abort) => this.#abort(pid, abort);
     const scanner = new ProgressScanner((line) => {
@@ -367,42 +388,72 @@ class CommandRun {
     const named = this.#namedFiles?.();
     if (named) this.#runner.outbox.named(seq, named);
     if (job.isCached && !this.#stdout.isWhole) this.#runner.outbox.uncacheable(seq, "stdout");
-    let left: Outputs;
+    let found: { readonly outputs: Outputs; readonly others: readonly FoundEntry[] };
     try {
-      left = findOutputs(pathIn(this.#folder, "out"));
+      found = this.#findOutputs();
     } catch (error) {
       return this.fail(endReasons.badResult, (error as Error).message);
     }
-    const discarded = this.#findWrites?.() ?? [];
+    const { outputs, others } = found;
     const mayBePartial = !this.#stdout.isWhole || isFullTail(stdout);
-    const more = {
-      ...(mayBePartial && { stdoutBytes: this.#stdout.totalBytes }),
-      ...(discarded.length > 0 && { discarded }),
-    };
-    if (left.files.length + left.layout.length > 0)
-      return this.#endWithOutputs(stdout, { ...left, ...more });
+    const more = mayBePartial && { stdoutBytes: this.#stdout.totalBytes };
     this.#ended = true;
+    if (outputs.files.length + outputs.layout.length > 0 || hasContent(others))
+      return void this.#endWithFiles({ stdout, ...outputs, ...more }, () => ({ work: others }));
     this.#cleanUp();
     const result: CommandResult = { exitCode: 0, stdout, outputs: {}, ...more };
     endWithText(this.#runner, this.#attempt, JSON.stringify(result));
   }
 
-  #endWithOutputs(stdout: string, left: Outputs): void {
-    const runner = this.#runner;
-    const attempt = this.#attempt;
+  /** `others` are in the working directory. */
+  #findOutputs() {
+    const [out, work] = [pathIn(this.#folder, "out"), pathIn(this.#folder, "work")];
+    const named = listEntries(out);
+    const written = this.#findWrites?.() ?? [];
+    if (named.length > 0 || !hasContent(written))
+      return { outputs: outputsOf(out, named), others: written };
+    const { own, byProducts } = splitByProducts(written);
+    return { outputs: outputsOf(work, own), others: byProducts };
+  }
+
+  /** If the files cannot be handed over, the attempt fails, and the worker gets its entire folder. */
+  async #endWithFiles(
+    said: Omit<SlotOutputs, "kind" | "seq" | "micros" | "files"> & Pick<Outputs, "files">,
+    findKept: () => Readonly<Record<string, readonly FoundEntry[]>>,
+  ): Promise<void> {
+    const [runner, attempt] = [this.#runner, this.#attempt];
+    const { seq } = attempt;
     const micros = (performance.now() - attempt.startedAt) * 1_000;
-    const outputs = { stdout, micros, ...left };
     // The command is gone, and its pid may be reused.
     attempt.onAbort = undefined;
     runner.outbox.flush();
     runner.enter(phase.files);
+    let handed: Partial<SlotOutputs>;
     try {
-      outputs.files = handOver(left.files, attempt.seq);
+      const parts = findKept();
+      const kept = Object.values(parts).some(hasContent) && join(slotFolder, `output-${seq}-kept`);
+      if (kept) {
+        runner.outbox.send({ kind: "packing", seq });
+        await (await import("./pack-kept.ts")).packKept(this.#folder, parts, kept);
+      }
+      handed = { files: handOver(said.files, seq), ...(kept && { kept }) };
     } catch (error) {
-      return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
+      const message = `its files could not be stored: ${(error as Error).message}`;
+      const own = { code: endReasons.error.code, error: errorJson({ name: failedName, message }) };
+      handed = { files: [], failure: said.failure ?? own, ...this.#leaveFolder() };
     }
     this.#cleanUp();
-    runner.endWithOutputs(attempt, outputs);
+    runner.endWithOutputs(attempt, { ...said, ...handed, micros });
+  }
+
+  #leaveFolder(): Pick<SlotOutputs, "left"> {
+    const left = join(slotFolder, `output-${this.#attempt.seq}-left`);
+    try {
+      renameSync(this.#folder, left);
+      return { left };
+    } catch {
+      return {}; // The command has removed it.
+    }
   }
 
   #cannotStart(program: string, error: NodeJS.ErrnoException): void {
@@ -433,9 +484,16 @@ class CommandRun {
   fail(reason: EndReason, message: string, more: object = {}): void {
     if (this.#ended) return;
     this.#ended = true;
+    const failure = { code: reason.code, error: errorJson({ name: failedName, message, ...more }) };
+    const findKept = () => ({
+      work: this.#findWrites?.() ?? [],
+      out: listIfPresent(pathIn(this.#folder, "out")),
+    });
+    const hasFiles = () => Object.values(findKept()).some(hasContent);
+    if (this.#hasRun && orElse(hasFiles, true))
+      return void this.#endWithFiles({ stdout: "", files: [], failure }, findKept);
     this.#cleanUp();
-    const text = errorJson({ name: "CommandFailed", message, ...more });
-    this.#runner.end(this.#attempt, reason.code, text);
+    this.#runner.end(this.#attempt, failure.code, failure.error);
   }
 
   #cleanUp(): void {

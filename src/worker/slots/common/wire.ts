@@ -239,7 +239,7 @@ export interface SlotValue {
   readonly names?: readonly { readonly hash: string; readonly size: number }[];
 }
 
-/** A command has succeeded and left files. They lie directly in the slot's folder, and the worker takes them. */
+/** A command has left files. They lie directly in the slot's folder, and the worker takes them. */
 export interface SlotOutputs {
   readonly kind: "outputs";
   readonly seq: number;
@@ -252,7 +252,18 @@ export interface SlotOutputs {
   }[];
   readonly layout?: readonly LayoutEntry[];
   readonly stdoutBytes?: number;
-  readonly discarded?: readonly string[];
+  /** An archive of the files that are not outputs. */
+  readonly kept?: string;
+  /** Set if the attempt has not succeeded. It then has no outputs. */
+  readonly failure?: { readonly code: number; readonly error: string };
+  /** The attempt's entire folder, if its files could not be handed over. */
+  readonly left?: string;
+}
+
+/** A command has exited, and its files are being packed, which may outlast the grace period of an abort. */
+export interface SlotPacking {
+  readonly kind: "packing";
+  readonly seq: number;
 }
 
 /** Precedes the outcome of a measured attempt. An unknown time is NaN, and an unknown peak is 0. */
@@ -363,6 +374,7 @@ export type FromSlot =
   | SlotRows
   | SlotValue
   | SlotOutputs
+  | SlotPacking
   | SlotQuestion
   | SlotRead
   | SlotUsed

@@ -47,6 +47,8 @@ interface AttemptFileState {
   readonly files: TaskFiles;
   readonly inputs: HeldInputs;
   questions: number;
+  /** Those of `inputs` that are ready, by name. */
+  readonly opened: (readonly [string, LocalInput])[];
   /** The size of what the attempt has put. */
   putBytes: number;
   isOver: boolean;
@@ -117,6 +119,16 @@ export class FileAnswers {
     return this.#hold(entry).files;
   }
 
+  /** Fails an attempt that may have read what a concurrent one wrote to their shared input (B12). */
+  changedInputVerdict(entry: SentAttempt): Verdict | undefined {
+    const opened = this.#held.size > 0 ? this.#held.get(entry)?.opened : undefined;
+    const isCommand = entry.job.code.kind === "command";
+    const [name] = opened?.find(([, input]) => input.hasChangedWhileShared(isCommand)) ?? [];
+    if (name === undefined) return undefined;
+    const reason = `its read-only input ${JSON.stringify(name)} was modified while several tasks shared it. Copy an input before you change it`;
+    return { code: endReasons.error.code, reason, graceMs: 0, overSuccess: true };
+  }
+
   /** Call this when the attempt has its outcome. A read that it began may finish, unless it was aborted. */
   ended(entry: SentAttempt): void {
     const held = this.#held.size > 0 ? this.#held.get(entry) : undefined;
@@ -142,7 +154,7 @@ export class FileAnswers {
     let held = this.#held.get(entry);
     if (!held) {
       const files = this.#support.openFiles(entry.job, entry.given.task, entry.given.attempt);
-      held = { files, inputs: new Map(), questions: 0, putBytes: 0, isOver: false };
+      held = { files, inputs: new Map(), opened: [], questions: 0, putBytes: 0, isOver: false };
       this.#held.set(entry, held);
     }
     return held;
@@ -265,10 +277,13 @@ export class FileAnswers {
     const file = checkedFile({ ...asked.file, mode: asked.mode });
     const key = inputKey(file);
     const inputs = asked.until === "slot" ? this.#ofSlot : held.inputs;
+    const isNew = !inputs.has(key) && inputs === held.inputs;
     const input = inputs.get(key) ?? this.#inputs.open(file, held.files);
     inputs.set(key, input);
     try {
-      return (await input).path;
+      const opened = await input;
+      if (isNew) held.opened.push([file.name, opened]);
+      return opened.path;
     } catch (error) {
       inputs.delete(key);
       throw error;

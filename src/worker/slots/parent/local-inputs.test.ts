@@ -72,3 +72,15 @@ test("the next worker removes the inputs of one that died", async () => {
   killLeftovers(dataDir, silentLog);
   expect(existsSync(path)).toBe(false);
 });
+
+test("a change of a folder concerns only the tasks that shared it", async () => {
+  const { open, set } = setUp();
+  const alone = await open(set);
+  writeFileSync(join(alone.path, "index"), "");
+  expect(alone.hasChangedWhileShared(false)).toBe(false);
+  alone.release();
+  const both = [await open(set), await open(set)] as const;
+  expect(both[0].hasChangedWhileShared(false)).toBe(false);
+  writeFileSync(join(both[1].path, "index"), "");
+  expect(both.map((input) => input.hasChangedWhileShared(false))).toEqual([true, true]);
+});

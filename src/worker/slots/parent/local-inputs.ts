@@ -2,7 +2,8 @@
 // set is unpacked once.
 //
 // - A sandbox mounts them read-only. Without one, a task may be able to write to them. An input is then
-//   compared with its first state before each use, and is made again if it differs (B12).
+//   compared with its first state before each use, and is made again if it differs (B12). If tasks have used it
+//   at the same time, it is also compared after each of them.
 // - An input that nobody uses stays for a while, unless the disk is short of room.
 
 import { createHash, randomUUID } from "node:crypto";
@@ -14,6 +15,7 @@ import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { isNoSpace } from "../../../lib/files/no-space.ts";
 import type { Log } from "../../../lib/log.ts";
 import { isLocalName } from "../../../lib/platform/paths.ts";
+import { orElse } from "../../../lib/untrusted.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import { NoInputError, type TaskFiles } from "../../payloads/task-files.ts";
 import { inputsFolder, removeFiles } from "./slot-folder.ts";
@@ -39,6 +41,8 @@ export interface LocalInputsOptions {
 
 export interface LocalInput {
   readonly path: string;
+  /** Whether it differs from its first state, and another task has used it since it was opened. */
+  hasChangedWhileShared(isCommand: boolean): boolean;
   release(): void;
 }
 
@@ -54,6 +58,9 @@ interface Entry {
   /** A link into the store is cheap to make again, and would keep the bytes of a deleted blob on the disk. */
   isLink: boolean;
   users: number;
+  /** How often it has been opened. */
+  opens: number;
+  hasChanged?: boolean;
 }
 
 export class LocalInputs {
@@ -81,7 +88,8 @@ export class LocalInputs {
     for (;;) {
       const found = [...(this.#usable.get(key) ?? [])].find((one) => isShared || one.users === 0);
       const entry = found ?? this.#add(key, file);
-      entry.users++;
+      const wasInUse = entry.users++ > 0;
+      const opens = ++entry.opens;
       this.#wake(entry);
       let isUsable = false;
       try {
@@ -96,7 +104,13 @@ export class LocalInputs {
         if (!isUsable) this.#retire(entry);
         if (!isUsable) this.#release(entry);
       }
-      if (isUsable) return { path: entry.path, release: () => this.#release(entry) };
+      if (!isUsable) continue;
+      return {
+        path: entry.path,
+        hasChangedWhileShared: (isCommand) =>
+          (wasInUse || entry.opens > opens) && this.#hasChanged(entry, isCommand),
+        release: () => this.#release(entry),
+      };
     }
   }
 
@@ -115,7 +129,7 @@ export class LocalInputs {
     const folder = join(inputsFolder(this.#o.dataDir), randomUUID());
     const path = join(folder, localName(file));
     const fresh = { pending: undefined, state: "", trustedUntil: 0, isLink: false, users: 0 };
-    const entry: Entry = { key, file, folder, path, ...fresh };
+    const entry: Entry = { key, file, folder, path, opens: 0, ...fresh };
     this.#usable.set(key, (this.#usable.get(key) ?? new Set<Entry>()).add(entry));
     return entry;
   }
@@ -176,13 +190,35 @@ export class LocalInputs {
     if (this.#o.clock.now() < entry.trustedUntil) return true;
     // An input that cannot be read has changed too.
     if ((await this.#stateOf(entry).catch(() => "")) === entry.state) return true;
+    entry.hasChanged = true;
     const { name, hash } = entry.file;
     this.#o.log.warn("a task modified its read-only input; recreating it", { name, hash });
     return false;
   }
 
-  /** A digest of names, modes, sizes and times. The calls are synchronous, because the kernel has them cached. */
+  /** It does not yield, because the attempt's outcome depends on it. */
+  #hasChanged(entry: Entry, isCommand: boolean): boolean {
+    // A command gets a copy of a smaller input (../commands/mirror-input.ts).
+    if (this.#o.isSandboxed || (isCommand && entry.file.size <= ownBytesMax)) return false;
+    if (entry.hasChanged) return true;
+    // A function may take far less time than the comparison.
+    if (!isCommand && this.#o.clock.now() < entry.trustedUntil) return false;
+    entry.hasChanged = orElse(() => [...this.#describe(entry)].at(-1), "") !== entry.state;
+    if (entry.hasChanged) this.#retire(entry);
+    return entry.hasChanged;
+  }
+
   async #stateOf(entry: Entry): Promise<string> {
+    let state = "";
+    for (state of this.#describe(entry)) if (state === "") await nextTurn();
+    return state;
+  }
+
+  /**
+   * Yields "" wherever it may be paused, and then a digest of names, modes, sizes and times. The calls are
+   * synchronous, because the kernel has them cached.
+   */
+  *#describe(entry: Entry): Generator<string> {
     const { clock, isSandboxed } = this.#o;
     const started = clock.now();
     const digest = createHash("sha256");
@@ -196,10 +232,10 @@ export class LocalInputs {
       if (found.isDirectory() && !isSandboxed) {
         for (const name of readdirSync(path)) stack.push(`${path}/${name}`);
       }
-      if (++count % entriesPerTurn === 0) await nextTurn();
+      if (++count % entriesPerTurn === 0) yield "";
     }
     if (count > entriesPerTurn) entry.trustedUntil = started + 10 * (clock.now() - started);
-    return digest.digest("hex");
+    yield digest.digest("hex");
   }
 
   #release(entry: Entry): void {

@@ -3,10 +3,8 @@
 import { delay } from "../../../lib/abort.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Log } from "../../../lib/log.ts";
-import { discardedIn } from "../../../protocol/data/command-result.ts";
 import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
 import { unusableIn, unusableText } from "../../../protocol/data/unusable.ts";
-import { type FileRef, fileTag } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
@@ -21,10 +19,9 @@ import type { StoreResultOptions } from "../../payloads/results.ts";
 import type { TaskFiles } from "../../payloads/task-files.ts";
 import type { ResultSource } from "../../payloads/upload.ts";
 import type { SlotAttempt, SlotOutcome } from "../executor.ts";
-import { eachLimited } from "../common/each-limited.ts";
 import type { Row } from "../common/rows.ts";
 import { errorBytes, toTaskError } from "../common/task-errors.ts";
-import type { SlotOutputs, SlotValue } from "../common/wire.ts";
+import type { SlotValue } from "../common/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { checkedFile } from "./file-answers.ts";
 import { removeSlotFile, withSlotFile } from "./slot-folder.ts";
@@ -129,6 +126,7 @@ function readError(value: Uint8Array): Partial<TaskError> {
 export interface StoreContext {
   /** The slot's folder. */
   readonly folder: string;
+  readonly workerId: string;
   readonly files: () => TaskFiles;
   readonly storeResult: StoreResult;
   readonly forgetResults: ForgetResults;
@@ -161,69 +159,16 @@ export async function storedItem(
   }
 }
 
-type Numbered = readonly [number, SlotOutputs["files"][number]];
-
-/** Stores what a command left in $SKEIN_OUT. Never rejects. */
-export async function outputsItem(
-  entry: SentAttempt,
-  said: SlotOutputs,
-  context: StoreContext,
-): Promise<SlotOutcome> {
-  const { files, layout = [], stdout, micros, stdoutBytes, discarded } = said;
-  const payloads: string[] = [];
-  try {
-    const outputs: [name: string, file: FileRef][] = [];
-    const storeAll = (some: readonly Numbered[], wishes: StoreResultOptions, atOnce?: number) => {
-      const step = async ([i, { name, file }]: Numbered) => {
-        const output = await storeFile(file, "bytes", { ...context, wishes });
-        outputs[i] = [name, fileTag({ ...output, name })];
-        payloads[i] = output.hash;
-      };
-      return eachLimited(some, step, atOnce);
-    };
-    const isSmall = ([, { size = Infinity }]: Numbered) => size <= limits.blobBytesAbove;
-    const all = [...files.entries()];
-    const small = all.filter(isSmall);
-    // The lane need not wait for a small upload. But if its next command kills the worker, this attempt is charged (W9),
-    // which must not happen to a task twice.
-    if (small.length === all.length && entry.given.attempt === 1)
-      queueMicrotask(() => context.wishes.onCopying?.());
-    // One group gathers while the one before it is sent.
-    await storeAll(small, { ...context.wishes, isOneOfMany: true }, 2 * limits.smallPayloadsMax);
-    await storeAll(
-      all.filter((one) => !isSmall(one)),
-      context.wishes,
-    );
-    const result = {
-      exitCode: 0,
-      stdout,
-      outputs: Object.fromEntries(outputs),
-      ...(layout.length > 0 && { layout }),
-      ...(stdoutBytes !== undefined && { stdoutBytes }),
-      ...(discarded && { discarded }),
-    };
-    const bytes = Buffer.from(JSON.stringify(result));
-    return { ...(await valueItem(entry, { bytes }, micros, context)), payloads };
-  } catch (error) {
-    // The list has holes where a file was not stored.
-    context.forgetResults(Object.values(payloads));
-    await removeResult(said, context.folder);
-    return notStored(entry, error, micros, context);
-  }
-}
-
 /** Removes the files of a result that is not stored. Never rejects. */
-export async function removeResult(said: SlotValue | SlotOutputs, folder: string): Promise<void> {
+export async function removeResult({ value }: SlotValue, folder: string): Promise<void> {
   try {
-    for (const part of said.kind === "outputs" ? said.files : [said.value]) {
-      if ("file" in part) await removeSlotFile(folder, part.file);
-    }
+    if ("file" in value) await removeSlotFile(folder, value.file);
   } catch {
     // A task wrote this message itself, and it names no files.
   }
 }
 
-async function valueItem(
+export async function valueItem(
   entry: SentAttempt,
   value: SlotValue["value"],
   micros: number,
@@ -235,14 +180,7 @@ async function valueItem(
   const stored = await ("file" in value
     ? storeFile(value.file, "json", context)
     : store(value, "json", context));
-  return outcomeItem(entry, storedBit, micros, encodeStored(stored, excerptOf(entry, value)));
-}
-
-/** A master notes a command's discarded files for `skein job get`, but does not read a stored result. */
-function excerptOf({ job }: SentAttempt, value: SlotValue["value"]): Uint8Array | undefined {
-  if (job.code.kind !== "command" || !("bytes" in value)) return undefined;
-  const discarded = discardedIn(JSON.parse(Buffer.from(value.bytes).toString()));
-  return discarded && Buffer.from(JSON.stringify({ discarded }));
+  return outcomeItem(entry, storedBit, micros, encodeStored(stored));
 }
 
 function storeFile(
@@ -253,7 +191,7 @@ function storeFile(
   return withSlotFile(context, named, (file, size) => store({ file, size }, encoding, context));
 }
 
-async function store(
+export async function store(
   source: ResultSource,
   encoding: "json" | "bytes",
   { storeResult, log, isForced, wishes }: StoreContext,
@@ -281,7 +219,7 @@ function isRefused(error: unknown): boolean {
   return error instanceof SkeinError && error.code === "journal_full";
 }
 
-function notStored(
+export function notStored(
   entry: SentAttempt,
   error: unknown,
   micros: number,

@@ -21,6 +21,7 @@ import { exitItem, exitText } from "./exit-cause.ts";
 import { memoryLimitMiB } from "./memory-watch.ts";
 import { giveMessage, jobMessage } from "./give-message.ts";
 import { rowItem, unstartedItem } from "./outcome-items.ts";
+import { rescueFolder } from "./rescued-files.ts";
 import type { ChildExit } from "./slot-child.ts";
 import { SlotKiller } from "./slot-killer.ts";
 import { SlotProcess } from "./slot-process.ts";
@@ -197,6 +198,8 @@ export class ProcessSlot implements Slot {
       case "value":
       case "outputs":
         return this.#onStored(message);
+      case "packing":
+        return this.#killer.awaitPacking(this.#queue.find(message.seq));
       case "question":
         return void this.#process.services.files.answer(this.#queue.find(message.seq), message);
       case "followUps":
@@ -421,7 +424,7 @@ export class ProcessSlot implements Slot {
     const open = this.#queue.takeOpen();
     for (const entry of open) this.#process.services.ended(entry);
     const ran = open[0] && this.#blame(open[0], exit);
-    if (ran) this.#items.push(ran);
+    if (ran) this.#items.push(open[0] ? this.#withRescuedFolder(open[0], ran) : ran);
     const unstarted = (ran ? open.slice(1) : open).map(({ given }) => given);
     const dropped = unstarted.concat(...this.#drops.splice(0), this.#queue.takeHeld());
     this.#flushItems();
@@ -429,6 +432,13 @@ export class ProcessSlot implements Slot {
     await this.#process.cleanUp();
     const why = this.#leaving ?? `its process ${exitText(exit)}`;
     this.#handlers.onExit(this.#ready ? why : this.#process.withStderr(why));
+  }
+
+  /** A slot that has died could not hand over the files of its command. */
+  #withRescuedFolder(entry: SentAttempt, item: SlotOutcome): SlotOutcome {
+    const { folder, services } = this.#process;
+    if (entry.job.code.kind !== "command" || services.isForced || this.#support.divert) return item;
+    return rescueFolder(entry, item, { ...this.#support, folder });
   }
 
   #blame(entry: SentAttempt, exit: ChildExit): SlotOutcome | undefined {

@@ -1,5 +1,6 @@
 // Results of attempts that ran, while masters cannot store them.
 
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -52,9 +53,15 @@ test("a master that never has room fails the task once, in words that say whose 
   trial.give(null);
   await trial.until(() => told.length > 0);
   giveUp();
+  const place = join(trial.dataDir, "kept", `${trial.job.id}-0-1`);
   await trial.until(() => trial.ends.length > 0);
   expect(trial.ends).toMatchObject([
-    { reason: "error", value: { message: `its result could not be stored: ${why}` } },
+    {
+      reason: "error",
+      value: {
+        message: `its result could not be stored: ${why}. Its files are in ${place} on worker w1`,
+      },
+    },
   ]);
   expect(all).toHaveLength(1);
 });

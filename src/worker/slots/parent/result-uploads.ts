@@ -5,13 +5,14 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { SlotAttempt, SlotOutcome } from "../executor.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import type { FileAnswers } from "./file-answers.ts";
-import { outputsItem, storedItem } from "./outcome-items.ts";
+import { commandItem } from "./command-items.ts";
+import { storedItem } from "./outcome-items.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import type { SlotOutputs, SlotValue } from "../common/wire.ts";
 
 export type UploadSupport = Pick<
   SlotSupport,
-  "log" | "storeResult" | "forgetResults" | "onUnstored"
+  "log" | "workerId" | "storeResult" | "forgetResults" | "onUnstored"
 >;
 
 export interface UploadHandlers {
@@ -31,6 +32,8 @@ interface Stored {
   /** The leader responded that it cannot store the result. */
   waits: boolean;
   isStalled?: boolean;
+  /** These are the files of a failure, which are wanted after a cancel too. */
+  readonly isKept: boolean;
   /** A drain's deadline has passed. */
   isOverdue?: boolean;
   code: number | undefined;
@@ -60,7 +63,8 @@ export class ResultUploads {
     const at = { job: entry.job.number, task, attempt };
     const ending = new AbortController();
     const done = Promise.resolve();
-    const stored: Stored = { entry, ending, done, waits: false, code: undefined };
+    const isKept = said.kind === "outputs" && said.failure !== undefined;
+    const stored: Stored = { entry, ending, done, isKept, waits: false, code: undefined };
     this.#all.set(entry.given, stored);
     const context = {
       ...this.#support,
@@ -80,7 +84,7 @@ export class ResultUploads {
       },
     };
     const item =
-      said.kind === "value" ? storedItem(entry, said, context) : outputsItem(entry, said, context);
+      said.kind === "value" ? storedItem(entry, said, context) : commandItem(entry, said, context);
     stored.done = item.then((ended) => {
       this.#all.delete(entry.given);
       files.ended(entry);
@@ -93,7 +97,7 @@ export class ResultUploads {
   cancel(given: SlotAttempt, code: number): void {
     const stored = this.#all.get(given);
     if (!stored) return;
-    if (code === endReasons.drained.code && !stored.waits && !stored.isStalled) {
+    if ((code === endReasons.drained.code || stored.isKept) && !stored.waits && !stored.isStalled) {
       stored.isOverdue = true;
       return;
     }

@@ -190,6 +190,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       case "running":
       case "loading":
       case "outputs":
+      case "packing":
       case "group":
       case "named":
       case "used":

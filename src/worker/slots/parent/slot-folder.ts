@@ -59,8 +59,7 @@ export async function withSlotFile<T>(
   named: string,
   use: (path: string, size: number) => Promise<T>,
 ): Promise<T> {
-  const path = join(dirname(folder), `taken-${randomUUID()}`);
-  await rename(directlyIn(folder, named), path);
+  const path = await takeSlotFile(folder, named);
   try {
     const found = lstatSync(path);
     if (!found.isFile()) throw new Error(`${named} is not a regular file`);
@@ -69,6 +68,13 @@ export async function withSlotFile<T>(
     // A folder stays until the worker's next start, because the task may still be working inside it.
     await unlink(path).catch((error: unknown) => log.warn(notRemoved, { path, error }));
   }
+}
+
+/** Moves something that a slot has named out of the task's reach, and returns its path. The caller removes it. */
+export async function takeSlotFile(folder: string, named: string): Promise<string> {
+  const path = join(dirname(folder), `taken-${randomUUID()}`);
+  await rename(directlyIn(folder, named), path);
+  return path;
 }
 
 /** Removes a file that a slot has named. Never rejects. */

@@ -15,6 +15,8 @@ import type { SlotStalls } from "./stalls.ts";
 
 /** A command's group is killed by its slot; the worker waits this much longer before it kills the slot. */
 const commandGraceMs = 2_000;
+/** How much longer a slot may take to pack the files of a command that has exited. */
+const packingGraceMs = 600_000;
 
 interface KilledProcess {
   readonly child: SlotChild;
@@ -32,6 +34,7 @@ export class SlotKiller {
   #cancelKill: CancelTimer | undefined;
   /** The attempt whose grace period the kill timer measures. */
   #aborting: SentAttempt | undefined;
+  #packing: SentAttempt | undefined;
   #watched: WatchedSlot | undefined;
   /** The attempt that exceeded the memory limit. */
   killedFor: SentAttempt | undefined;
@@ -86,9 +89,17 @@ export class SlotKiller {
     this.#aborting = aborting;
     this.#cancelKill?.();
     if (!aborting?.verdict) return;
-    const more = this.#runsCommands ? commandGraceMs : 0;
+    const commandMs = aborting === this.#packing ? packingGraceMs : commandGraceMs;
+    const more = this.#runsCommands ? commandMs : 0;
     const graceMs = aborting.verdict.graceMs + more;
     this.#cancelKill = this.#stalls.afterRecording(graceMs, () => this.cutShort());
+  }
+
+  awaitPacking(entry: SentAttempt | undefined): void {
+    if (!entry || entry === this.#packing) return;
+    this.#packing = entry;
+    if (entry === this.#aborting) this.#aborting = undefined;
+    this.armKill();
   }
 
   /** Like `kill`, but an app may clean up first. */

@@ -130,13 +130,14 @@ export class SlotServices {
     // An attempt hit by the signal that also drains the worker is not at fault. A command may trap it and exit with 0.
     if (entry.interrupted && isLeaving())
       entry.verdict ??= { ...interrupted, overSuccess: entry.job.code.kind === "command" };
+    entry.verdict ??= this.files.changedInputVerdict(entry);
     if (entry.interrupted || entry.verdict) this.#handlers.onInterrupted?.(entry.given);
   }
 
   /** Begins to store a result. Returns the outcome at once if a verdict overrides that result. */
   store(entry: SentAttempt, message: SlotValue | SlotOutputs): SlotOutcome | undefined {
     const { verdict } = entry;
-    if (!verdict?.overSuccess) {
+    if (message.kind === "outputs" || !verdict?.overSuccess) {
       // This wait ends with the attempt.
       this.#handlers.onTransfer?.(entry.given, true);
       this.uploads.begin(entry, message);

@@ -1,0 +1,116 @@
+// Says that a job keeps files besides its outputs, and downloads them for `skein data get --kept`.
+
+import { join } from "node:path";
+import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { keptIn } from "../../protocol/data/kept-files.ts";
+import type { KeptAttempt } from "../../protocol/model.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { plural, shortId } from "../../protocol/text.ts";
+import { FilesToSave, type SavedFile } from "../../sdk/data/save-files.ts";
+import { readOutcomes } from "../../sdk/results/outcomes.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+import { makeFolder } from "./save-files.ts";
+import { oneLine, type Transfer } from "./transfer.ts";
+
+const pollMs = 100;
+/** Most cancelled commands stop within this time, and the message then need not hedge. */
+const stopMs = 1_500;
+
+export interface KeptSigns {
+  /** The number of results that name kept files. */
+  readonly results: number;
+  /** Whether an attempt may have ended without a success. */
+  readonly hasFailures: boolean;
+}
+
+/** Says nothing if no files are kept. */
+export async function mentionKept(
+  cli: Cli,
+  client: Client,
+  job: string,
+  { results, hasFailures }: KeptSigns,
+): Promise<void> {
+  // The job's outcome is known, so a failure of this extra read is not an error.
+  const signal = AbortSignal.any([cli.io.signal, AbortSignal.timeout(2 * stopMs)]);
+  const kept = hasFailures
+    ? await ofFailures(client, job, signal, stopMs).catch(() => undefined)
+    : undefined;
+  const failures = kept?.attempts.length ?? 0;
+  const sentences = [
+    results > 0 && `${plural(results, "task")} wrote files besides the outputs.`,
+    failures > 0 && `${plural(failures, "unsuccessful attempt")} wrote files.`,
+    kept?.stopping && `${plural(kept.stopping, "command")} may leave files after stopping.`,
+  ].filter(Boolean);
+  if (sentences.length === 0) return;
+  cli.sayNext(`${sentences.join(" ")} They are kept with the job.`, [
+    "save",
+    `skein data get ${shortId(job)} --kept`,
+  ]);
+}
+
+export interface KeptRequest {
+  readonly job: string;
+  /** All tasks if undefined. */
+  readonly task?: number | undefined;
+  readonly path: string | undefined;
+  readonly json: boolean;
+}
+
+export async function getKept(
+  cli: Cli,
+  client: Client,
+  transfer: Transfer,
+  { job, task: only, path, json }: KeptRequest,
+): Promise<void> {
+  const { signal } = transfer;
+  const { id } = await client.job(job, { signal });
+  const folder = path ?? `${shortId(id)}-kept`;
+  const onProblem = (task: number, error: unknown) => {
+    if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
+    cli.exitCode = exitCodes.failed;
+    cli.say(oneLine(`Not all files from task ${shortId(id)}/${task} were saved: ${error.message}`));
+  };
+  const onWait = () => cli.say("Waiting for the job's cancelled commands to stop.");
+  const all: KeptAttempt[] = (await ofFailures(client, id, signal, Infinity, onWait)).attempts;
+  for await (const outcome of readOutcomes(client, id, { follow: false, signal }, onProblem)) {
+    const kept = outcome.state === "succeeded" && keptIn(outcome.value);
+    if (kept) all.push({ task: outcome.task, attempt: outcome.attempt, ...kept });
+  }
+  const wanted = all.filter(({ task }) => only === undefined || task === only);
+  if (wanted.length > 0) await makeFolder(folder);
+  const saved: SavedFile[] = [];
+  for (const { task, attempt, hash, size } of wanted) {
+    const files = new FilesToSave(folder);
+    files.add({ hash, size, encoding: "tar", name: `task-${task}/attempt-${attempt}` });
+    await transfer.save(files).then(
+      (some) => saved.push(...some),
+      (error: unknown) => onProblem(task, error),
+    );
+  }
+  if (json) return cli.json({ job: id, files: saved });
+  const [first] = saved;
+  if (!first) return cli.say("Nothing was saved: the job keeps no files besides its outputs.");
+  const place = saved.length === 1 ? first.path : join(folder, "task-N", "attempt-N");
+  const text = `Saved the files of ${plural(saved.length, "attempt")} in ${oneLine(place)}.`;
+  cli.say(`${cli.err.symbols.ok} ${text}`);
+}
+
+/** A task is cancelled before its command has stopped, so this waits for those commands. */
+async function ofFailures(
+  client: Client,
+  job: string,
+  signal: AbortSignal,
+  patienceMs: number,
+  onWait?: () => void,
+) {
+  const until = performance.now() + patienceMs;
+  for (let looks = 0; ; looks++) {
+    // Masters before 0.12.0 keep no such files.
+    const { kept = { attempts: [], stopping: 0 } } = await client.job(job, { kept: true, signal });
+    if (kept.stopping === 0 || performance.now() >= until) return kept;
+    if (looks === 0) onWait?.();
+    await delay(pollMs * Math.min(looks + 1, 5), signal);
+  }
+}

@@ -1,0 +1,114 @@
+// Stores the files that a command has left, and makes its outcome. A file is removed only after all are stored.
+// Otherwise they stay on the worker (rescued-files.ts).
+
+import { lstatSync } from "node:fs";
+import { unlink } from "node:fs/promises";
+import { keptLevel, keptName } from "../../../protocol/data/kept-files.ts";
+import { fileTag } from "../../../protocol/data/values.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { StoredPayload } from "../../../protocol/model.ts";
+import type { StoreResultOptions } from "../../payloads/results.ts";
+import { eachLimited } from "../common/each-limited.ts";
+import type { SlotOutputs } from "../common/wire.ts";
+import type { SlotOutcome } from "../executor.ts";
+import type { SentAttempt } from "./attempt-queue.ts";
+import { notStored, rowItem, store, type StoreContext } from "./outcome-items.ts";
+import { valueItem, verdictItem } from "./outcome-items.ts";
+import { type Rescued, rescueFiles } from "./rescued-files.ts";
+import { takeSlotFile } from "./slot-folder.ts";
+
+/** Never rejects. */
+export async function commandItem(
+  entry: SentAttempt,
+  said: SlotOutputs,
+  context: StoreContext,
+): Promise<SlotOutcome> {
+  const taken: Rescued[] = [];
+  const stored: StoredPayload[] = [];
+  let failed: SlotOutcome | undefined;
+  try {
+    failed = failureOf(entry, said);
+    await takeAll(said, context.folder, taken);
+    const canStore = !failed || (said.failure && said.kept && entry.job.featureLevel >= keptLevel);
+    if (failed && (!canStore || said.left)) return rescueFiles(entry, failed, taken, context);
+    await storeAll(entry, taken, stored, context);
+    const item = failed ? withKept(failed, stored) : await successOf(entry, said, stored, context);
+    // What cannot be removed goes at the worker's next start.
+    await eachLimited(taken, ([path]) => unlink(path).catch(() => {}));
+    return { ...item, payloads: stored.map(({ hash }) => hash) };
+  } catch (error) {
+    // Both lists may have holes.
+    context.forgetResults(Object.values(stored).map(({ hash }) => hash));
+    const item = failed ?? notStored(entry, error, said.micros, context);
+    return rescueFiles(entry, item, Object.values(taken), context);
+  }
+}
+
+function failureOf(entry: SentAttempt, { failure, micros, seq }: SlotOutputs) {
+  if (failure?.code)
+    return rowItem(entry, { seq, micros, code: failure.code, value: Buffer.from(failure.error) });
+  return entry.verdict?.overSuccess ? verdictItem(entry, entry.verdict, micros) : undefined;
+}
+
+/** The outputs come first, in their order, and then the archive. */
+async function takeAll({ files, kept, left }: SlotOutputs, folder: string, taken: Rescued[]) {
+  const named: Rescued[] =
+    left === undefined ? files.map(({ file, name }) => [file, `out/${name}`]) : [[left, "."]];
+  if (kept !== undefined && left === undefined) named.push([kept, "files.tar"]);
+  await eachLimited(named, async ([file, name], i) => {
+    taken[i] = [await takeSlotFile(folder, file), name];
+  });
+}
+
+async function storeAll(
+  entry: SentAttempt,
+  taken: readonly Rescued[],
+  stored: StoredPayload[],
+  context: StoreContext,
+): Promise<void> {
+  const all = taken.map(([file, name], i) => {
+    const found = lstatSync(file);
+    if (!found.isFile()) throw new Error(`${name} is not a regular file`);
+    return { i, file, size: found.size };
+  });
+  const storeSome = (some: typeof all, wishes: StoreResultOptions, atOnce?: number) => {
+    const step = async ({ i, ...source }: (typeof all)[number]) => {
+      stored[i] = await store(source, "bytes", { ...context, wishes });
+    };
+    return eachLimited(some, step, atOnce);
+  };
+  const { small = [], large = [] } = Object.groupBy(all, ({ size }) =>
+    size <= limits.blobBytesAbove ? "small" : "large",
+  );
+  // The lane need not wait for a small upload. But if its next command kills the worker, this attempt is charged (W9),
+  // which must not happen to a task twice.
+  if (large.length === 0 && entry.given.attempt === 1) context.wishes.onCopying?.();
+  // One group gathers while the one before it is sent.
+  await storeSome(small, { ...context.wishes, isOneOfMany: true }, 2 * limits.smallPayloadsMax);
+  await storeSome(large, context.wishes);
+}
+
+function withKept(failed: SlotOutcome, stored: readonly StoredPayload[]): SlotOutcome {
+  const archive = stored.at(-1);
+  const kept = archive && { hash: archive.hash, size: archive.size };
+  return { ...failed, facts: { ...failed.facts, kept } };
+}
+
+function successOf(
+  entry: SentAttempt,
+  { files, layout = [], stdout, stdoutBytes, micros }: SlotOutputs,
+  stored: readonly StoredPayload[],
+  context: StoreContext,
+): Promise<SlotOutcome> {
+  const outputs = files.map(({ name }, i) => [name, stored[i] && fileTag({ ...stored[i], name })]);
+  const archive = stored[files.length];
+  const result = {
+    exitCode: 0,
+    stdout,
+    outputs: Object.fromEntries(outputs),
+    ...(layout.length > 0 && { layout }),
+    ...(stdoutBytes !== undefined && { stdoutBytes }),
+    ...(archive && { kept: fileTag({ ...archive, encoding: "tar", name: keptName }) }),
+  };
+  return valueItem(entry, { bytes: Buffer.from(JSON.stringify(result)) }, micros, context);
+}
