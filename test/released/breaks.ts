@@ -84,7 +84,7 @@ export const breaks: readonly Break[] = [
   { name: "discarded" },
   { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
-  { name: "`scripts`", offers: / \.scripts\b/ },
+  { name: "scripts", offers: / \.scripts\b/ },
   { name: "BufferJson", types: ["read BufferJson"] },
   { name: "EventName", types: ["read EventName"] },
   { name: "WholeClient", types: ["read WholeClient"] },

@@ -85,7 +85,7 @@ test("a task may change, create and delete its own files, but the user may not u
 
 test.each([
   ["x >> log", ""],
-  ["x | tee -a log", "first"],
+  ["x --log log", "first"],
 ])("any task of `%s` may write the log until the job ends", async (line, first) => {
   const { at, succeed, check } = await mapOf(line);
   succeed(1, () => void (first && appendFileSync(at("log"), first)));

@@ -13,7 +13,7 @@ export interface Word {
   readonly text: string;
   /** It has no placeholder, so all tasks have it. */
   readonly isCommon: boolean;
-  /** The word before it, such as `>`. */
+  /** The word before it, such as `>`, or `=` for the value of a variable. */
   readonly after: string;
 }
 
@@ -34,7 +34,7 @@ export function commandWords({ argv, fill, env }: Worded): (input: string) => Wo
     unnamed.includes(name) ? [] : value,
   );
   const templates = nested(line === undefined ? argv : split(line));
-  const ofVariables = values.flatMap((value) => nested([value]));
+  const ofVariables = values.flatMap((value) => nested(["=", value]).slice(1));
   const texts = templates.map(({ text }) => text);
   return (input) => {
     const filled = commandArguments({ argv: texts, fill }, input);
@@ -62,7 +62,8 @@ function nested(texts: readonly string[], depth = 0): Word[] {
   return texts.flatMap((text, i) => {
     const inner = depth < nestingMax ? split(text) : [];
     const isPlain = inner.length === 1 && inner[0] === text;
-    const word = { text, isCommon: true, after: texts[i - 1] ?? "" };
+    const isTeed = texts[i - 2] === "tee" && texts[i - 1] === "-a";
+    const word = { text, isCommon: true, after: isTeed ? ">>" : (texts[i - 1] ?? "") };
     return [word, ...(isPlain ? [] : nested(inner, depth + 1))];
   });
 }

@@ -18,6 +18,8 @@ export interface Candidate extends Pick<NamedFile, "name" | "isOnPath"> {
   isShared: boolean;
   /** It follows `>`. */
   isOutput: boolean;
+  /** The word before each mention. */
+  readonly after: Set<string>;
 }
 
 type Command = Pick<CommandCode, "argv" | "fill" | "env" | "cwd">;
@@ -43,10 +45,18 @@ export function namedPaths(code: Command, { searchesPath = true } = {}) {
           isOnPath: true,
           isShared: true,
           isOutput: false,
+          after: new Set(),
         });
       if (path === undefined) continue;
-      const one = found.getOrInsert(path, { name, path, isShared: false, isOutput: false });
+      const one = found.getOrInsert(path, {
+        name,
+        path,
+        isShared: false,
+        isOutput: false,
+        after: new Set(),
+      });
       one.isShared ||= word.isCommon || after === ">>";
+      one.after.add(after);
       one.isOutput ||= after.startsWith(">");
     }
     return [...found.values()];

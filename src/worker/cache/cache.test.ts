@@ -140,6 +140,8 @@ test("a command that misses is cached under its key", async () => {
 
 test.each([
   ["AT/in", undefined],
+  ["echo >> AT/out", undefined],
+  ["wc AT/out >> AT/out", "files"],
   ["AT/out", "files"],
   ["AT", "files"],
   ["AT/*.csv", "files"],

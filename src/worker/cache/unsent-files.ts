@@ -2,7 +2,7 @@
 
 import { dirname, isAbsolute, parse } from "node:path";
 import { contentHash, stampOf, statsOf } from "../../files/named/file-state.ts";
-import { namedPaths } from "../../files/named/record-files.ts";
+import { type Candidate, namedPaths } from "../../files/named/record-files.ts";
 import { pathOf } from "../../files/named/word-paths.ts";
 import type { Code } from "../../protocol/model.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
@@ -46,10 +46,15 @@ export function unsentFiles({
   return { versions, stamps, hasDirectory };
 }
 
+/** A file that the command only appends to has no effect on its result. */
+function isLog({ after }: Candidate): boolean {
+  return after.has(">>") && after.isSubsetOf(new Set([">>", "="]));
+}
+
 function ofCommand(code: Code, json: string): string[] {
   if (code.kind !== "command") return [];
   const find = finders.getOrInsertComputed(code, () => namedPaths(code));
-  return find(json, { HOME, PATH, ...code.env }).map(({ path }) => path);
+  return find(json, { HOME, PATH, ...code.env }).flatMap((one) => (isLog(one) ? [] : one.path));
 }
 
 /** A function, or a command that reads its input, may get a path as a string. */

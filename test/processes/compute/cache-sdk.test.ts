@@ -131,11 +131,11 @@ test("4 KiB of stdout are printed again, also from a result with many files", as
   expect(task.result).toHaveProperty("stored");
 });
 
-test("the runs of a schedule share their results", async () => {
+test("each run of a schedule computes its own result", async () => {
   await skein.schedule("often", { every: "1s", runs: 2 }, shell("echo scheduled"), null);
-  const reused = async () =>
-    (await skein.client.jobs({})).items.some((job) => job.schedule && job.cache?.reused === 1);
-  await expect.poll(reused).toBe(true);
+  const computed = async () =>
+    (await skein.client.jobs({})).items.filter((job) => job.schedule && job.cache?.computed === 1);
+  await expect.poll(computed).toHaveLength(2);
 });
 
 test.each([
