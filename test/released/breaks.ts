@@ -15,7 +15,7 @@ const ofSkein = (start: string) => ["sdk/skein.d.ts", new RegExp(`^ +${start}.*`
 
 export const breaks: readonly Break[] = [
   { name: "--silence", offers: / --silence / },
-  { name: "--shell", offers: /^skein map --shell\b/ },
+  { name: "skein map --shell", offers: /^skein map --shell\b/ },
   { name: "skein job retry --failed", offers: /^skein job retry --failed$/ },
   { name: "skein map --stop", offers: /^skein map --stop$/ },
   { name: "skein worker drain --undo", offers: /^skein worker drain --undo$/ },
@@ -81,7 +81,7 @@ export const breaks: readonly Break[] = [
       ' "app" |',
     ],
   },
-  { name: "discarded" },
+  { name: "discarded", offers: / \.discarded\b/ },
   { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
   { name: "scripts", offers: / \.scripts\b/ },

@@ -4,8 +4,7 @@
 // The leader decides this, because routes change while replicas run. A version that was deployed before level 12 is
 // only reported, so that an upgrade stops no service.
 
-import type { ServiceRoute } from "../../protocol/model/services.ts";
-import { loopbackRemedy } from "../../protocol/services/service-words.ts";
+import { loopbackRemedy, type ServiceRoute } from "../../protocol/model/services.ts";
 import type { Turn } from "../turn.ts";
 import { versionOf } from "./replicas.ts";
 import { failNext, setRecord, withVersion } from "./service-record.ts";

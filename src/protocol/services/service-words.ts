@@ -1,5 +1,6 @@
 // What the command line and the dashboard say alike about a service.
 
+import { loopbackRemedy } from "../model/services.ts";
 import type { ServiceDetailView, ServiceVersionView, ServiceView } from "./service-views.ts";
 
 /** The version that is being deployed, or else the current one, or else the last that was tried. */
@@ -29,8 +30,6 @@ export function worstFirst<Service extends Pick<ServiceView, "state">>(
 ): Service[] {
   return services.toSorted((a, b) => urgency.indexOf(a.state) - urgency.indexOf(b.state));
 }
-
-export const loopbackRemedy = "Bind it to 127.0.0.1, as in `--bind 127.0.0.1:$PORT`";
 
 /** The warning about replicas that listen beyond loopback, and its remedy. */
 export function exposureOf({ name, exposed = [] }: Pick<ServiceView, "name" | "exposed">) {
