@@ -47,11 +47,18 @@ const versionCheck = `
  * The enclosing shells may ignore a subshell's exit code, as in `echo "$(false)"`, so they get a signal. SIGURG is one
  * that lines do not trap, and that harms no program which has replaced a shell. It interrupts `wait` with a code of its own.
  * The line's EXIT trap runs to its end, and cannot turn the failure into a success.
+ *
+ * From exit code 126 on, the program could not start or was killed, and the advice to tolerate that would hide lost work.
  */
 const failing = `
   _skein_fail() {
     [[ $_skein_why ]] || return 0;
     set +x;
+    if ((_skein_code < 126)); then
+      _skein_why+=\${_skein_tolerant:+" To tolerate that, write: $_skein_tolerant"};
+    elif [[ $_skein_code == 127 && $_skein_last == '"$_'[1-9]* ]]; then
+      _skein_why+=" A placeholder there names a program. To run each input as a script, write: -- bash -eo pipefail -c {""}";
+    fi;
     echo "skein: $_skein_why" 2>/dev/null >&97 || echo "skein: $_skein_why" >&2 || :;
     kill -s URG $_skein_outer 2>/dev/null || :;
     _skein_exit "$_skein_code";
@@ -75,7 +82,7 @@ const onError = `
     local -; set +x;
     [[ $- == *e* ]] || return 0;
     if (($1 == 141 && BASH_SUBSHELL)) && [[ ! -o pipefail ]]; then _skein_ready=paused; return 1; fi;
-    _skein_code=$1 _skein_why="\\\`$_skein_last\\\` failed with exit code $1. To tolerate that, write: COMMAND || true";
+    _skein_code=$1 _skein_why="\\\`$_skein_last\\\` failed with exit code $1." _skein_tolerant="COMMAND || true";
     (($# == 3)) || _skein_why="The pipeline with $_skein_why";
     _skein_fail;
   };`;
@@ -138,7 +145,8 @@ const check = `
     [[ ! -o pipefail ]] || return 0;
     for _skein_code in "\${@:2:$# - 3}"; do
       ((_skein_code != 0 && _skein_code != 141)) || continue;
-      _skein_why="A member of the pipeline with \\\`$_skein_last\\\` failed. Exit codes: \${_skein_codes[*]}. To tolerate that, write: { COMMAND || true; } | ...";
+      _skein_why="A member of the pipeline with \\\`$_skein_last\\\` failed. Exit codes: \${_skein_codes[*]}.";
+      _skein_tolerant="{ COMMAND || true; } | ...";
       return 1;
     done;
   };`;
@@ -150,7 +158,7 @@ function checkOn(event: "command" | "return" | "exit"): string {
 }
 
 const setup = `
-  _skein_why= _skein_last= _skein_returned= _skein_outer= _skein_shell=$$ _skein_ready=$$;
+  _skein_why= _skein_tolerant= _skein_last= _skein_returned= _skein_outer= _skein_shell=$$ _skein_ready=$$;
   _skein_on_signal='_skein_exit "\${PIPESTATUS[@]}"';
   _skein_on_error='_skein_error "$?" "\${PIPESTATUS[@]}" "$_" || set +e';
   _skein_on_exit=${checkOn("exit")};
