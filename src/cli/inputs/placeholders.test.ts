@@ -35,6 +35,17 @@ test("columns of rows are there by name and number, and in parts", async () => {
   expect(lists.all).toEqual([["x", "b-a"]]);
 });
 
+test("a row is passed as JSON only where the command asks for it", async () => {
+  for (const row of [["a", "b"], { x: "a" }]) {
+    const fill = (...args: string[]) => fillCommand(["x", ...args], [row], { hasColumns: true });
+    await expect(fill()).rejects.toThrow("must name the columns");
+    expect(commandArguments(await fill("{}"), encodeValue(row))).toEqual([
+      "x",
+      JSON.stringify(row),
+    ]);
+  }
+});
+
 const sample = { sample: "a", fastq_1: "b", text: "c", Print: "d", x: "e", home: "f" };
 
 test.each([

@@ -104,7 +104,7 @@ export async function fillCommand(
   const { ahead, columns, used, unknown, usesOut } = await resolveMarks(texts, items, options);
   const notices = doubtsAbout(texts, used, columns);
   const known = used.length > 0 ? used : appended;
-  if (isLine && options.hasColumns) checkColumnsNamed(known, ahead[0]);
+  if (options.hasColumns && (isLine || used.length === 0)) checkColumnsNamed(known, ahead[0]);
   if (known.some((mark) => literal.includes(mark)))
     throw usageError("--literal leaves the command without its input.", "Write {1} for the input.");
   const own = variables.filter(([, value]) =>
@@ -187,8 +187,8 @@ function checkColumnsNamed(known: readonly string[], first: unknown): void {
   if (!hasCells(first) || !known.some(isWhole)) return;
   if (wholeOf(first) !== first && known.some((mark) => !isWhole(mark) && mark !== "#")) return;
   throw usageError(
-    "--bash: the line must name the columns of --rows or --grid, because {} does not stand for all of them.",
-    "Write each one, as in {1} {2}. For each row as JSON, use --input FILE.ndjson.",
+    "The command must name the columns of --rows or --grid, because {} does not stand for all of them.",
+    "Write each one, as in {1} {2}. For each row as JSON, write -- PROGRAM {}",
   );
 }
 
