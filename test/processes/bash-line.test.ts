@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { commandArguments } from "../../src/protocol/data/command-input.ts";
 import { lineOf } from "../../src/protocol/wrapped-line.ts";
 import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
+import { fillCommand } from "../../src/cli/inputs/placeholders.ts";
 
 const command = (line: string) => bashCommand(line, [""]);
 
@@ -168,12 +169,17 @@ test.each([
   "echo {input.reads}",
   "echo user@{2}",
   "echo {= s/a/b/ =}",
+  'GPU="{%}" train {}',
+  'echo "{} {2}"',
+])("%j is refused, because a placeholder names nothing", async (line) => {
+  await expect(fillCommand(line, ["a"])).rejects.toThrow("names no input or column");
+});
+
+test.each([
   "echo {1..{}}",
   "echo {} |",
   "cat <<E\n{}",
   "echo {} && # more",
-  'GPU="{%}" train {}',
-  'echo "{} {2}"',
   'set -euo pipefail; wc "$1" {}',
 ])("%j is refused", (line) => {
   expect(() => command(line)).toThrow("--bash:");
