@@ -33,9 +33,9 @@ test("all members run at once, know their ranks, and leave their files", async (
   expect(readFileSync(join(out, "2", "rank"), "utf8")).toBe("2\n");
 });
 
-test("a file that any member leaves in its working directory causes a warning", async () => {
+test("a file that any member leaves in its working directory is kept", async () => {
   const { code, stderr } = await runGang(2, "if [ $RANK = 0 ]; then touch model; else sleep 1; fi");
-  expect([code, stderr]).toEqual([0, expect.stringContaining('wrote "model"')]);
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/wrote 1 file.*skein data get/)]);
 });
 
 test("every round is shown, and the exit code is that of the member that failed by itself", async () => {

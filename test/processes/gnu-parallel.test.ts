@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import * as fc from "fast-check";
 import { startTestCluster, type TestCluster } from "skein/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { placeholdersIn } from "../../src/cli/inputs/braces.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
 import { findTool } from "../tools/find-tool.ts";
 
@@ -135,7 +136,8 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
       "1.1",
     ];
     const grid = ["--grid", `word=${list}`, "--grid", "rate=0.9..1.1..0.1"];
-    const ours = ["--tag", "--input", "-", ...grid, "--bash", line];
+    const literal = placeholdersIn(words).flatMap((mark) => ["--literal", `{${mark}}`]);
+    const ours = ["--tag", "--input", "-", ...grid, ...literal, "--bash", line];
     // --header would split values at tabs. No generated value has an @.
     const header = ["--header", ":", "--colsep", "@", "--trim", "n"];
     await expectEqual(["--tag", ...header, line, ...sources], ours, inputs.join("\n"));

@@ -198,11 +198,16 @@ test.each([`echo {} "{}" '{}' "a{}b" "\\"{}" $HOME{} "$HOME{}" {}>&1`, "echo {} 
   "a shell that reads the dry run of --bash `%s` prints what the tasks print",
   async (line) => {
     const output = async (...flags: string[]) => {
-      const io = fakeIo({ env: envOf(), stdin: '2\nit\'s\n{a  b}\n"$(echo x)" *\n' });
+      const env = { ...envOf(), HOME: process.cwd() };
+      const io = fakeIo({ env, stdin: '2\nit\'s\n{a  b}\n"$(echo x)" *\n' });
       expect(await runCli(["map", "--here", "--input", "-", ...flags, "--bash", line], io)).toBe(0);
       return io.text.stdout;
     };
-    expect(String(execFileSync("bash", { input: await output("--dry-run") }))).toBe(await output());
+    const shell = {
+      input: await output("--dry-run"),
+      env: { ...process.env, HOME: process.cwd() },
+    };
+    expect(String(execFileSync("bash", shell))).toBe(await output());
   },
 );
 

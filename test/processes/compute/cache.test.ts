@@ -66,10 +66,10 @@ test("a script that reads its number of CPUs has them in its key", async () => {
   expect(said).toBe("1\nSKEIN_CACHE_KEY=SKEIN_CPUS\n");
 });
 
-test("a map names the files that it discards, also after a hit", async () => {
+test("a map keeps the files of its working directory, also after a hit", async () => {
   const copy = "skein map --input shard.in --cache -- cp {} {.}.out";
   const { stderr } = await typed(`touch shard.in; ${copy}; ${copy}`);
-  expect(stderr).toMatch(/wrote "shard.out".*0 reused.*wrote "shard.out".*1 reused/s);
+  expect(stderr).toMatch(/1 output file is stored.*0 reused.*1 output file is stored.*1 reused/s);
 });
 
 test("a command runs again after a change to a file that it names by its path", async () => {

@@ -109,10 +109,10 @@ test("a map whose inputs come in several parts gives each task the files of --in
 });
 
 test("each run with --dir has a fresh copy of the folder, without .git", async () => {
-  const at = await folderWith({ a: "1", ".env": "", ".git/HEAD": "" });
+  const at = await folderWith({ a: "1", ".npmrc": "", ".git/HEAD": "" });
   for (let i = 0; i < 2; i++)
     expect(await skein(`run --dir ${at()} -- sh -c 'echo 2 >> a; cat a; LC_ALL=C ls -A'`)).toBe(
-      "12\n.env\na\n",
+      "12\n.npmrc\na\n",
     );
 });
 

@@ -107,7 +107,7 @@ test("a file elsewhere is named from the fixed part of its pattern, and stays a 
   expect(excluding.stderr).toContain('--exclude does not remove inputs, so "a/x"');
   expect(await said(`${at("*/")} --send -- find {} -type f`)).toBe("a/./x\n");
   expect(await said(`${at("*/x")} --send --dir ${at()} -- ls {//}`)).toBe("x\n");
-  expect(await said(`${at("*/x")} -- echo {out}`)).toBe(`{out} ${at("a/x")}\n`);
+  expect(await said(`${at("*/x")} --literal {out} -- echo {out}`)).toBe(`{out} ${at("a/x")}\n`);
   expect(await said(`${at("*/x")} --cwd ${at()} --out ${at("o")} -- echo`)).toBe(`${at("a/x")}\n`);
 });
 
