@@ -31,6 +31,7 @@ export function jobMessage(
   const variables = environmentOf(job)?.variables;
   const { id, task: name, labels, finalErrors, traceparent } = job;
   const trace = traceparent === undefined ? {} : { traceparent };
+  const isMap = code.kind === "command" && resumeLabel in labels;
   return {
     kind: "job",
     job: id,
@@ -42,7 +43,7 @@ export function jobMessage(
     answers: slotFlags.answers,
     ...trace,
     ...(code.kind === "command" && { cpus: fullCpus(job.needs.amounts), queue: job.queue }),
-    ...(resumeLabel in labels && job.featureLevel >= namedFilesLevel && { recordsFiles: true }),
+    ...(isMap && job.featureLevel >= namedFilesLevel && { recordsFiles: true }),
     ...(job.cache && { isCached: true }),
     ...(variables && { variables }),
     ...hereFields(code, support.sandbox !== undefined),
