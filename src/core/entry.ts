@@ -295,13 +295,15 @@ export interface Released {
   readonly worker: WorkerNumber;
   readonly tasks: readonly number[];
 }
-/** A command that did not succeed has left files, which its job keeps. The attempt's end follows. */
-export interface FilesKept extends KeptAttempt {
+/** A command's attempt that does not become a success has left files, which its job keeps. */
+export type FilesKept = KeptAttempt & {
   readonly kind: "filesKept";
   readonly v: 1;
   readonly job: JobNumber;
+  /** The files that a kept result names. */
+  readonly payloads?: readonly PayloadHash[];
   readonly blobs?: readonly PayloadHash[];
-}
+};
 /** Attempts that never started are back in their class, uncharged. */
 export interface Unassigned {
   readonly kind: "unassigned";

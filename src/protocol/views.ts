@@ -163,7 +163,16 @@ export const jobSchema = z.object({
   kept: z
     .object({
       attempts: z.array(
-        z.object({ task: z.int(), attempt: z.int(), hash: z.string(), size: z.int() }),
+        z.union([
+          z.object({
+            task: z.int(),
+            attempt: z.int(),
+            hash: z.string(),
+            size: z.int(),
+            isResult: z.literal(true).optional(),
+          }),
+          z.object({ task: z.int(), attempt: z.int(), result: z.string() }),
+        ]),
       ),
       stopping: z.int(),
     })

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Client } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { keptIn } from "../../protocol/data/kept-files.ts";
-import type { KeptAttempt } from "../../protocol/model.ts";
+import type { CommandResult, KeptAttempt, KeptPayload } from "../../protocol/model.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { plural, shortId } from "../../protocol/text.ts";
 import { FilesToSave, type SavedFile } from "../../sdk/data/save-files.ts";
@@ -81,20 +81,46 @@ export async function getKept(
   const wanted = all.filter(({ task }) => only === undefined || task === only);
   if (wanted.length > 0) await makeFolder(folder);
   const saved: SavedFile[] = [];
-  for (const { task, attempt, hash, size } of wanted) {
-    const files = new FilesToSave(folder);
-    files.add({ hash, size, encoding: "tar", name: `task-${task}/attempt-${attempt}` });
-    await transfer.save(files).then(
-      (some) => saved.push(...some),
-      (error: unknown) => onProblem(task, error),
-    );
+  let unsaved = 0;
+  for (const one of wanted) {
+    try {
+      for (const files of await filesOf(one, folder, client, signal))
+        for (const file of await transfer.save(files)) saved.push(file);
+    } catch (error) {
+      onProblem(one.task, error);
+      unsaved++;
+    }
   }
   if (json) return cli.json({ job: id, files: saved });
-  const [first] = saved;
+  const [first, second] = wanted;
   if (!first) return cli.say("Nothing was saved: the job keeps no files besides its outputs.");
-  const place = saved.length === 1 ? first.path : join(folder, "task-N", "attempt-N");
-  const text = `Saved the files of ${plural(saved.length, "attempt")} in ${oneLine(place)}.`;
+  if (unsaved === wanted.length) return;
+  const place = join(folder, placeOf(second ? { task: "N", attempt: "N" } : first));
+  const text = `Saved the files of ${plural(wanted.length - unsaved, "attempt")} in ${oneLine(place)}.`;
   cli.say(`${cli.err.symbols.ok} ${text}`);
+}
+
+function placeOf({ task, attempt }: Record<"task" | "attempt", number | string>): string {
+  return `task-${task}/attempt-${attempt}`;
+}
+
+/** In the order in which they must be saved, because a directory replaces whatever has its name. */
+async function filesOf(kept: KeptAttempt, folder: string, client: Client, signal: AbortSignal) {
+  const directory = ({ hash, size }: KeptPayload) => {
+    const files = new FilesToSave(folder);
+    files.add({ hash, size, encoding: "tar", name: placeOf(kept) });
+    return files;
+  };
+  if ("hash" in kept && !kept.isResult) return [directory(kept)];
+  const result: CommandResult = JSON.parse(
+    "result" in kept
+      ? kept.result
+      : new TextDecoder().decode(await client.payload(kept.hash, { signal })),
+  );
+  const outputs = new FilesToSave(join(folder, placeOf(kept), "out"));
+  outputs.addOutputs(result);
+  const others = keptIn(result);
+  return others ? [directory(others), outputs] : [outputs];
 }
 
 /** A task is cancelled before its command has stopped, so this waits for those commands. */

@@ -7,7 +7,7 @@ import { keptIn } from "../../protocol/data/kept-files.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import { count, duration, plural, shortId } from "../../protocol/text.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
-import type { Outcome } from "../../sdk/results/outcomes.ts";
+import { type Outcome, readOutcomes } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -36,6 +36,9 @@ interface OutputOptions extends OutputFlags {
   /** Whether a task may have submitted the job. */
   readonly isChild: boolean;
 }
+
+/** An interrupted map must exit soon, however many results it has. */
+const recountMs = 1_000;
 
 /** The command that prints what a map with these options prints. */
 export function outputStep(
@@ -121,8 +124,12 @@ export class JobOutput {
       this.#hasBuildFailed ||= outcome.reason === "environment_failed";
       return;
     }
+    this.#noteFiles(outcome.value);
+  }
+
+  #noteFiles(value: unknown): void {
     // A task that an operator has marked as succeeded may have any value.
-    const result = outcome.value as Partial<CommandResult> | null | undefined;
+    const result = value as Partial<CommandResult> | null | undefined;
     for (const name of Object.keys(result?.outputs ?? {}))
       if (this.#names?.add(name).size !== ++this.#files) this.#names = undefined;
     if (keptIn(result)) this.#kept.results++;
@@ -150,10 +157,27 @@ export class JobOutput {
     this.#cli.sayNext(text, ["save", `skein data get ${id} ${folder} -f`]);
   }
 
-  /** After an interruption, not all outcomes have been seen. */
-  async mentionKept(job: string, { isInterrupted = false } = {}): Promise<void> {
-    const { results } = this.#kept;
-    const hasFailures = this.#kept.hasFailures || (isInterrupted && this.#options.isCommand);
+  /** Counts the files again after an interruption, when not all outcomes have been seen. Returns false if it cannot. */
+  async recount(job: string): Promise<boolean> {
+    if (!this.#options.isCommand) return true;
+    this.#names = new Set();
+    this.#files = 0;
+    Object.assign(this.#kept, { results: 0, hasFailures: true });
+    const reading = { follow: false, signal: AbortSignal.timeout(recountMs) };
+    const rethrow = (_task: number, error: unknown) => {
+      throw error;
+    };
+    try {
+      for await (const outcome of readOutcomes(this.#skein.client, job, reading, rethrow))
+        if (outcome.state === "succeeded") this.#noteFiles(outcome.value);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  async mentionKept(job: string): Promise<void> {
+    const { results, hasFailures } = this.#kept;
     if (results === 0 && !hasFailures) return;
     const { mentionKept } = await import("../data/kept-files.ts");
     await mentionKept(this.#cli, this.#skein.client, job, { results, hasFailures });

@@ -214,10 +214,20 @@ export class MapRun {
 
   async #mentionFilesAfterStop(output: JobOutput): Promise<void> {
     const job = this.#job;
+    if (!job || this.#isSkipped || this.#isDetached) return;
     // Only the cancel makes the running commands leave their files.
-    if (!job || !(await this.#cancelling)) return;
+    await this.#cancelling;
+    if (this.#patience.signal.aborted) return;
+    if (!(await output.recount(job.id))) {
+      const id = shortId(job.id);
+      return this.#cli.sayNext(
+        "Any files that the commands wrote are stored in the cluster.",
+        ["outputs", `skein data get ${id} '${id}/{#}' -f`],
+        ["others", `skein data get ${id} --kept`],
+      );
+    }
     if (!this.#out) output.mentionFiles(job.id);
-    await output.mentionKept(job.id, { isInterrupted: true });
+    await output.mentionKept(job.id);
   }
 
   async #sayStopped(task: Task<unknown, unknown>): Promise<void> {

@@ -54,8 +54,8 @@ export const factsSchema = z.strictObject({
   attempt: whole,
   use: attemptUseSchema.optional(),
   devices: devicesSchema.optional(),
-  /** From feature level 12: the directory with the files of a command that has not succeeded. */
-  kept: z.strictObject({ hash, size: whole }).optional(),
+  /** From feature level 12: the files of a command that has not succeeded, as a `KeptPayload`. */
+  kept: z.strictObject({ hash, size: whole, isResult: z.literal(true).optional() }).optional(),
   /** The leader adds this, so that the archive finds such an attempt without reading all failures. */
   outOfMemory: z.literal(true).optional(),
   /** For a success of a map: the worker's files that its command names (K17). */

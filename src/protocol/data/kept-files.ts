@@ -1,7 +1,8 @@
 // Kept files are those that a command wrote, but that are not its outputs. An attempt stores them as one directory. A
 // success names it in its result, so that the cache and a resumed map keep it. A failure reports it beside its outcome.
+// If a success does not become its task's outcome, the job keeps its entire result in the same way.
 
-import type { KeptAttempt } from "../model.ts";
+import type { KeptPayload } from "../model.ts";
 
 /** The name of that directory in a result. Releases before 0.12.0 treat it as an output, so it is hidden. */
 export const keptName = ".skein-kept";
@@ -27,7 +28,7 @@ export function withoutKept(json: string): string {
 }
 
 /** A task that an operator has marked as succeeded may have any value. */
-export function keptIn(result: unknown): Pick<KeptAttempt, "hash" | "size"> | undefined {
+export function keptIn(result: unknown): KeptPayload | undefined {
   const { name, hash, size } = Object(Object(result).kept);
   return name === keptName ? { hash, size } : undefined;
 }

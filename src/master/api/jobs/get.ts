@@ -61,13 +61,16 @@ async function viewWithDetails(
   return Object.assign(fresh, details);
 }
 
-async function keptFiles({ master }: ApiContext, { number }: JobView) {
+async function keptFiles({ master }: ApiContext, { number, gang, state: shown }: JobView) {
   // This is read first, so that an attempt that ends meanwhile is not missed.
   const stopping = await new Promise<number>((resolve) =>
     master.loop.read((state) => state.jobs.get(number)?.tasks.terminating ?? 0, resolve),
   );
   const facts = await master.archive.facts(number, wholeJob);
-  return { attempts: facts.flatMap(({ keptBy }) => keptBy ?? []), stopping };
+  const all = facts.flatMap(({ keptBy }) => keptBy ?? []);
+  // A gang keeps each member's result before it is known whether the round succeeds.
+  const wonRound = shown === "succeeded" ? gang?.round : undefined;
+  return { attempts: all.filter(({ attempt }) => attempt !== wonRound), stopping };
 }
 
 function liveView(job: Job, state: State): JobView {

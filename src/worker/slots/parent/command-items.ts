@@ -29,10 +29,14 @@ export async function commandItem(
   try {
     failed = failureOf(entry, said);
     await takeAll(said, context.folder, taken);
-    const canStore = !failed || (said.failure && said.kept && entry.job.featureLevel >= keptLevel);
+    const canStore = !failed || (taken.length > 0 && entry.job.featureLevel >= keptLevel);
     if (failed && (!canStore || said.left)) return rescueFiles(entry, failed, taken, context);
     await storeAll(entry, taken, stored, context);
-    const item = failed ? withKept(failed, stored) : await successOf(entry, said, stored, context);
+    // A verdict has overridden a success, whose result names the files.
+    if (failed && !said.failure) stored.push(await store(resultOf(said, stored), "json", context));
+    const item = failed
+      ? withKept(failed, stored)
+      : await valueItem(entry, resultOf(said, stored), said.micros, context);
     // What cannot be removed goes at the worker's next start.
     await eachLimited(taken, ([path]) => unlink(path).catch(() => {}));
     return { ...item, payloads: stored.map(({ hash }) => hash) };
@@ -89,17 +93,16 @@ async function storeAll(
 }
 
 function withKept(failed: SlotOutcome, stored: readonly StoredPayload[]): SlotOutcome {
-  const archive = stored.at(-1);
-  const kept = archive && { hash: archive.hash, size: archive.size };
+  const last = stored.at(-1);
+  const isResult = last?.encoding === "json" && { isResult: true as const };
+  const kept = last && { hash: last.hash, size: last.size, ...isResult };
   return { ...failed, facts: { ...failed.facts, kept } };
 }
 
-function successOf(
-  entry: SentAttempt,
-  { files, layout = [], stdout, stdoutBytes, micros }: SlotOutputs,
+function resultOf(
+  { files, layout = [], stdout, stdoutBytes }: SlotOutputs,
   stored: readonly StoredPayload[],
-  context: StoreContext,
-): Promise<SlotOutcome> {
+) {
   const outputs = files.map(({ name }, i) => [name, stored[i] && fileTag({ ...stored[i], name })]);
   const archive = stored[files.length];
   const result = {
@@ -110,5 +113,5 @@ function successOf(
     ...(stdoutBytes !== undefined && { stdoutBytes }),
     ...(archive && { kept: fileTag({ ...archive, encoding: "tar", name: keptName }) }),
   };
-  return valueItem(entry, { bytes: Buffer.from(JSON.stringify(result)) }, micros, context);
+  return { bytes: Buffer.from(JSON.stringify(result)) };
 }

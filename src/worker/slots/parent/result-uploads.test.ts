@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { keptLevel } from "../../../protocol/data/kept-files.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
@@ -75,4 +76,25 @@ test("a run timeout bounds how long such a master is waited for", async () => {
   expect(all[0]?.patienceMs).toBeGreaterThanOrEqual(10_000);
   trial.cancel(0, endReasons.cancelled.code, 0);
   await trial.until(() => trial.ends.length > 0);
+});
+
+test("a cancel does not abort the upload of a command's outputs", async () => {
+  const uploads: (() => void)[] = [];
+  await using trial = new Trial({
+    command: leavesOutput,
+    job: { featureLevel: keptLevel },
+    executor: {
+      storeResult: (_source, encoding, { signal }) =>
+        new Promise((resolve, reject) => {
+          uploads.push(() => resolve({ hash: "a".repeat(64), size: 2, encoding }));
+          signal?.addEventListener("abort", () => reject(signal.reason as Error));
+        }),
+    },
+  });
+  trial.give(null);
+  await trial.until(() => uploads.length > 0);
+  trial.cancel(0, endReasons.cancelled.code, 5_000);
+  uploads[0]?.();
+  await trial.until(() => trial.ends.length > 0);
+  expect(trial.ends).toMatchObject([{ reason: "succeeded", value: { outputs: { x: {} } } }]);
 });

@@ -1,5 +1,5 @@
 // Tracks a slot's result uploads. Cancelling an attempt aborts its upload. Otherwise the attempt would hold
-// the worker's resources for as long as no master can store the result.
+// the worker's resources for as long as no master can store the result. A command's files are aborted only in that case.
 
 import { endReasons } from "../../../protocol/model.ts";
 import type { SlotAttempt, SlotOutcome } from "../executor.ts";
@@ -32,7 +32,7 @@ interface Stored {
   /** The leader responded that it cannot store the result. */
   waits: boolean;
   isStalled?: boolean;
-  /** These are the files of a failure, which are wanted after a cancel too. */
+  /** These are a command's files, which its job keeps after a cancel too. */
   readonly isKept: boolean;
   /** A drain's deadline has passed. */
   isOverdue?: boolean;
@@ -63,7 +63,7 @@ export class ResultUploads {
     const at = { job: entry.job.number, task, attempt };
     const ending = new AbortController();
     const done = Promise.resolve();
-    const isKept = said.kind === "outputs" && said.failure !== undefined;
+    const isKept = said.kind === "outputs";
     const stored: Stored = { entry, ending, done, isKept, waits: false, code: undefined };
     this.#all.set(entry.given, stored);
     const context = {
