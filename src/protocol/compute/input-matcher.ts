@@ -21,8 +21,8 @@ export function inputIdentifier({ argv, fill, cwd, stdin }: Filled) {
     lineOf(argv) === undefined ? argv.filter((one) => /\{.*\}/s.test(one)) : argv.slice(4);
   return (json: string, isReference: boolean): InputIdentity => {
     const asText = () => ({ key: withDatesAsText(json) });
-    // A stored input is known only by its hash.
-    if (stdin === "input" || isReference) return asText();
+    // A stored input is known only by its hash. A command without placeholders reads $SKEIN_INPUT.
+    if (stdin === "input" || isReference || marked.length === 0) return asText();
     const sent: [string, string][] = [];
     const nameOf = ({ name, hash }: FileRef) => {
       sent.push([name, hash]);
