@@ -8,6 +8,7 @@ import {
   shortCommandLine,
   shortLine,
 } from "./command-line.ts";
+import { outMark } from "./data/kept-files.ts";
 import { unseen } from "./visible-text.ts";
 import { hasChecks, lineOf } from "./wrapped-line.ts";
 
@@ -19,7 +20,8 @@ export function shownCommand(argv: readonly string[], { isFilled = false } = {})
 }
 
 /** The `command` of a job's view. Checks would fill it, but the wrapper without checks is released JSON. */
-export function listedCommand(argv: readonly string[]): string {
+export function listedCommand(words: readonly string[]): string {
+  const argv = words.map((word) => word.replaceAll(outMark, "{out}"));
   return hasChecks(argv) ? shortLine(shownCommand(argv)) : shortCommandLine(argv);
 }
 

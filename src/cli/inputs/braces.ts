@@ -51,7 +51,7 @@ export function checkUnambiguous(words: readonly string[], known: readonly strin
         `For a repetition, write {${mark},${mark}}. For the column, use its name, or write ""{${mark}} with --bash.`,
       );
     }
-    if (/(?<![\\$])\$$/.test(before) && /^(?:#|\w+)$/.test(mark)) {
+    if (/(?<![\\$])\$$/.test(before) && /^(?:#|\w+(?:\/\.)?)$/.test(mark)) {
       throw usageError(
         `\${${mark}} could be a shell's variable, or a dollar sign and the placeholder {${mark}}.`,
         `For the variable, omit the braces. For a dollar sign, write "\\\${${mark}}" with --bash.`,

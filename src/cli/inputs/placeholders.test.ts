@@ -105,7 +105,7 @@ test("a tag has each cell once, even if a row without a header equals the grid's
 });
 
 test("braces that are a column and also a variable or a repetition are refused", async () => {
-  for (const word of ["${price}", "${#}", "[a-z]{2}"])
+  for (const word of ["${price}", "${price/.}", "${#}", "[a-z]{2}"])
     await expect(ran(["x", word], [{ id: 1, price: 25 }])).rejects.toThrow("could be");
   expect(await ran(["x", "${} ${HOME} ${2} ${1:-} [a]{2} a{1,1} -{1}"], [25])).toMatchObject({
     all: [["x", "$25 ${HOME} ${2} ${1:-} [a]{2} a{1,1} -25"]],
@@ -113,9 +113,9 @@ test("braces that are a column and also a variable or a repetition are refused",
   });
 });
 
-test("a number after a letter is a column, with a warning about repetitions", async () => {
+test("a number after a letter is a column, as in GNU parallel", async () => {
   const { all, notices } = await ran(["x", "a{2}"], [{ id: 1, price: 25 }]);
-  expect([all, notices]).toEqual([[["x", "a25"]], [expect.stringContaining("{2,2}")]]);
+  expect([all, notices]).toEqual([[["x", "a25"]], []]);
 });
 
 test("the input comes last where nothing stands for it", async () => {

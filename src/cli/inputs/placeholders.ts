@@ -14,7 +14,6 @@ import { outMark } from "../../protocol/data/kept-files.ts";
 import { withSlashes } from "../../lib/platform/paths.ts";
 import { columnsKey, crossedInputKey, sentFileKey } from "../../protocol/data/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
-import { ambiguousPlaceholders } from "../../sdk/submit/ambiguous-placeholders.ts";
 import { usageError } from "../text/errors.ts";
 import { bashCommand } from "./bash-line.ts";
 import {
@@ -102,7 +101,7 @@ export async function fillCommand(
   const variables = Object.entries(options.env ?? {});
   const texts = [typed, variables.map(([, value]) => value)].flat();
   const { ahead, columns, used, unknown, usesOut } = await resolveMarks(texts, items, options);
-  const notices = doubtsAbout(texts, used, columns);
+  const notices = doubtsAbout(used, columns);
   const known = used.length > 0 ? used : appended;
   if (options.hasColumns && (isLine || used.length === 0)) checkColumnsNamed(known, ahead[0]);
   if (known.some((mark) => literal.includes(mark)))
@@ -238,17 +237,12 @@ async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[
 
 const lackHint = `Add that key to every row, for example with jq -c '{"KEY": null} + .'`;
 
-function doubtsAbout(
-  words: readonly string[],
-  known: readonly string[],
-  columns: readonly string[],
-): string[] {
+function doubtsAbout(known: readonly string[], columns: readonly string[]): string[] {
   const numbered = known
     .map((mark) => mark.replace(/[./]+$/, ""))
     .filter((name) => columns.includes(name) && (nthOf(columns, name) ?? name) !== name)
     .map((name) => `{${name}} is the column named "${name}", not column number ${name}.`);
-  const ambiguous = ambiguousPlaceholders(words).filter(({ field }) => known.includes(field));
-  return [...new Set(numbered), ...ambiguous.map(({ warning }) => warning)];
+  return [...new Set(numbered)];
 }
 
 type ScriptWatch = (input: number, textAt: (mark: string) => string) => void;

@@ -9,6 +9,7 @@ import { commandArguments } from "../../protocol/data/command-input.ts";
 import { shownInput } from "../../protocol/data/decode.ts";
 import { encodeValue } from "../../protocol/data/encode.ts";
 import { parseExact } from "../../protocol/data/exact-json.ts";
+import { outMark } from "../../protocol/data/kept-files.ts";
 import { plural } from "../../protocol/text.ts";
 import type { Task } from "../../sdk/task.ts";
 import { filesIn, replaceFiles } from "../inputs/input-file.ts";
@@ -47,7 +48,8 @@ export async function printDryRun(
       const lines = own.map((file) => fileLine(file, "  sends"));
       text = `${command ? shownCommand(command, { isFilled: true }) : input}\n${lines.join("")}`;
     }
-    if (!cli.print(text)) await cli.io.stdout.drained();
+    // Only the worker knows the path of {out} in a command with its own directory.
+    if (!cli.print(text.replaceAll(outMark, "{out}"))) await cli.io.stdout.drained();
   }
   if (cli.io.stderr.isTTY) cli.say(`${plural(tasks, "task")} would run. Nothing was submitted.`);
 }

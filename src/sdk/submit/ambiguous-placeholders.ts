@@ -5,7 +5,8 @@
 
 /** `${}` and `${.}` mean nothing to a shell, so they are not ambiguous. */
 const shellVariables = /\$\{(#|\w+(?:\/\.)?)\}/g;
-const repetitions = /[\p{L}\p{N}.)\]]\{(\d+)\}/gu;
+/** After other text, as in `chr{1}`, a number is a placeholder, as it is in GNU parallel. */
+const repetitions = /(?:[)\]]|\\[dsw])\{(\d+)\}/gi;
 
 export interface Ambiguity {
   /** The text between the braces. The warning applies only if an input has this field. */
