@@ -16,7 +16,6 @@ import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { shortId } from "../../protocol/text.ts";
 import { isFolder, makeFolder, saySaved } from "./save-files.ts";
-import { checkStaleFiles } from "./stale-files.ts";
 import { Transfer } from "./transfer.ts";
 import { WordSearch } from "./word-search.ts";
 
@@ -136,6 +135,8 @@ export async function saveOutputs(
   { job, ...result }: LaidOut<StoredPayload> & { readonly job: string },
   folder: string,
 ): Promise<void> {
+  const { checkStaleFiles } = await import("./stale-files.ts");
+  const { recordOutputs } = await import("./saved-outputs.ts");
   const files = new FilesToSave(folder);
   files.addOutputs(result);
   if (files.isEmpty) {
@@ -145,6 +146,7 @@ export async function saveOutputs(
   using transfer = new Transfer(cli, client);
   try {
     const saved = await transfer.save(files);
+    recordOutputs(folder, files.paths, cli.io.env);
     if (cli.io.stderr.isTTY) saySaved(saved, folder, cli);
     checkStaleFiles(cli, folder, files.paths);
   } catch (error) {

@@ -28,6 +28,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { NameClaims } from "./name-claims.ts";
 import { addValue, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
+import { recordOutputs } from "./saved-outputs.ts";
 import { checkStaleFiles } from "./stale-files.ts";
 import { oneLine } from "./transfer.ts";
 
@@ -102,6 +103,7 @@ export class JobFiles {
     // Every download must have removed its draft before the process exits.
     const stop = (error: unknown) => failed.abort(error);
     await Promise.all(Array.from({ length: tasksAtOnce }, () => work().catch(stop)));
+    recordOutputs(this.root, this.#written, this.#cli.io.env);
     await options.times.apply();
     this.#cli.progress("");
     signal.throwIfAborted();

@@ -1,19 +1,21 @@
-// Finds the files in an --out directory that the job did not write. Those that resemble its outputs are probably left
-// from an earlier run, and the next stage's pattern would read them. They may be the user's own, so none is deleted.
+// Finds the files in an --out directory that the job did not write. The next stage's pattern would read those that are
+// left from an earlier run. They may be the only copies, so none is deleted.
 
 import { readdirSync } from "node:fs";
-import { basename, dirname, extname, join, relative, resolve, sep } from "node:path";
+import { dirname, join, relative, resolve, sep } from "node:path";
 import { quoted } from "../../lib/tar/format.ts";
 import { plural } from "../../protocol/text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
+import { savedOutputs } from "./saved-outputs.ts";
 import { oneLine } from "./transfer.ts";
 
 const shownMax = 3;
 
 /** Sets the exit code. */
 export function checkStaleFiles(cli: Cli, folder: string, written: readonly string[]): void {
-  const { stale, others } = staleFiles(folder, written, process.cwd());
+  const earlier = savedOutputs(folder, cli.io.env);
+  const { stale, others } = staleFiles(folder, written, earlier, process.cwd());
   const found = stale.length > 0 ? stale : others;
   if (found.length === 0) return;
   const shown = found.slice(0, shownMax).map((name) => quoted(name));
@@ -29,23 +31,30 @@ export function checkStaleFiles(cli: Cli, folder: string, written: readonly stri
   );
 }
 
-/** Returns paths relative to `folder`. It looks only into the directories that the job has written to. */
-export function staleFiles(folder: string, written: readonly string[], cwd: string) {
+/** Returns paths relative to `folder`, like those in `earlier`. It looks only into the directories that the job has written to. */
+export function staleFiles(
+  folder: string,
+  written: readonly string[],
+  earlier: readonly string[],
+  cwd: string,
+) {
   const root = resolve(cwd, folder);
-  const own = new Set<string>();
-  for (const path of written) {
-    for (let at = resolve(cwd, path); at.length > root.length; at = dirname(at)) own.add(at);
-  }
+  const withParents = (paths: readonly string[], base: string) => {
+    const all = new Set<string>();
+    for (const path of paths)
+      for (let at = resolve(base, path); at.length > root.length; at = dirname(at)) all.add(at);
+    return all;
+  };
+  const own = withParents(written, cwd);
   const others = [...new Set([root, ...[...own].map(dirname)])]
     .flatMap((parent) => visibleIn(parent).map((name) => join(parent, name)))
     .filter((path) => !own.has(path));
   // The current directory and those above it hold the user's own work.
   const isShared = join(cwd, sep).startsWith(join(root, sep));
   const shapes = new Set([...own].map(shapeOf));
-  // Numbered outputs have a pattern. Of others, only the kind is known.
-  const unnumbered = [...own].filter((path) => !/\d/.test(basename(path, extname(path))));
-  const kinds = new Set(isShared ? [] : unnumbered.map(kindOf));
-  const isStale = (path: string) => shapes.has(shapeOf(path)) || kinds.has(kindOf(path));
+  const saved = withParents(isShared ? [] : earlier, root);
+  // Numbers also reveal the outputs that another user or an earlier release has saved.
+  const isStale = (path: string) => saved.has(path) || shapes.has(shapeOf(path));
   const names = (paths: readonly string[]) => paths.map((path) => relative(root, path)).sort();
   return {
     stale: names(others.filter(isStale)),
@@ -55,10 +64,6 @@ export function staleFiles(folder: string, written: readonly string[], cwd: stri
 
 function shapeOf(path: string): string {
   return path.replaceAll(/\d+/g, "0");
-}
-
-function kindOf(path: string): string {
-  return join(dirname(path), `*${extname(path)}`);
 }
 
 function visibleIn(folder: string): string[] {

@@ -21,10 +21,13 @@ export interface Saving extends SavedVariables {
   readonly repeatedAs?: string | undefined;
 }
 
-export function variablesFolder({ XDG_STATE_HOME: state = "", HOME }: Environment): string {
+export function stateHome({ XDG_STATE_HOME: state = "", HOME }: Environment): string {
   // The XDG specification says to ignore a relative path.
-  const base = isAbsolute(state) ? state : join(HOME || homedir(), ".local", "state");
-  return join(base, variablesFolderName);
+  return isAbsolute(state) ? state : join(HOME || homedir(), ".local", "state");
+}
+
+export function variablesFolder(env: Environment): string {
+  return join(stateHome(env), variablesFolderName);
 }
 
 /** Returns a function whose hashes allow no guessing of the text, except to the folder's owner. */
