@@ -43,10 +43,15 @@ export class Desk {
       io.interrupt();
       await ended;
     };
+    /** A second signal ends the worker before it has handed its blobs over. */
+    const stopAtOnce = () => {
+      io.interrupt();
+      return stop();
+    };
     onTestFinished(stop);
     await expect.poll(() => io.text.stderr).toMatch(/worker \S+ joined|error:/);
     expect(io.text.stderr).toContain(" joined ");
-    return { stop, ended, said: io.text.stderr };
+    return { stop, stopAtOnce, ended, said: io.text.stderr };
   }
 
   files(): string[] {

@@ -16,7 +16,7 @@ test("`leave` refuses a last copy, `token revoke` names it, and a new invitation
   await eventually(async () => (await cluster.client.blobs()).workers.length === 2);
   await using skein = await connect({ url: cluster.master.url, dataDir: cluster.desk.dataDir });
   await skein.keep("model", await skein.put("x".repeat(300_000)));
-  await Promise.all(workers.map(({ stop }) => stop()));
+  await Promise.all(workers.map(({ stopAtOnce }) => stopAtOnce()));
 
   await b.says("leave", 5, /Worker b may have the last copy[^]*--force/);
   expect(existsSync(join(b.dataDir, "joined"))).toBe(true);

@@ -53,6 +53,7 @@ async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
     kind: "job",
     name: "t",
     code: {},
+    labels: {},
     finalErrors: [],
     attemptsMax: 2,
     stepsVersion: 2,

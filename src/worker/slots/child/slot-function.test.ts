@@ -62,7 +62,7 @@ async function begun(first: object) {
         end: (_: unknown, end: number, value: string) => resolve(`${endReason(end).name} ${value}`),
         endWithValue: () => resolve("succeeded"),
       } as unknown as AttemptHost;
-      const job = { name, finalErrors: [], stepsVersion: 2, isCached };
+      const job = { name, labels: {}, finalErrors: [], stepsVersion: 2, isCached };
       const given = { input: json, attempt, failures, startedAt: 0, job };
       const task = { name, input, run, undo } as never;
       new FunctionRunner(host, { task, setup: undefined }).run(given as unknown as RunnerAttempt);

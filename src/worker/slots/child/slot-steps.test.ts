@@ -47,7 +47,7 @@ function attempt(
       input: "null",
       failures: 0,
       startedAt: performance.now(),
-      job: { name: "order", finalErrors: [], ...job },
+      job: { name: "order", labels: {}, finalErrors: [], ...job },
     };
     new FunctionRunner(host, { task, setup: undefined }).run(given as unknown as RunnerAttempt);
   });
