@@ -68,7 +68,9 @@ export function defineSet(set: Command, cli: Cli): void {
     "skein schedule set digest --every 1d --task sendDigest",
   ]);
   set
-    .usage("<schedule> [options] FILE[#export]\n       skein schedule set <schedule> [options] (-- COMMAND... | --bash LINE)")
+    .usage(
+      "<schedule> [options] FILE[#export]\n       skein schedule set <schedule> [options] (-- COMMAND... | --bash LINE)",
+    )
     .argument("<schedule>", "the schedule's name")
     .argument("[work...]", "a module that defines a task, or a command after --")
     .option("--cron <text>", "cron expression: minute, hour, day, month and weekday")
