@@ -185,11 +185,7 @@ export const exemptions = {
   ],
   "clock set back": [
     "reference/schedules.md",
-    "If it jumps back by up to an hour, schedules wait, and no run is repeated.",
-  ],
-  "clock set far back": [
-    "schedules.md",
-    "If the leader's clock jumps back by more than an hour, a schedule can repeat runs",
+    "If it jumps back, schedules skip the times that have already come due.",
   ],
   "one copy": [
     "large-files.md",

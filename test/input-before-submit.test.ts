@@ -47,7 +47,7 @@ function submitter(input: object) {
         end: (_: unknown, end: number) => resolve(endReason(end).name),
         endWithValue: () => resolve("succeeded"),
       } as unknown as AttemptHost;
-      const job = { name: "book", finalErrors: [], isCached };
+      const job = { name: "book", labels: {}, finalErrors: [], isCached };
       const pass = { url: "http://leader.invalid", token: "unused" };
       const given = { input: json, attempt, failures, startedAt: 0, job, pass };
       const running = given as unknown as RunnerAttempt;

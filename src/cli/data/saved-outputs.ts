@@ -8,7 +8,7 @@ import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { writeWholeSync } from "../../lib/files/whole-file.ts";
 import { orElse } from "../../lib/untrusted.ts";
 import type { Environment } from "../../sdk/locate.ts";
-import { stateHome } from "../submit/save-variables.ts";
+import { stateHome } from "../process/state-home.ts";
 
 /** Returns the recorded paths that still exist, relative to `folder`. */
 export function savedOutputs(folder: string, env: Environment): string[] {

@@ -3,13 +3,13 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { utimesSync, writeFileSync } from "node:fs";
-import { homedir } from "node:os";
-import { isAbsolute, join } from "node:path";
+import { join } from "node:path";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { makeWholeSync, renameOverSync, syncFolderSync } from "../../lib/files/whole-file.ts";
 import { variablesFolderName } from "../../lib/project-data.ts";
 import { daysKept, placeOf, type SavedVariables } from "../../lib/variables-file.ts";
 import type { Environment } from "../../sdk/locate.ts";
+import { stateHome } from "../process/state-home.ts";
 import { isOfSession } from "./shell-variables.ts";
 
 export const dayMs = 24 * 3_600_000;
@@ -19,11 +19,6 @@ export interface Saving extends SavedVariables {
   readonly days: number;
   /** Names a submit that may be repeated. Its reference is then the same from every terminal. */
   readonly repeatedAs?: string | undefined;
-}
-
-export function stateHome({ XDG_STATE_HOME: state = "", HOME }: Environment): string {
-  // The XDG specification says to ignore a relative path.
-  return isAbsolute(state) ? state : join(HOME || homedir(), ".local", "state");
 }
 
 export function variablesFolder(env: Environment): string {

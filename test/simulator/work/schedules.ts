@@ -126,10 +126,7 @@ export class SimSchedules {
     known.isPaused = change.kind === "paused";
     if (known.isPaused) return;
     const backMs = Math.max(known.latestWall, ...known.walls) - wall;
-    if (exempt("clock set far back", backMs > limits.scheduleStepBackMs)) {
-      known.walls.clear();
-      known.latestWall = wall;
-    } else known.latestWall = Math.max(known.latestWall, wall);
+    known.latestWall = backMs > limits.scheduleStepBackMs ? wall : Math.max(known.latestWall, wall);
     if (exempt("clock set back", known.lastRunWall - wall <= limits.scheduleStepBackMs))
       known.latestWall = Math.max(known.latestWall, known.lastRunWall);
   }

@@ -50,6 +50,9 @@ interface SetOptions
   readonly gang?: number;
 }
 
+const usage = `<schedule> [options] FILE[#export]
+       skein schedule set <schedule> [options] (-- COMMAND... | --bash LINE)`;
+
 const about = `Create a schedule, or replace all settings of the one with this name.
 
 It runs a command (like \`skein run\`), a TypeScript task, or an app's task
@@ -68,9 +71,7 @@ export function defineSet(set: Command, cli: Cli): void {
     "skein schedule set digest --every 1d --task sendDigest",
   ]);
   set
-    .usage(
-      "<schedule> [options] FILE[#export]\n       skein schedule set <schedule> [options] (-- COMMAND... | --bash LINE)",
-    )
+    .usage(usage)
     .argument("<schedule>", "the schedule's name")
     .argument("[work...]", "a module that defines a task, or a command after --")
     .option("--cron <text>", "cron expression: minute, hour, day, month and weekday")
