@@ -47,7 +47,7 @@ test("the pass of a service that the cluster's own token deployed is still only 
   expect((await leader.post("/v1/login-codes", {}, pass)).status).toBe(403);
 });
 
-test("a pass may do what a submitter may, except change services, schedules and hooks, replay, and touch tokens", async () => {
+test("a pass may do what a submitter may, except change services, schedules and hooks, resume, replay, and touch tokens", async () => {
   const ana = await holder(leader, "submitter", "ana");
   const { pass } = await replicaOf(leader, "ana");
   const isForbidden = async (route: string, who: Holder) => {
@@ -70,6 +70,7 @@ test("a pass may do what a submitter may, except change services, schedules and 
     "PUT /v1/hooks/:hook",
     "PATCH /v1/hooks/:hook",
     "DELETE /v1/hooks/:hook",
+    "POST /v1/jobs:earlier",
     "POST /v1/what-if",
     "POST /v1/login-codes",
     "POST /v1/leave",

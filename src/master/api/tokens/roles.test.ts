@@ -71,6 +71,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/cache:find": "CWw",
   "POST /v1/jobs": "SsOAC",
   "POST /v1/jobs:submit": "SsOAC",
+  "POST /v1/jobs:earlier": "SsOAC",
   "POST /v1/enqueue": "SsOACP",
   "GET /v1/tasks/:task/jobs/:id": `${people}P`,
   "GET /v1/tasks/:task/jobs/:id/result": `${people}P`,
@@ -315,6 +316,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/jobs:submit": json({
       submits: [{ body: `${JSON.stringify({ spec: commandSpec })}\n1\n` }],
     }),
+    "POST /v1/jobs:earlier": json({ spec: commandSpec }),
     "POST /v1/enqueue": json({ jobs: [{ task: "0", id: "0" }] }),
     "PATCH /v1/tasks/:task/jobs/:id": json({ priority: 7 }),
     "PATCH /v1/jobs/:job": json({ priority: 7 }),

@@ -2,7 +2,6 @@
 // Otherwise they stay on the worker (rescued-files.ts).
 
 import { lstatSync } from "node:fs";
-import { unlink } from "node:fs/promises";
 import { keptLevel, keptName } from "../../../protocol/data/kept-files.ts";
 import { fileTag } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -15,7 +14,7 @@ import type { SentAttempt } from "./attempt-queue.ts";
 import { notStored, rowItem, store, type StoreContext } from "./outcome-items.ts";
 import { valueItem, verdictItem } from "./outcome-items.ts";
 import { type Rescued, rescueFiles } from "./rescued-files.ts";
-import { takeSlotFile } from "./slot-folder.ts";
+import { removeTaken, takeSlotFile } from "./slot-folder.ts";
 
 /** Never rejects. */
 export async function commandItem(
@@ -37,8 +36,7 @@ export async function commandItem(
     const item = failed
       ? withKept(failed, stored)
       : await valueItem(entry, resultOf(said, stored), said.micros, context);
-    // What cannot be removed goes at the worker's next start.
-    await eachLimited(taken, ([path]) => unlink(path).catch(() => {}));
+    await eachLimited(taken, ([path]) => removeTaken(path, context.log));
     return { ...item, payloads: stored.map(({ hash }) => hash) };
   } catch (error) {
     // Both lists may have holes.

@@ -12,7 +12,8 @@ import { endReasons } from "../../../protocol/model.ts";
 import { storedBit } from "../../../protocol/outcome-block.ts";
 import { shortFolder } from "../common/short-folder.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
-import { outputsItem, storedItem, type StoreContext } from "./outcome-items.ts";
+import { commandItem } from "./command-items.ts";
+import { storedItem, type StoreContext } from "./outcome-items.ts";
 import { killLeftovers, removeFiles } from "./slot-folder.ts";
 
 const isRoot = process.getuid?.() === 0;
@@ -126,6 +127,7 @@ describe("files that cannot be removed", () => {
     get folder() {
       return slot;
     },
+    workerId: "w1",
     files: () => expect.unreachable(),
     storeResult: () => {
       keep();
@@ -150,7 +152,7 @@ describe("files that cannot be removed", () => {
     const file = join(slot, "output-1-0");
     writeFileSync(file, "1");
     const outputs = { ...said, kind: "outputs", stdout: "", folder: slot } as const;
-    const item = await outputsItem(entry, { ...outputs, files: [{ name: "out", file }] }, context);
+    const item = await commandItem(entry, { ...outputs, files: [{ name: "out", file }] }, context);
     expect(item).toMatchObject({ task: 5, code: endReasons.succeeded.code });
     expect(lines).toHaveLength(1);
   });

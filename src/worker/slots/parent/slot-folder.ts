@@ -66,8 +66,13 @@ export async function withSlotFile<T>(
     return await use(path, found.size);
   } finally {
     // A folder stays until the worker's next start, because the task may still be working inside it.
-    await unlink(path).catch((error: unknown) => log.warn(notRemoved, { path, error }));
+    await removeTaken(path, log);
   }
+}
+
+/** Never rejects. What cannot be removed goes at the worker's next start. */
+export function removeTaken(path: string, log: Log): Promise<void> {
+  return unlink(path).catch((error: unknown) => log.warn(notRemoved, { path, error }));
 }
 
 /** Moves something that a slot has named out of the task's reach, and returns its path. The caller removes it. */
