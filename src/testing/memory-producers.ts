@@ -20,8 +20,9 @@ export class MemoryProducers {
   readonly port: StepPort;
   readonly #effects: EffectPorts;
   readonly #childNames = new ChildNames();
-  #steps: StepRun | undefined;
-  #bursts: Bursts | undefined;
+  /** This object outlives a suspension, and must not make the abandoned function look alive (late-calls.ts). */
+  #served: WeakRef<StepRun> | undefined;
+  #servedBursts: WeakRef<Bursts> | undefined;
 
   constructor(records: MemorySteps, { stepKey }: Pick<TaskContext, "stepKey">) {
     const receipts = (this.receipts = new Receipts((request) => records.exchange(request)));
@@ -48,10 +49,18 @@ export class MemoryProducers {
     });
   }
 
+  get #steps(): StepRun | undefined {
+    return this.#served?.deref();
+  }
+
+  get #bursts(): Bursts | undefined {
+    return this.#servedBursts?.deref();
+  }
+
   /** Call this before the function. */
   serve(steps: StepRun, bursts: Bursts, context: Served): void {
-    this.#steps = steps;
-    this.#bursts = bursts;
+    this.#served = new WeakRef(steps);
+    this.#servedBursts = new WeakRef(bursts);
     const { checkpoint, lastCheckpoint } = context;
     const own: Served = {
       skein: this.#tracked(context.skein),
