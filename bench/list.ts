@@ -59,6 +59,13 @@ export const parts: readonly Part[] = [
     load: async () => (await import("./parts/rates.ts")).workflowRates,
   },
   {
+    name: "replays",
+    minutes: 2,
+    purpose: "a workflow's CPU time for ten times the steps and suspending waits",
+    needs: [],
+    load: async () => (await import("./parts/replays/replays.ts")).replayGrowth,
+  },
+  {
     name: "commands",
     minutes: 5,
     purpose: "short commands and tiny files with skein map",
