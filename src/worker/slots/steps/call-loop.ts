@@ -12,10 +12,11 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { inputRecordIn } from "../../../protocol/model/steps.ts";
 import { AttemptStatus } from "./attempt-status.ts";
 import { CallOutcomes } from "./call-outcomes.ts";
-import { CallTable, type EndedCall } from "./call-table.ts";
+import { CallTable } from "./call-table.ts";
 import { isListed } from "./changes.ts";
 import { IdleAttempt } from "./idle-attempt.ts";
 import { InvokeInputs } from "./invoke-inputs.ts";
+import type { EndedCall } from "./outcome-queue.ts";
 import { PendingTries } from "./pending-tries.ts";
 import { changedInputs, invalidInReplay } from "./refusals.ts";
 import { Replay, type ReplayAction } from "./replay.ts";
@@ -79,6 +80,7 @@ export class CallLoop {
     const turns = (this.turns = new Turns(host.timers, {
       turn: () => this.#turn(),
       onError: (error) => this.onError(error),
+      expected: () => this.replay.missingCount + calls.endedCount,
     }));
     const replay = (this.replay = new Replay(host, log, calls));
     const errors = (this.errors = new StepErrors(host.errors, (error) => {
@@ -125,18 +127,29 @@ export class CallLoop {
       after: this.recorder.delivered,
       settledBefore: calls.settled,
       state: "new",
-      ...ends,
+      resolve: ends.resolve,
+      reject: ends.reject,
+      // Every replayed call gets these, and adding them later would copy the object's properties.
+      rank: undefined,
+      hasRecord: false,
+      position: undefined,
     };
-    const others = parent || type === "effect" ? [] : calls.outermost;
+    const others = parent || type === "effect" ? [] : calls.firstOutermost;
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
     if (parent) parent.hasNested = true;
     this.#hasCalls ||= type !== "effect";
     this.replay.reach(call);
     this.#pending.noteCall(call, others);
     this.#idle.noteActivity();
-    calls.waiting.add(call);
+    calls.add(call);
     if (!this.status.end) void this.markErrors();
     const passing = type === "effect" ? undefined : this.#host.port.pass?.();
+    // Most calls of a replay have nothing to wait for, and the promises below would be much of their cost.
+    const isReady = this.#hasCheckedInput && !this.#marking && !passing && type !== "effect";
+    if (isReady && this.replay.isPending && this.log.has(type, name)) {
+      this.turns.soon();
+      return this.#admitRecorded(call);
+    }
     void this.turns.during(async () => {
       await this.log.open();
       this.#checkInput();
@@ -299,25 +312,32 @@ export class CallLoop {
 
   /** Compares a new call with the records. */
   async #admit(call: Call): Promise<void> {
-    const { log } = this;
-    const { request, name } = call;
+    const { request } = call;
     if (request.type === "effect") return this.#admitEffect(call, request.isIdempotent);
-    const isRecorded = log.has(request.type, name);
-    if (!call.parent && log.isInserted(request.type, name)) call.isInserted = true;
-    if (!call.parent)
-      this.#delay.noteCall({ isNew: !isRecorded, isAfterRead: call.cause === undefined });
-    if (isRecorded) {
-      Object.assign(call, { state: "open", hasRecord: true });
-      if (!call.parent && log.note("deploy", name)) this.#takeBack(call);
-      this.#checkInputsOf(call);
-    } else if (this.backoffs.mustWait(call)) this.#pending.add(call, "backoff");
+    if (this.log.has(request.type, call.name)) return this.#admitRecorded(call);
+    this.#noteAdmission(call, true);
+    if (this.backoffs.mustWait(call)) this.#pending.add(call, "backoff");
     else await this.#begin(call);
+  }
+
+  #admitRecorded(call: Call): void {
+    this.#noteAdmission(call, false);
+    call.hasRecord = true;
+    this.calls.move(call, "open");
+    if (!call.parent && this.log.note("deploy", call.name)) this.#takeBack(call);
+    this.#checkInputsOf(call);
+  }
+
+  #noteAdmission(call: Call, isNew: boolean): void {
+    if (call.parent) return;
+    if (this.log.isInserted(call.request.type, call.name)) call.isInserted = true;
+    this.#delay.noteCall({ isNew, isAfterRead: call.cause === undefined });
   }
 
   async #admitEffect(call: Call, isIdempotent: boolean): Promise<void> {
     const { history } = this.replay;
     const failed = this.log.find("error", call.name);
-    if (failed && this.calls.waiting.delete(call))
+    if (failed && this.calls.remove(call))
       call.reject(this.errors.deliver(call.name, failed.value, { isMarked: true }));
     else if (this.log.has("effect", call.name)) this.#resolveEffect(call);
     else if (!this.#hasCalls && history?.isEmpty) {
@@ -334,19 +354,19 @@ export class CallLoop {
       // An effect is resolved with its verdict.
       const call = { ...effect, resolve: resolve as Call["resolve"], reject };
       if (this.status.failure) return this.#reject(call);
-      this.calls.waiting.add(call);
+      this.calls.add(call);
       this.#beginAgain(call);
     });
   }
 
   #resolveEffect(call: Call, verdict?: EffectVerdict): void {
-    if (this.calls.waiting.delete(call)) call.resolve(verdict);
+    if (this.calls.remove(call)) call.resolve(verdict);
   }
 
   /** Gives a call the value that a deploy has declared for it. It needs no record, as every replay finds it in this place. */
   #skip(call: Call): boolean {
     const skipped = this.replay.skipOf(call);
-    if (!skipped || !this.calls.waiting.delete(call)) return false;
+    if (!skipped || !this.calls.remove(call)) return false;
     const value = capture(skipped.value);
     this.#host.bursts.open({ cause: call.cause });
     call.resolve(call.request.type === "effect" ? { skipped: value } : value);
@@ -374,7 +394,7 @@ export class CallLoop {
   #insert(call: Call): void {
     if (this.#skip(call)) return;
     call.isInserted = true;
-    call.state = "new";
+    this.calls.move(call, "new");
     void this.turns.during(async () => {
       if (call.request.type !== "effect") await this.recorder.noteInsertion(call);
       await this.#begin(call);
@@ -382,12 +402,12 @@ export class CallLoop {
   }
 
   #beginAgain(call: Call): void {
-    call.state = "new";
+    this.calls.move(call, "new");
     void this.turns.during(() => this.#begin(call));
   }
 
   async #begin(call: Call): Promise<void> {
-    if (this.replay.isPending && !call.parent && !call.isInserted) call.state = "held";
+    if (this.replay.isPending && !call.parent && !call.isInserted) this.calls.move(call, "held");
     else await (this.deadline?.guard(call, () => this.#beginNow(call)) ?? this.#beginNow(call));
   }
 
@@ -403,28 +423,28 @@ export class CallLoop {
       await recorder.mark(call, "began");
     // There is no `await` between this check and the step's function, so an abort cannot intervene.
     if (!isGoing()) return;
-    if (this.#isDraining && !call.parent) return void (call.state = "held");
+    if (this.#isDraining && !call.parent) return calls.move(call, "held");
     if (type === "stop" && this.#pending.takeStop(call, this.replay)) return;
-    if (type === "step") calls.waiting.delete(call);
+    if (type === "step") calls.remove(call);
     try {
       const isUnsettled = await this.work.begin(call);
       if (type === "effect") return this.#resolveEffect(call);
       if (isUnsettled) this.#keep(call);
       else calls.settled++;
-      if (!isUnsettled) calls.waiting.delete(call);
+      if (!isUnsettled) calls.remove(call);
     } catch (error) {
       this.onError(error);
     }
     if (!status.failure || status.isHalted) return;
-    calls.waiting.delete(call);
+    calls.remove(call);
     this.#reject(call);
   }
 
   #keep(call: Call): void {
     if (call.failure) this.#pending.add(call, "failed");
     else if (call.withheldAfter !== undefined) this.#pending.add(call, "withheld");
-    else call.state = "open";
-    this.calls.waiting.add(call);
+    else this.calls.move(call, "open");
+    this.calls.add(call);
     // A retry of the job may have continued a child that received other inputs.
     this.#checkInputsOf(call);
   }
@@ -441,7 +461,7 @@ export class CallLoop {
     void this.turns.during(async () => {
       const outcome = await this.#outcomes.outcomeOf(call, n);
       this.#isSettling = false;
-      if (!calls.waiting.delete(call) || status.isHalted) return;
+      if (!calls.remove(call) || status.isHalted) return;
       calls.settled++;
       this.#idle.noteActivity();
       if (!call.parent) this.#resume(ended);
@@ -477,7 +497,7 @@ export class CallLoop {
     this.#unrecorded.stopOrdering();
     this.turns.soon();
     for (const call of this.calls.waiting) this.#reject(call);
-    this.calls.waiting.clear();
+    this.calls.clear();
   }
 
   #reject({ parent, reject }: Pick<Call, "parent" | "reject">): void {
@@ -490,7 +510,7 @@ export class CallLoop {
     this.turns.cancelTimeout();
     this.#pending.stopYielding();
     // Drop the references to the abandoned function, so that it can be garbage collected.
-    this.calls.waiting.clear();
+    this.calls.clear();
     this.#host.onHalt(halt);
   }
 }

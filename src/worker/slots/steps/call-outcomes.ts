@@ -66,8 +66,7 @@ export class CallOutcomes {
     const { log } = this.#o;
     const names = new Set([name]);
     // The loop also visits the nested steps that it adds.
-    for (const outer of names)
-      for (const record of log.records) if (record.call?.parent === outer) names.add(record.name);
+    for (const outer of names) for (const inner of log.nestedIn(outer)) names.add(inner);
     return [...names].some((one) => log.find("started", one));
   }
 

@@ -39,7 +39,7 @@ export class Renames {
   readonly #declared: readonly (readonly [former: string, current: string])[];
   /** The declarations that are newer than the job. */
   readonly #applied: readonly (readonly [former: string, current: string])[];
-  readonly #records: readonly StepRecord[];
+  readonly #records: ReadonlyMap<string, readonly StepRecord[]>;
   readonly #ofCalls = new Map<string, string>();
   /** The names of the notes that the job must record. */
   readonly notes: readonly string[];
@@ -47,7 +47,7 @@ export class Renames {
   /** `records` is undefined if no attempt has run before. */
   constructor(changes: TaskChanges | undefined, records?: readonly StepRecord[]) {
     this.#declared = Object.entries(changes?.renamed ?? {});
-    this.#records = this.#declared.length > 0 && records ? [...records] : [];
+    this.#records = Map.groupBy((this.#declared.length > 0 && records) || [], ({ name }) => name);
     this.#applied = records ? this.#declared.filter(([former]) => !this.#has(noteOf(former))) : [];
     this.notes = records ? [] : this.#declared.map(([former]) => noteOf(former));
   }
@@ -79,6 +79,7 @@ export class Renames {
   }
 
   currentName(recorded: string): string {
+    if (this.#applied.length === 0) return recorded;
     const names = this.#applied.flatMap(([from, to]) => translate(recorded, from, to) ?? []);
     return names[0] ?? recorded;
   }
@@ -97,7 +98,7 @@ export class Renames {
   }
 
   #has(name: string, types?: readonly StepRecord["type"][]): boolean {
-    return this.#records.some((one) => one.name === name && (types?.includes(one.type) ?? true));
+    return this.#records.get(name)?.some(({ type }) => types?.includes(type) ?? true) === true;
   }
 }
 

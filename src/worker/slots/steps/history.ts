@@ -34,10 +34,17 @@ export interface RecordedCall {
   readonly isInserted: boolean;
 }
 
+interface Entry extends RecordedCall {
+  readonly key: string;
+  isMissing: boolean;
+}
+
 export class History {
-  readonly #recorded = new Map<string, RecordedCall>();
-  /** In the order in which they were made. */
-  readonly #missing: Map<string, RecordedCall>;
+  readonly #recorded = new Map<string, Entry>();
+  /** The calls to account for, in the order in which they were made. None before `#first` is missing. */
+  readonly #required: Entry[];
+  #first = 0;
+  #missingCount: number;
   readonly #made = new Set<string>();
   /** For each call from which others have followed, how many of those the replay has not repeated. */
   readonly #followers = new Map<string, number>();
@@ -56,11 +63,17 @@ export class History {
     // An earlier attempt has continued without such a call.
     const wasSkipped = ({ name }: RecordedCall) =>
       log.note("missed", name) ?? log.note("deploy", name);
-    const required = [...this.#recorded].filter(([, one]) => !isRemoved(one) && !wasSkipped(one));
-    this.#missing = new Map(required.toSorted(([, a], [, b]) => a.latest - b.latest));
-    for (const [, { facts, isInserted }] of required)
-      if (facts.cause && !isInserted)
-        this.#followers.set(facts.cause, (this.#followers.get(facts.cause) ?? 0) + 1);
+    const required = [...this.#recorded.values()].filter(
+      (one) => !isRemoved(one) && !wasSkipped(one),
+    );
+    this.#required = required.toSorted((a, b) => a.latest - b.latest);
+    this.#missingCount = required.length;
+    for (const call of required) {
+      const { cause } = call.facts;
+      call.isMissing = true;
+      if (cause && !call.isInserted)
+        this.#followers.set(cause, (this.#followers.get(cause) ?? 0) + 1);
+    }
   }
 
   get isEmpty(): boolean {
@@ -68,18 +81,22 @@ export class History {
   }
 
   get isAccountedFor(): boolean {
-    return this.#missing.size === 0;
+    return this.#missingCount === 0;
+  }
+
+  get missingCount(): number {
+    return this.#missingCount;
   }
 
   get missing(): RecordedCall[] {
-    return [...this.#missing.values()];
+    return this.#required.filter(({ isMissing }) => isMissing);
   }
 
   /** Whether the replay is in a part of the history that has no records of submits and enqueues. */
   get predatesEffects(): boolean {
     if (this.#hasUnorderedRecords) return true;
     // Those calls come first.
-    const [first] = this.#missing.values();
+    const first = this.#required[this.#first];
     return first !== undefined && isOfEarlierRelease(first.facts.code);
   }
 
@@ -94,15 +111,16 @@ export class History {
 
   /** `now` is the cause of the call in this attempt. */
   reach(key: string, now: string | undefined): void {
-    const wasMissing = this.#missing.delete(key);
     this.#made.add(key);
     const call = this.#recorded.get(key);
     if (!call) return;
+    const wasMissing = this.#accountFor(call);
     this.#reached = Math.max(this.#reached, call.earliest);
     if (!call.facts.isConcurrent) this.#reachedAlone = Math.max(this.#reachedAlone, call.earliest);
     let { cause } = call.facts;
     const left = cause && wasMissing && !call.isInserted && this.#followers.get(cause);
     if (cause && left) this.#followers.set(cause, left - 1);
+    if (!cause || this.#made.has(cause)) return;
     const skipped = new Set<string>();
     for (
       ;
@@ -118,14 +136,12 @@ export class History {
 
   /** The missing calls that were made before the outcome at this position was delivered, and whose cause is not missing. */
   due(position = Infinity): RecordedCall[] {
-    const isDue = ({ latest, facts }: RecordedCall) =>
-      latest < position && !this.#missing.has(facts.cause ?? "");
-    return this.missing.filter(isDue);
+    return [...this.#dueBefore(position)];
   }
 
   /** Whether a missing call was made before the outcome at this position was delivered. */
   lacksCallBefore(position: number): boolean {
-    const [first] = this.#missing.values();
+    const first = this.#required[this.#first];
     return first !== undefined && first.latest < position;
   }
 
@@ -134,18 +150,15 @@ export class History {
    * calls that wait. `isIdle` says that the function will make no further call before that outcome.
    */
   pass(next: number | undefined, fresh: readonly Pick<Call, "cause">[], isIdle: boolean): void {
-    for (const [key, call] of this.#missing) {
-      const { n, latest, facts, isInserted } = call;
-      if (latest >= (next ?? Infinity)) return;
-      if (facts.cause && this.#missing.has(facts.cause)) continue;
+    for (const call of this.#dueBefore(next ?? Infinity)) {
+      const { key, n, latest, facts, isInserted } = call;
       if (this.#continued.has(key)) {
-        if (fresh.every(({ cause }) => cause !== facts.cause)) this.#missing.delete(key);
+        if (fresh.every(({ cause }) => cause !== facts.cause)) this.#accountFor(call);
       } else if (isIdle && fresh.length === 0) {
         const later = this.#followers.get(key) ? -1 : (next ?? this.#reached);
         // Older code does not make an inserted call, and makes the next one in its place.
-        if (latest < this.#reachedAlone || (isInserted && latest <= later))
-          this.#missing.delete(key);
-        else if (n <= later && this.#missing.delete(key)) this.#outrun.push(call);
+        if (latest < this.#reachedAlone || (isInserted && latest <= later)) this.#accountFor(call);
+        else if (n <= later && this.#accountFor(call)) this.#outrun.push(call);
       }
     }
   }
@@ -161,8 +174,26 @@ export class History {
 
   /** A function that resumes from a checkpoint skips the calls before it. Without its note, no record follows it. */
   passCheckpoint(note: NumberedRecord | undefined): void {
-    for (const [key, { n, name }] of this.#missing)
-      if (!note || n < note.n || name === note.call?.parent) this.#missing.delete(key);
+    for (const call of this.#required)
+      if (!note || call.n < note.n || call.name === note.call?.parent) this.#accountFor(call);
+  }
+
+  /** It is lazy, so a call becomes due as soon as its cause is passed. */
+  *#dueBefore(position: number): Generator<Entry> {
+    for (let at = this.#first; ; at++) {
+      const call = this.#required[at];
+      if (!call || call.latest >= position) return;
+      if (call.isMissing && !this.#recorded.get(call.facts.cause ?? "")?.isMissing) yield call;
+    }
+  }
+
+  /** Returns whether the call was missing. */
+  #accountFor(call: Entry): boolean {
+    if (!call.isMissing) return false;
+    call.isMissing = false;
+    this.#missingCount--;
+    while (this.#required[this.#first]?.isMissing === false) this.#first++;
+    return true;
   }
 
   #add(log: StepLog, record: NumberedRecord): void {
@@ -181,7 +212,8 @@ export class History {
     const earliest = Math.min(from ?? facts.after, n - 1);
     const isInserted = log.isInserted(type, name);
     const latest = isInserted ? earliest : Math.min(position ?? n, n - 1);
-    this.#recorded.set(key, { type, name, n, facts, earliest, latest, isInserted });
+    const entry = { key, type, name, n, facts, earliest, latest, isInserted, isMissing: false };
+    this.#recorded.set(key, entry);
   }
 }
 

@@ -5,10 +5,11 @@ import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import type { SkeinError } from "../../../protocol/errors.ts";
 import { checkpointName } from "../../../protocol/model/steps.ts";
 import { isFinalError } from "../common/task-errors.ts";
-import type { CallTable, EndedCall } from "./call-table.ts";
+import type { CallTable } from "./call-table.ts";
 import { isListed, Renames, skippedValue } from "./changes.ts";
 import { isEnqueue, patternOfEffect } from "./effect-names.ts";
 import { History, type RecordedCall } from "./history.ts";
+import type { EndedCall } from "./outcome-queue.ts";
 import * as refusals from "./refusals.ts";
 import type { Call } from "./step-call.ts";
 import type { StepLog } from "./step-log.ts";
@@ -67,6 +68,11 @@ export class Replay {
     return this.history?.isAccountedFor === false;
   }
 
+  /** It does not create the history, which must wait for `renames`. */
+  get missingCount(): number {
+    return this.#history?.missingCount ?? 0;
+  }
+
   hasReached(key: string): boolean {
     return this.#reached.has(key);
   }
@@ -95,10 +101,11 @@ export class Replay {
     if (this.#checkpoint !== undefined)
       history.passCheckpoint(this.#log.note("checkpoint", checkpointName(this.#checkpoint)));
     this.#checkpoint = undefined;
-    const held = this.#held(history);
     const next = proceed.next?.n;
     const isInOrder = () =>
       history.isAccountedFor || (next !== undefined && !history.lacksCallBefore(next));
+    if (isInOrder()) return proceed;
+    const held = this.#held(history);
     // The reads of such a job have just moved into steps, and may now give other answers, such as a shorter list.
     const mayPass = this.#host.allowsForeignAwaits === true || !history.hasForeignAwaits;
     if (mayPass) history.pass(next, held.unexplained, false);
@@ -223,6 +230,7 @@ export class Replay {
   }
 
   #isRemoved({ name, type }: RecordedCall): boolean {
+    if (!this.#host.changes) return false;
     const current = this.renames.currentName(name);
     if (type === "wait" && this.renames.nameOfEvent(current) !== name) return true;
     const removed = this.#host.changes?.removed;

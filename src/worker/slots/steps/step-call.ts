@@ -50,7 +50,10 @@ export interface Call {
   readonly after: number;
   /** How many calls had been settled before it. If more are now, the function may have continued without it. */
   readonly settledBefore: number;
-  state: CallState;
+  /** Only `CallTable.move` changes it. */
+  readonly state: CallState;
+  /** Orders the waiting calls by when they began to wait. */
+  rank?: number | undefined;
   /** A deploy has added it before the job's position. */
   isInserted?: true;
   /** The error of a failed step. */

@@ -44,14 +44,19 @@ const pollMs = 20_000;
 
 export class StepLog {
   readonly #port: StepPort;
-  readonly #known = new Map<string, NumberedRecord>();
+  /** The first record of each type about a name, and the latest note of each kind. */
+  readonly #known = new RecordIndex();
+  readonly #notes = new RecordIndex();
+  readonly #lastInvoked = new Map<string, NumberedRecord>();
+  /** The names of the steps directly inside each step. */
+  readonly #nested = new Map<string, Set<string>>();
   /** How often each step has thrown since the task was last retried by hand. */
   readonly #tries = new Map<string, number>();
   /** The new positions of the calls that a replay has skipped. */
   readonly #moved = new Map<string, number>();
   readonly #retries = new Map<string, PendingRetry>();
   /** The names of the sleeps and the waits for events that have not ended. */
-  readonly #openWaits = new Set<string>();
+  readonly #openWaits = { sleep: new Set<string>(), wait: new Set<string>() };
   /** For each step that has ever used up its tries, the first record of that. */
   readonly firstExhausted = new Map<string, NumberedRecord>();
   readonly #queue: Queued[] = [];
@@ -93,12 +98,20 @@ export class StepLog {
 
   /** The end of a wait is found as `over sleep`, `over wait` or `over child`. */
   find(type: string, name: string): NumberedRecord | undefined {
-    return this.#known.get(`${type}\n${name}`);
+    return this.#known.get(type, name);
   }
 
   /** The latest note of this kind about a name. */
   note(kind: NoteKind, name: string): NumberedRecord | undefined {
-    return this.find(`skipped ${kind}`, name);
+    return this.#notes.get(kind, name);
+  }
+
+  lastInvoked(name: string): NumberedRecord | undefined {
+    return this.#lastInvoked.get(name);
+  }
+
+  nestedIn(step: string): Iterable<string> {
+    return this.#nested.get(step) ?? [];
   }
 
   isInserted(type: CallType, name: string): boolean {
@@ -146,7 +159,7 @@ export class StepLog {
   }
 
   get hasOpenWait(): boolean {
-    return this.#openWaits.size > 0;
+    return this.#openWaits.sleep.size + this.#openWaits.wait.size > 0;
   }
 
   pendingRetry(name: string): PendingRetry | undefined {
@@ -221,29 +234,38 @@ export class StepLog {
 
   #learn({ type, name, value, call }: StepRecord): void {
     const known = { n: this.count + 1, type, name, value, call };
-    const key = `${type === "over" || type === "skipped" ? `${type} ${value}` : type}\n${name}`;
     this.#records.push(known);
     if (type === "skipped" && (value === "missed" || value === "deploy"))
       this.#moved.set(name, (call?.after ?? 0) + 0.5);
-    if (type === "skipped" || !this.#known.has(key)) this.#known.set(key, known);
+    this.#index(known);
     if (countedStepTypes.includes(type)) this.used++;
     this.bytes += inlineBytesOf(known);
     if (type === "failed" || type === "exhausted") this.#tries.set(name, this.triesOf(name) + 1);
     if (type === "exhausted" && !this.firstExhausted.has(name))
       this.firstExhausted.set(name, known);
     if (type === "reset") this.#reset();
-    if (type === "skipped" && value === "resumed") this.#known.delete(`exhausted\n${name}`);
+    if (type === "skipped" && value === "resumed") this.#known.delete("exhausted", name);
     if (type === "skipped" && value === "renewed") this.#renew(name);
-    if (type === "withdrawn") this.#known.delete(`started\n${name}`);
+    if (type === "withdrawn") this.#known.delete("started", name);
     this.#trackWait(known);
     this.#trackRetry(known);
   }
 
+  #index(record: NumberedRecord): void {
+    const { type, name, value, call } = record;
+    const kind = type === "over" ? `over ${value}` : type;
+    if (type === "skipped") this.#notes.set(value, record);
+    else if (!this.#known.get(kind, name)) this.#known.set(kind, record);
+    if (type === "invoked") this.#lastInvoked.set(name, record);
+    if (call?.parent !== undefined)
+      this.#nested.getOrInsertComputed(call.parent, () => new Set()).add(name);
+  }
+
   #trackWait({ n, type, name, value }: NumberedRecord): void {
-    if (type === "sleep" || type === "wait") this.#openWaits.add(`${type}\n${name}`);
+    if (type === "sleep" || type === "wait") this.#openWaits[type].add(name);
     const ended = type === "over" ? value : type === "event" && "wait";
-    if (type === "received" || (ended && this.#openWaits.delete(`${ended}\n${name}`)))
-      this.lastWaitEnd = n;
+    const wasOpen = (ended === "sleep" || ended === "wait") && this.#openWaits[ended].delete(name);
+    if (type === "received" || wasOpen) this.lastWaitEnd = n;
   }
 
   #trackRetry({ n, type, name, value }: NumberedRecord): void {
@@ -260,7 +282,7 @@ export class StepLog {
   }
 
   #renew(step: string): void {
-    this.#known.delete(`exhausted\n${step}`);
+    this.#known.delete("exhausted", step);
     this.#tries.delete(step);
   }
 
@@ -269,9 +291,28 @@ export class StepLog {
     for (const name of this.#tries.keys()) {
       const stop = this.find("stopped", name);
       if (!this.find("error", name) && !this.find("started", name) && !(stop && isStepStop(stop)))
-        this.#known.delete(`exhausted\n${name}`);
+        this.#known.delete("exhausted", name);
     }
     this.#tries.clear();
+  }
+}
+
+/** A replay makes dozens of lookups per call, so a lookup must not have to build and hash a key. */
+class RecordIndex {
+  readonly #byKind = new Map<string, Map<string, NumberedRecord>>();
+
+  get(kind: string, name: string): NumberedRecord | undefined {
+    return this.#byKind.get(kind)?.get(name);
+  }
+
+  set(kind: string, record: NumberedRecord): void {
+    const byName = this.#byKind.get(kind);
+    if (byName) byName.set(record.name, record);
+    else this.#byKind.set(kind, new Map([[record.name, record]]));
+  }
+
+  delete(kind: string, name: string): void {
+    this.#byKind.get(kind)?.delete(name);
   }
 }
 

@@ -1,17 +1,31 @@
 // Schedules the turns of a `StepRun`. In a turn, it looks at its calls and takes the next action.
 
+import { performance } from "node:perf_hooks";
 import { nodeTimers, type StepTimers } from "./step-port.ts";
 
 interface TurnHandlers {
   readonly turn: () => void;
   readonly onError: (error: unknown) => void;
+  /** About how many turns will follow each other without waiting for I/O. */
+  readonly expected: () => number;
 }
+
+/**
+ * An iteration of the event loop costs more than a replayed call, so the immediates of several turns are queued together.
+ * Node empties the microtask and `nextTick` queues between them, as it does between iterations.
+ */
+const batchTurnsMax = 64;
+/** The function may be slow between its calls, and the process has other work. */
+const batchMsMax = 5;
 
 export class Turns {
   readonly #timers: StepTimers;
   readonly #handlers: TurnHandlers;
   #cancel: (() => void) | undefined;
   #isDue = false;
+  /** The immediates of the current batch that have not fired, and the time after which they take no turn. */
+  #queued = 0;
+  #batchEnd: number | undefined;
   #busy = 0;
 
   constructor(timers: StepTimers | undefined, handlers: TurnHandlers) {
@@ -27,13 +41,27 @@ export class Turns {
   /** Each turn is a separate macrotask, so the function reacts to one outcome before it receives the next. */
   soon(): void {
     this.cancelTimeout();
-    if (this.#isDue) return;
     this.#isDue = true;
-    this.#timers.soon(() => {
+    if (this.#queued === 0) this.#queueBatch();
+  }
+
+  #queueBatch(): void {
+    // Virtual timers have no event loop, and must not depend on the real time.
+    const expected = this.#timers === nodeTimers ? this.#handlers.expected() : 1;
+    this.#queued = Math.max(1, Math.min(expected, batchTurnsMax));
+    this.#batchEnd = undefined;
+    for (let i = 0; i < this.#queued; i++) this.#timers.soon(this.#fire);
+  }
+
+  readonly #fire = (): void => {
+    this.#queued--;
+    if (!this.#isDue) return;
+    const now = performance.now();
+    if (now <= (this.#batchEnd ??= now + batchMsMax)) {
       this.#isDue = false;
       this.#handlers.turn();
-    });
-  }
+    } else if (this.#queued === 0) this.#queueBatch();
+  };
 
   /** Takes a turn without cancelling the timeout. */
   now(): void {
