@@ -141,6 +141,21 @@ export const flowLimits = {
    */
   stepLingerMs: 5_000,
   /**
+   * The number of records from which a process caches a task's log for its next attempt.
+   * @reached The next attempt in that process reads only the new records.
+   */
+  stepCacheRecordsMin: 64,
+  /**
+   * The estimated size of all logs that one process caches.
+   * @reached The oldest are dropped, and their next attempts read them from the leader.
+   */
+  stepCacheBytesMax: 16 * mib,
+  /**
+   * How long a process caches a log that no attempt reads.
+   * @reached The next attempt reads it from the leader.
+   */
+  stepCacheMs: 60_000,
+  /**
    * How long a suspended function is watched for a call that follows a foreign await. A replay also waits this long for
    * a bundle of 0.11.0 or earlier to reach a recorded call.
    * @reached The suspension becomes final, or the job is parked.

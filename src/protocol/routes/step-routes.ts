@@ -148,6 +148,8 @@ export const stepRoutes = {
       holdsUp: z.boolean(),
       /** A sleep ends soon and nothing waits for the attempt's place or key, so it need not suspend. */
       mayLinger: z.literal(true).optional(),
+      /** Only in a read of a long log. Records that were read under the same `logId` are still its first ones. */
+      logId: z.string().optional(),
       /** Says why the journal is full or failing. The attempt should begin no step meanwhile. */
       blocked: z.string().optional(),
     }),

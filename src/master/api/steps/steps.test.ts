@@ -53,6 +53,22 @@ test("an attempt gets every record that it has not read, also when it repeats a 
   expect((await exchange({ after: 2 })).json["records"]).toEqual([]);
 });
 
+test("a long log keeps its id only under the same leader", async () => {
+  const idOfLog = async (after: number) => (await exchange({ after })).json["logId"];
+  await add(0, ...Array.from({ length: limits.stepCacheRecordsMin - 1 }, (_, n) => value(`${n}`)));
+  expect(await idOfLog(0)).toBeUndefined();
+  await add(0, value("long"));
+  const first = await idOfLog(0);
+  await add(0, value("longer"));
+  expect([first, await idOfLog(limits.stepCacheRecordsMin)]).toEqual([expect.any(String), first]);
+  const { loop } = world.master;
+  await new Promise((resolve) => loop.resign(null, resolve));
+  loop.campaign();
+  await expect.poll(() => loop.leads).toBe(true);
+  const second = await idOfLog(0);
+  expect([typeof second, second === first]).toEqual(["string", false]);
+});
+
 test("a poll returns when the event comes", async () => {
   await add(0, waitForPay);
   const poll = world.post("/v1/attempt/steps?wait=30000", { after: 1 }, pass);
