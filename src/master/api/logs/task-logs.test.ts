@@ -1,6 +1,12 @@
 import { crc32 } from "node:zlib";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { encodePiece, pieceFlags } from "../../../protocol/log-push.ts";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import {
+  cutRecords,
+  encodePiece,
+  logStart,
+  pieceFlags,
+  placeFlags,
+} from "../../../protocol/log-push.ts";
 import { encodeLogRecord, encodeLogTime, LogRecordReader } from "../../../protocol/log-record.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
@@ -99,6 +105,44 @@ describe("logs that workers have pushed", () => {
       "[skein] 6 of the 10 bytes of its output were lost: a disk was full, or a machine lost power\n";
     expect(await read()).toMatchObject({ status: 200, text: "one\n", missing: words });
     expect(await read("?grep=two")).toMatchObject({ text: "", missing: words });
+    expect(await read("?tail=1")).toMatchObject({ text: "one\n", missing: words });
+  });
+
+  /** Pushes each record as a piece of its own. */
+  async function pushEach(records: readonly Buffer[]): Promise<void> {
+    let [from, place] = [0, logStart];
+    for (const record of records) {
+      const ends = record === records.at(-1) ? pieceFlags.ends : 0;
+      await push(record, from, placeFlags(place) | ends);
+      from += record.length;
+      place = cutRecords(record, record.length, place).after;
+    }
+  }
+
+  test("are read only from their last piece for a short tail", async () => {
+    const records = Array.from({ length: 30 }, (_, i) => stdout(`line ${i}\n`.repeat(100)));
+    await pushEach(records);
+    const { segments } = world.logs;
+    const [forward, backward] = [vi.spyOn(segments, "read"), vi.spyOn(segments, "before")];
+    expect(await read("?tail=2")).toMatchObject({ text: "line 29\nline 29\n", missing: "" });
+    const lastPiece = Buffer.concat(records.slice(0, -1)).length;
+    expect(Math.min(...forward.mock.calls.map(([{ from }]) => from))).toBe(lastPiece);
+    expect(backward).toHaveBeenCalledTimes(1);
+  });
+
+  test.each([
+    ["end", [stderr("rest\n"), stdout("e\n")]],
+    ["never end", [stdout("e")]],
+  ])("have the same tail as when read whole, if lines span pieces and %s", async (_, last) => {
+    const start = [stdout("a\n"), stderr("x\nbegun "), stdout("b1"), stdout("b2\nc\nd1")];
+    await pushEach([...start, stdout("d2"), stdout("d3\n"), ...last]);
+    for (const stream of ["both", "stdout", "stderr"]) {
+      for (let tail = 0; tail < 9; tail++) {
+        // A search by time reads the whole log.
+        const query = `?stream=${stream}&tail=${tail}`;
+        expect([query, await read(query)]).toEqual([query, await read(`${query}&since=1`)]);
+      }
+    }
   });
 
   test("are searched: a text, the last lines, one stream", async () => {

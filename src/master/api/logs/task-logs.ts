@@ -59,7 +59,8 @@ export async function handleLogs(
   };
   const follow = query.follow === "1";
   // The tail is known only after the existing log has been read, so following starts after that.
-  const first = deliver(searchStart(filter, query.from), follow && tail === undefined);
+  const start = Math.max(query.from, await tailStart(context, ran, task, filter));
+  const first = deliver(searchStart(filter, start), follow && tail === undefined);
   const lacks = await first.begin(reply.raw);
   const type = "application/octet-stream";
   const headers = {
@@ -72,7 +73,7 @@ export async function handleLogs(
   return streamResponse(context, { reply, type, headers }, async (body) => {
     if (!isSearch(filter))
       return cutUnless(body, await first.copy(query.unmasked === "1" ? body : masked(body)));
-    const search = new LogSearch(filter, query.from, body);
+    const search = new LogSearch(filter, start, body);
     let whole = await first.copy(search);
     if (whole && follow && tail !== undefined) {
       await search.caughtUp();
@@ -83,6 +84,21 @@ export async function handleLogs(
     if (whole) await search.end();
     cutUnless(body, whole);
   });
+}
+
+/** Where a tail may begin to read. A search for a text, a time or a step may need any part of the log. */
+async function tailStart(
+  { master }: ApiContext,
+  { job, attempt, printed }: LoggedAttempt,
+  task: number,
+  { tail, stream, grep, since, step }: LogFilter,
+): Promise<number> {
+  if (tail === undefined || grep !== "" || since > 0 || step !== undefined) return 0;
+  const { store } = master.keptLogs;
+  const { end } = await store.extent({ job, task, attempt });
+  // The log has lost its end, and only a read from the start can tell how much.
+  if (end !== null && end < printed) return 0;
+  return store.tailStart({ job, task, attempt, stream, lines: tail });
 }
 
 function masked(body: LogBody): LogBody {

@@ -4,6 +4,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { givenLines, jobLines } from "./job-lines.ts";
 import type { LogStore } from "./log-store.ts";
 import { LogSegments } from "./log-segments.ts";
+import { tailStart } from "./log-tail.ts";
 
 export class InlineLogs implements LogStore {
   readonly #dir: string;
@@ -25,6 +26,7 @@ export class InlineLogs implements LogStore {
   });
   read: LogStore["read"] = async (ask) => this.segments.read(ask);
   extent: LogStore["extent"] = async (ask) => this.segments.extent(ask);
+  tailStart: LogStore["tailStart"] = async (ask) => tailStart(this.segments, ask);
   lines: LogStore["lines"] = async (ask) => jobLines(this.segments, ask);
   given: LogStore["given"] = async (ask) => givenLines(this.segments, ask);
   prune: LogStore["prune"] = async () => this.segments.prune({ before: 0, bytesMax: Infinity });

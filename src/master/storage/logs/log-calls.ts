@@ -27,6 +27,11 @@ export interface LogExtent {
   readonly end: number | null;
 }
 
+export interface TailQuery extends LogAddress {
+  readonly lines: number;
+  readonly stream: "stdout" | "stderr" | "both";
+}
+
 /** A line's sort key within a job: the time, task, attempt and start of its last piece, then its own end. */
 export type LinePlace = readonly [
   at: number,
@@ -110,6 +115,7 @@ export interface LogCalls {
   add(body: Uint8Array, wall: number): { readonly pieces: number };
   read(ask: LogRead): LogBytes | null;
   extent(address: LogAddress): LogExtent;
+  tailStart(query: TailQuery): number;
   lines(query: LinesQuery): LinesPage;
   given(query: GivenQuery): readonly string[];
   /** Returns how much was removed. */

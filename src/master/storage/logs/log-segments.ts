@@ -147,10 +147,20 @@ export class LogSegments {
     return { whole, end: this.#end(address) };
   }
 
-  #end(address: LogAddress): number | null {
-    const [last] = this.of(address.job)
+  /** The position after the last byte that this master has. */
+  storedEnd(address: LogAddress): number {
+    const last = this.#lastSpan(address);
+    return last ? last.start + last.length : 0;
+  }
+
+  #lastSpan(address: LogAddress): PieceSpan | undefined {
+    return this.of(address.job)
       .flatMap((segment) => segment.lastSpan(address) ?? [])
-      .toSorted((a, b) => b.start - a.start || b.length - a.length);
+      .toSorted((a, b) => b.start - a.start || b.length - a.length)[0];
+  }
+
+  #end(address: LogAddress): number | null {
+    const last = this.#lastSpan(address);
     return last && (last.flags & pieceFlags.ends) !== 0 ? last.start + last.length : null;
   }
 

@@ -19,6 +19,7 @@ import type {
   LogFailure,
   LogRead,
   LogUsage,
+  TailQuery,
 } from "./log-calls.ts";
 
 const pageBytes = 16_384;
@@ -31,6 +32,8 @@ export interface LogStore extends AsyncDisposable {
   /** Reads from a position. Returns null if nothing is known from there on. */
   read(ask: LogRead): Promise<LogBytes | null>;
   extent(address: LogAddress): Promise<LogExtent>;
+  /** Returns a position before the log's last lines, or 0. */
+  tailStart(query: TailQuery): Promise<number>;
   lines(query: LinesQuery): Promise<LinesPage>;
   /** Returns which of the given lines had already arrived at a follower's last read. */
   given(query: GivenQuery): Promise<readonly string[]>;
@@ -131,6 +134,10 @@ class ThreadLogStore implements LogStore {
 
   extent(address: LogAddress): Promise<LogExtent> {
     return this.#call("extent", address);
+  }
+
+  tailStart(query: TailQuery): Promise<number> {
+    return this.#call("tailStart", query);
   }
 
   lines(query: LinesQuery): Promise<LinesPage> {

@@ -9,6 +9,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { givenLines, jobLines } from "./job-lines.ts";
 import type { LogCalls, LogFailure } from "./log-calls.ts";
 import { LogSegments } from "./log-segments.ts";
+import { tailStart } from "./log-tail.ts";
 
 let segments: LogSegments | undefined;
 let folder = "";
@@ -22,6 +23,7 @@ const handlers: LogCalls = {
   add: (body, wall) => ({ pieces: requireSegments().add(body, wall) }),
   read: (ask) => requireSegments().read(ask),
   extent: (ask) => requireSegments().extent(ask),
+  tailStart: (ask) => tailStart(requireSegments(), ask),
   lines: (ask) => jobLines(requireSegments(), ask),
   given: (ask) => givenLines(requireSegments(), ask),
   prune: (ask) => requireSegments().prune(ask),
