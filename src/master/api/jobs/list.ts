@@ -22,6 +22,7 @@ import { isTrait, searchWords, traitsOf } from "../../storage/archive/job-traits
 import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
+import { indexedJobs } from "./indexed-jobs.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { withPreviews, withValues } from "./previews.ts";
 import { currentView, viewOfRow } from "./view.ts";
@@ -124,7 +125,10 @@ export async function matchingJobs(
   const { master } = context;
   const { terms, states } = splitStates(await resolveTerms(context, filter), only);
   const order = after === undefined ? "newest" : "oldest";
-  const asked = { terms, limit, order, beyond: after ?? upTo + 1 } as const;
+  const among = states.some((one) => !isEndState(one))
+    ? await indexedJobs(context, terms)
+    : undefined;
+  const asked = { terms, limit, order, beyond: after ?? upTo + 1, among } as const;
   const live = await readState(master, (state) =>
     livePage(state, asked, states).map((job) => {
       const { id, number, tasks } = job;
@@ -225,6 +229,13 @@ interface JobMatches {
 
 type StatelessQuery = Omit<JobsQuery, "states">;
 
+interface Among {
+  /** The numbers of the only jobs that can match, oldest first. */
+  readonly among?: readonly number[] | undefined;
+}
+
+type LiveQuery = StatelessQuery & Among;
+
 async function findJobs(
   context: ApiContext,
   read: ReadJobs,
@@ -238,7 +249,8 @@ async function findJobs(
   if (live.length === liveStates.length && terms.length === asked.terms.length) {
     return archivedJobs(context, read, asked, [...final, "unfinished"]);
   }
-  const unfinished = await liveJobs(context, asked, live);
+  const among = await indexedJobs(context, asked.terms);
+  const unfinished = await liveJobs(context, { ...asked, among }, live);
   if (final.length === 0) return unfinished;
   const ended = await archivedJobs(context, read, stored, final);
   const sign = asked.order === "newest" ? -1 : 1;
@@ -277,7 +289,7 @@ async function archivedJobs(
 
 function liveJobs(
   { master }: ApiContext,
-  asked: StatelessQuery,
+  asked: LiveQuery,
   states: readonly JobState[],
 ): Promise<JobMatches> {
   return readState(master, (state) => {
@@ -290,12 +302,12 @@ function liveJobs(
 }
 
 /** Visits all jobs, for a filter whose total is not known from the kinds. */
-function countedPage(state: State, asked: StatelessQuery, states: readonly JobState[]): JobMatches {
-  const { limit, order, beyond, terms } = asked;
+function countedPage(state: State, asked: LiveQuery, states: readonly JobState[]): JobMatches {
+  const { limit, order, beyond, terms, among } = asked;
   const newestFirst = order === "newest";
   const items: JobView[] = [];
   let total = 0;
-  for (const job of fittingIn(state, terms, states, { newestFirst })) {
+  for (const job of fittingIn(state, terms, states, { newestFirst, among })) {
     total++;
     if (items.length < limit && isBeyond(job, { newestFirst, beyond }))
       items.push(currentView(state, wholeJob(job)));
@@ -304,11 +316,12 @@ function countedPage(state: State, asked: StatelessQuery, states: readonly JobSt
 }
 
 /** Stops at the end of the page, so the jobs after it are not visited. */
-function livePage(state: State, asked: StatelessQuery, states: readonly JobState[]): ScannedJob[] {
-  const { limit, order, beyond, terms } = asked;
+function livePage(state: State, asked: LiveQuery, states: readonly JobState[]): ScannedJob[] {
+  const { limit, order, beyond, terms, among } = asked;
+  const newestFirst = order === "newest";
   const page: ScannedJob[] = [];
   if (limit === 0) return page;
-  for (const job of fittingIn(state, terms, states, { newestFirst: order === "newest", beyond }))
+  for (const job of fittingIn(state, terms, states, { newestFirst, beyond, among }))
     if (page.push(job) === limit) break;
   return page;
 }
@@ -318,9 +331,16 @@ export function* fittingIn(
   state: State,
   terms: readonly Term[],
   states: readonly JobState[],
-  order: ScanOrder = {},
+  { among, ...order }: ScanOrder & Among = {},
 ): Generator<ScannedJob> {
   const { fits, mayWait, packed } = matcherOf(state, terms, states);
+  if (among) {
+    for (const number of order.newestFirst ? among.toReversed() : among) {
+      const job = state.jobs.peek(number);
+      if (job && isBeyond(job, order) && fits(job)) yield job;
+    }
+    return;
+  }
   if (mayWait) {
     for (const job of state.jobs.scan({ ...order, packed })) if (fits(job)) yield job;
     return;
