@@ -1,10 +1,8 @@
 // Checks the options of a call that sends them as plain JSON. An object such as a Date or a Map is a mistake there.
 
 import { invalid, SkeinError } from "../errors.ts";
+import { limits } from "../limits.ts";
 import { hasToJson, typeOf } from "./values.ts";
-
-/** A value that contains itself reaches this depth quickly. */
-const depthMax = 200;
 
 interface Walk {
   /** Names the entire value in messages. */
@@ -20,7 +18,9 @@ export function checkPlain(value: unknown, what: string): void {
 
 function checkPart(value: unknown, walk: Walk): void {
   const { path } = walk;
-  if (path.length > depthMax) refuse(walk, "has a circular reference, or is nested too deeply");
+  // A value that contains itself reaches this depth quickly.
+  if (path.length >= limits.nestingMax)
+    refuse(walk, `has a circular reference, or is nested deeper than ${limits.nestingMax} levels`);
   if (typeof value !== "object" || value === null) refuse(walk, `is ${described(value)}`);
   const isList = Array.isArray(value);
   if (!isList) checkRecord(value, walk);

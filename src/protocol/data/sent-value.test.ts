@@ -132,3 +132,9 @@ test("binary data needs no Buffer", () => {
   })();
   expect(withoutBuffer).toStrictEqual([json, bytes]);
 });
+
+test("plain JSON may be nested as deeply as a master accepts", () => {
+  const nested = (levels: number): unknown => JSON.parse("[".repeat(levels) + "]".repeat(levels));
+  expect(() => checkPlain(nested(256), "The input")).not.toThrow();
+  expect(() => checkPlain(nested(257), "The input")).toThrow("nested deeper than 256 levels");
+});

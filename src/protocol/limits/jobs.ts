@@ -50,9 +50,10 @@ export const jobLimits = {
    */
   inputBytesMax: 256 * mib,
   /**
-   * Maximum nesting depth of a JSON body. Deeper nesting could overflow the stack of code that traverses the value.
-   * @reached `bad_request`. The SDK and the CLI send inputs as lines, and reject them with `bad_input` beyond
-   * 10,000 levels.
+   * Maximum nesting depth of a JSON body, and of an enqueued job's input. Deeper nesting could overflow the stack of
+   * code that traverses the value.
+   * @reached `bad_request`, or `invalid` for an enqueue. The CLI reports `bad_input`. The inputs of a run or a map are
+   * sent as lines, and may have 10,000 levels.
    * @user
    */
   nestingMax: 256,
