@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir, totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { availableMemory, capacity, processMemory, usable } from "./capacity.ts";
+import { availableMemory, capacity, containerMemory, processMemory, usable } from "./capacity.ts";
 
 const mib = 2 ** 20;
 let root: string;
@@ -105,4 +105,29 @@ test("in version 1, a reservation is not a limit, and the page cache is availabl
       "active_file 1\ntotal_inactive_file 500\ntotal_active_file 200",
   });
   expect([processMemory(undefined, root).bytes, availableMemory(root)]).toEqual([1_000, 710]);
+});
+
+test("a container's use leaves out the page cache, and its swap counts as room", () => {
+  expect(containerMemory(root)).toBeUndefined();
+  files({
+    "sys/fs/cgroup/memory.max": String(512 * mib),
+    "sys/fs/cgroup/memory.current": String(512 * mib),
+    "sys/fs/cgroup/memory.stat": `anon ${90 * mib}\nfile ${422 * mib}\nshmem ${10 * mib}\nanon_thp ${mib}`,
+    "sys/fs/cgroup/memory.swap.max": "0",
+    "proc/meminfo": "SwapFree:  1048576 kB",
+  });
+  const read = containerMemory(root);
+  expect(read?.()).toEqual({ limitBytes: 512 * mib, usedBytes: 100 * mib, leftBytes: 412 * mib });
+  files({ "sys/fs/cgroup/memory.swap.max": "max" });
+  expect(read?.()?.leftBytes).toBe((412 + 1_024) * mib);
+});
+
+test("a container of version 1 counts the groups below it, and limits the sum with swap", () => {
+  files({
+    "sys/fs/cgroup/memory.limit_in_bytes": String(512 * mib),
+    "sys/fs/cgroup/memory.memsw.limit_in_bytes": String(600 * mib),
+    "sys/fs/cgroup/memory.stat": `rss 0\ntotal_cache ${400 * mib}\ntotal_rss ${100 * mib}\ntotal_swap ${8 * mib}`,
+    "proc/meminfo": "SwapFree:  1048576 kB",
+  });
+  expect(containerMemory(root)?.()).toMatchObject({ usedBytes: 100 * mib, leftBytes: 492 * mib });
 });

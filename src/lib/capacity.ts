@@ -63,6 +63,43 @@ export function availableMemory(root = "/"): number {
   return Math.max(0, Math.min(freemem(), ...left));
 }
 
+export interface ContainerMemory {
+  readonly limitBytes: number;
+  /** Anonymous and shared memory, which the kernel cannot drop. */
+  readonly usedBytes: number;
+  /** What the group can still allocate before the kernel kills, including swap. */
+  readonly leftBytes: number;
+}
+
+/** Returns a function that reads the group that is nearest to its hard limit, or undefined if no group has one. */
+export function containerMemory(root = "/"): (() => ContainerMemory | undefined) | undefined {
+  const machineBytes = totalmem();
+  const limited = [...new Set(groupFolders(root))].filter(
+    (folder) => (hardLimitIn(folder) ?? Infinity) < machineBytes,
+  );
+  if (limited.length === 0) return undefined;
+  const read = (folder: string): ContainerMemory[] => {
+    // A running container can be resized.
+    const limitBytes = hardLimitIn(folder);
+    if (limitBytes === undefined) return [];
+    const bytes = statOf(folder);
+    const usedBytes = bytes("anon") + bytes("rss") + bytes("shmem");
+    const leftBytes = limitBytes - usedBytes + swapLeftIn(folder, root, limitBytes, bytes("swap"));
+    return [{ limitBytes, usedBytes, leftBytes }];
+  };
+  return () => limited.flatMap(read).toSorted((a, b) => a.leftBytes - b.leftBytes)[0];
+}
+
+/** Version 1 limits the sum of memory and swap. */
+function swapLeftIn(folder: string, root: string, limitBytes: number, swapBytes: number): number {
+  const freeKiB = /^SwapFree: +(\d+)/m.exec(textOf(join(root, "proc/meminfo")))?.[1] ?? 0;
+  const most =
+    bytesIn(folder, "memory.swap.max") ??
+    (bytesIn(folder, "memory.memsw.limit_in_bytes") ?? Infinity) - limitBytes;
+  const left = most - (bytesIn(folder, "memory.swap.current") ?? swapBytes);
+  return Math.max(0, Math.min(Number(freeKiB) * 1_024, left));
+}
+
 /** The folders of this process's groups and of their ancestors. */
 function groupFolders(root: string): string[] {
   return placesIn(root).flatMap(({ folder, group }) =>
@@ -109,8 +146,12 @@ function limitsIn(folder: string): Limits {
     cpus:
       share(Number.parseInt(quota, 10), Number(period)) ??
       share(number("cpu.cfs_quota_us"), number("cpu.cfs_period_us")),
-    memory: bytesIn(folder, "memory.max") ?? bytesIn(folder, "memory.limit_in_bytes"),
+    memory: hardLimitIn(folder),
   };
+}
+
+function hardLimitIn(folder: string): number | undefined {
+  return bytesIn(folder, "memory.max") ?? bytesIn(folder, "memory.limit_in_bytes");
 }
 
 /** Above `memory.high`, a group is throttled until it barely runs. */
@@ -120,12 +161,17 @@ function memoryCeilingIn(folder: string): number {
 
 function memoryUsedIn(folder: string): number {
   const charged = bytesIn(folder, "memory.current") ?? bytesIn(folder, "memory.usage_in_bytes");
+  const bytes = statOf(folder);
+  // Unlike `file` and `cache`, these leave out tmpfs, which cannot be dropped.
+  return Math.max(0, (charged ?? 0) - bytes("active_file") - bytes("inactive_file"));
+}
+
+/** Returns a function that gives a field of the group's statistics, or 0. */
+function statOf(folder: string): (name: string) => number {
   const stat = textOf(join(folder, "memory.stat"));
   const field = (name: string) => new RegExp(`^${name} (\\d+)`, "m").exec(stat)?.[1];
   // In version 1, only the totals include the groups below.
-  const bytes = (name: string) => Number(field(`total_${name}`) ?? field(name) ?? 0);
-  // Unlike `file` and `cache`, these leave out tmpfs, which cannot be dropped.
-  return Math.max(0, (charged ?? 0) - bytes("active_file") - bytes("inactive_file"));
+  return (name) => Number(field(`total_${name}`) ?? field(name) ?? 0);
 }
 
 function share(quota: number, period: number): number | undefined {

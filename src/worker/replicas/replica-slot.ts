@@ -59,7 +59,7 @@ export class ReplicaSlot implements Slot {
   readonly #child: ReplicaProcess["child"];
   readonly #files: FileAnswers;
   readonly #output = new OutputTail(outputBytes);
-  readonly #memory: WatchedSlot | undefined;
+  readonly #memory: WatchedSlot;
   #entry: SentAttempt | undefined;
   #beganAt = 0;
   #step: StartView["step"] = "code";
@@ -89,8 +89,7 @@ export class ReplicaSlot implements Slot {
     this.#job = job;
     this.#handlers = handlers;
     this.#support = support;
-    const limitMiB = job.serves.limitsMemory ? memoryLimitMiB(job) : undefined;
-    this.#memory = limitMiB === undefined ? undefined : this.#memoryWatch(limitMiB);
+    this.#memory = this.#memoryWatch(memoryLimitMiB(job), job.serves.limitsMemory);
     const settings = { heapMiB: this.#heapMiB, env: nodeEnvironment(job) };
     const spare = this.#isModule ? support.spare.take(settings) : undefined;
     this.#process = spare ?? new ReplicaProcess(id, settings, support);
@@ -109,7 +108,7 @@ export class ReplicaSlot implements Slot {
       onExit: (exit) => void this.#onExit(exit),
     };
     if (this.pid === undefined) return;
-    if (this.#memory) support.memory.add(this.#memory);
+    support.memory.add(this.#memory);
     // The pipe keeps the order, so the port and the code are found while Node starts.
     queueMicrotask(() => handlers.onReady());
   }
@@ -123,7 +122,7 @@ export class ReplicaSlot implements Slot {
   }
 
   get #heapMiB(): number | undefined {
-    return this.#isModule ? this.#memory?.limitMiB : undefined;
+    return this.#isModule ? this.#memory.limitMiB : undefined;
   }
 
   give([given]: readonly SlotAttempt[]): void {
@@ -315,16 +314,14 @@ export class ReplicaSlot implements Slot {
     this.#stop(known, error.message, this.#job.killGraceMs);
   }
 
-  #memoryWatch(limitMiB: number): WatchedSlot {
+  #memoryWatch(reservedMiB: number | undefined, isLimit: boolean | undefined): WatchedSlot {
     return {
-      limitMiB,
+      limitMiB: isLimit ? reservedMiB : undefined,
+      reservedMiB,
       slot: () => this.#child,
       // The slot's own memory does not count against a command.
       group: () => (this.#isModule ? (this.pid ?? 0) : this.#group),
-      onExceeded: (usedMiB) => {
-        const message = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
-        this.#stop(endReasons.outOfMemory.code, message, 0);
-      },
+      onExceeded: (usage) => this.#stop(endReasons.outOfMemory.code, `it used ${usage}`, 0),
     };
   }
 
@@ -350,7 +347,7 @@ export class ReplicaSlot implements Slot {
     for (const cancel of this.#killTimers) cancel();
     this.#watch?.stop();
     killGroup(this.#group);
-    if (this.#memory) memory.remove(this.#memory);
+    memory.remove(this.#memory);
     addresses.delete(this.#replicaId);
     ports.release(this.#port);
     const output = this.#output.toString();

@@ -83,3 +83,28 @@ test("the memory of a function's detached child counts", async () => {
   });
   expect((await trial.one()).reason).toBe("out_of_memory");
 });
+
+describe.skipIf(process.platform !== "linux")("a container that is full (needs Linux)", () => {
+  const grow = "const held = Buffer.alloc(200 << 20, 1); setInterval(() => held.length, 1000)";
+  const full = { limitBytes: 1_500 * mib, usedBytes: 200 * mib, leftBytes: 5 * mib };
+  const executor = { container: () => full };
+  const message = expect.stringContaining("about to exceed its limit of 1500 MiB");
+
+  test("ends a large command without a reservation, and spares a small one", async () => {
+    await using trial = new Trial({ command, executor });
+    const done = join(trial.dataDir, "done");
+    trial.give(`until [ -e ${done} ]; do sleep 0.05; done`);
+    trial.start();
+    const end = await trial.one(`'${process.execPath}' -e '${grow}'`);
+    expect(end).toMatchObject({ task: 1, reason: "out_of_memory", value: { message } });
+    writeFileSync(done, "");
+    await trial.until(() => trial.ends.length === 2);
+    expect(trial.ends[1]).toMatchObject({ task: 0, reason: "succeeded" });
+  });
+
+  test("ends a large function", async () => {
+    const module = `export const t = task("t", () => new Promise(() => { ${grow} }));`;
+    await using trial = new Trial({ module, executor });
+    expect(await trial.one()).toMatchObject({ reason: "out_of_memory", value: { message } });
+  });
+});

@@ -1,50 +1,71 @@
-// Enforces the memory limits of slots. V8 limits its own heap with --max-old-space-size, but buffers, native
-// code, and child processes must be measured from outside. This works only on Linux. Elsewhere, only the heap
-// is limited.
+// Enforces the memory limits of slots, and keeps their sum within the worker's container. V8 limits its own heap with
+// --max-old-space-size, but buffers, native code, and child processes must be measured from outside. This works only
+// on Linux. Elsewhere, only the heap is limited.
 
-import type { Clock } from "../../../lib/clock.ts";
+import type { ContainerMemory } from "../../../lib/capacity.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { isLinux } from "../../../lib/platform.ts";
 import { statFields } from "../../../lib/proc.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { memoryOf, restFactor } from "../common/process-memory.ts";
-import { listPids, sliceSize, StrayFinder } from "../common/process-tree.ts";
+import { listPids, sliceSize, StrayFinder, treeOf } from "../common/process-tree.ts";
+import { isCritical, nextLookMs, slotToEnd } from "./memory-pressure.ts";
 
 const lookMs = 500;
 const mib = 1_048_576;
 
+export type ReadContainer = () => ContainerMemory | undefined;
+
 export interface WatchedSlot {
-  readonly limitMiB: number;
+  /** Without a limit, the slot is measured only when the container is nearly full. */
+  readonly limitMiB: number | undefined;
+  /** What a slot without a limit has reserved. */
+  readonly reservedMiB?: number | undefined;
   slot(): { readonly pid: number | undefined; readonly cookie: string };
   /** The process group whose memory counts, along with its descendants and the slot's strays. 0 means none. */
   group(): number;
   onSampled?(bytes: number): void;
-  onExceeded(usedMiB: number): void;
+  /** `usage` completes the words "it used". */
+  onExceeded(usage: string): void;
 }
 
 export class MemoryWatch {
   readonly #clock: Clock;
   readonly #log: Log;
+  readonly #container: ReadContainer | undefined;
   readonly #watched = new Set<WatchedSlot>();
+  readonly #limited = new Set<WatchedSlot>();
   /** When each slot may be measured again. A slot that takes long to measure must not delay the others. */
   readonly #dueAt = new WeakMap<WatchedSlot, number>();
   readonly #strays = new StrayFinder();
   #looking = false;
   #hasWarned = false;
+  /** Set while the container is being watched. */
+  #cancelCheck: CancelTimer | undefined;
 
-  constructor(clock: Clock, log: Log) {
+  /** `container` is undefined if the worker's memory has no limit but the machine's. */
+  constructor(clock: Clock, log: Log, container: ReadContainer | undefined) {
     this.#clock = clock;
     this.#log = log;
+    this.#container = container;
   }
 
   add(watched: WatchedSlot): void {
-    if (!isLinux) return this.#warnOnce();
     this.#watched.add(watched);
+    if (!this.#cancelCheck) this.#checkLater(this.#container?.());
+    if (watched.limitMiB === undefined) return;
+    if (!isLinux) return this.#warnOnce();
+    this.#limited.add(watched);
     this.#lookLater();
   }
 
   remove(watched: WatchedSlot): void {
     this.#watched.delete(watched);
+    this.#limited.delete(watched);
+    if (this.#watched.size > 0) return;
+    this.#cancelCheck?.();
+    this.#cancelCheck = undefined;
   }
 
   #warnOnce(): void {
@@ -56,7 +77,7 @@ export class MemoryWatch {
   }
 
   #lookLater(): void {
-    if (this.#looking || this.#watched.size === 0) return;
+    if (this.#looking || this.#limited.size === 0) return;
     this.#looking = true;
     this.#clock.after(lookMs, () => {
       void this.#look().then(() => {
@@ -69,27 +90,82 @@ export class MemoryWatch {
   async #look(): Promise<void> {
     await this.#strays.scan();
     const table = await readProcessTable();
-    for (const watched of this.#watched) {
+    for (const watched of this.#limited) {
       if (this.#clock.now() >= (this.#dueAt.get(watched) ?? 0)) void this.#measure(watched, table);
     }
   }
 
-  async #measure(watched: WatchedSlot, { groups, children }: ProcessTable): Promise<void> {
+  async #measure(watched: WatchedSlot, table: ProcessTable): Promise<void> {
+    const { limitMiB = Infinity } = watched;
     const group = watched.group();
+    const startedAt = this.#clock.now();
+    this.#dueAt.set(watched, Infinity);
+    const bytes = await memoryOf(this.#pidsOf(watched, group, table));
+    const now = this.#clock.now();
+    this.#dueAt.set(watched, now + (now - startedAt) * restFactor);
+    if (!this.#stillRuns(watched, group)) return;
+    watched.onSampled?.(bytes);
+    if (bytes <= limitMiB * mib) return;
+    watched.onExceeded(
+      `${Math.ceil(bytes / mib)} MiB, more than its ${limitMiB} MiB (needs.memory)`,
+    );
+  }
+
+  #pidsOf(watched: WatchedSlot, group: number, { groups, children }: ProcessTable): number[] {
     // A process that entered the container from outside also has the group 0.
-    if (group === 0) return;
+    if (group === 0) return [];
     const { pid = 0, cookie } = watched.slot();
     const pids = new Set([...(groups.get(group) ?? []), ...this.#strays.of(cookie, pid)]);
     for (const parent of pids) for (const child of children.get(parent) ?? []) pids.add(child);
-    const startedAt = this.#clock.now();
-    this.#dueAt.set(watched, Infinity);
-    const bytes = await memoryOf([...pids]);
-    const now = this.#clock.now();
-    this.#dueAt.set(watched, now + (now - startedAt) * restFactor);
-    // The slot may have exited meanwhile, or started its next command.
-    if (!this.#watched.has(watched) || watched.group() !== group) return;
-    watched.onSampled?.(bytes);
-    if (bytes > watched.limitMiB * mib) watched.onExceeded(Math.ceil(bytes / mib));
+    return [...pids];
+  }
+
+  /** During a measurement, the slot may exit or start its next command. */
+  #stillRuns(watched: WatchedSlot, group: number): boolean {
+    return group !== 0 && this.#watched.has(watched) && watched.group() === group;
+  }
+
+  // ── the container ──────────────────────────────────────────────────────────────────────
+
+  #checkLater(before: ContainerMemory | undefined, restMs = 0): void {
+    if (!before) return void (this.#cancelCheck = undefined);
+    const check = async () => {
+      const now = this.#container?.();
+      const startedAt = this.#clock.now();
+      const isFull = now !== undefined && isCritical(before, now);
+      const hasEnded = isFull && (await this.#endLargest());
+      // The last slot has gone meanwhile, and a later one may have begun another series of checks.
+      if (this.#cancelCheck !== cancel) return;
+      const busyMs = this.#clock.now() - startedAt;
+      this.#checkLater(now, hasEnded ? lookMs : busyMs * restFactor);
+    };
+    const cancel = this.#clock.after(Math.max(restMs, nextLookMs(before)), () => void check());
+    this.#cancelCheck = cancel;
+  }
+
+  /** Returns whether it has ended a slot. */
+  async #endLargest(): Promise<boolean> {
+    await this.#strays.scan();
+    const table = await readProcessTable();
+    const all = new Set(treeOf(process.pid));
+    const slots = [];
+    for (const watched of this.#watched) {
+      const group = watched.group();
+      const pids = this.#pidsOf(watched, group, table);
+      for (const pid of pids) all.add(pid);
+      const reservedBytes = (watched.limitMiB ?? watched.reservedMiB ?? 0) * mib;
+      slots.push({ watched, group, reservedBytes, bytes: await memoryOf(pids) });
+    }
+    const ownBytes = await memoryOf([...all]);
+    const now = this.#container?.();
+    const largest = now && slotToEnd(slots, ownBytes, now);
+    if (!largest || !this.#stillRuns(largest.watched, largest.group)) return false;
+    const [usedMiB, limitMiB] = [Math.ceil(largest.bytes / mib), Math.floor(now.limitBytes / mib)];
+    this.#log.warn("ending the largest task, because memory is running out", { usedMiB, limitMiB });
+    largest.watched.onExceeded(
+      `${usedMiB} MiB, and its worker was about to exceed its limit of ${limitMiB} MiB. Reserve what it needs (needs.memory), or give the worker more memory`,
+    );
+    return true;
   }
 }
 

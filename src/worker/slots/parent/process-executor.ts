@@ -3,6 +3,7 @@
 import { realpathSync } from "node:fs";
 import { copyFile, link, mkdir, realpath, rename } from "node:fs/promises";
 import { extname, join } from "node:path";
+import { containerMemory } from "../../../lib/capacity.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { JobId, PayloadHash, TaskNumber } from "../../../protocol/ids.ts";
@@ -15,7 +16,7 @@ import { readLog, type LogFilePart, type LogQuery } from "../../logs/log-reader.
 import { LogRetention } from "../../logs/log-retention.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import { LocalInputs } from "./local-inputs.ts";
-import { MemoryWatch } from "./memory-watch.ts";
+import { MemoryWatch, type ReadContainer } from "./memory-watch.ts";
 import { PausingClock } from "./pausing-clock.ts";
 import { ProcessLink } from "./process-link.ts";
 import { ProcessSlot } from "./process-slot.ts";
@@ -62,6 +63,8 @@ export interface ExecutorOptions {
   /** Whether the worker is draining. Tasks hit by the same signal are then not at fault. */
   readonly isLeaving?: () => boolean;
   readonly graceMs?: SlotSupport["graceMs"];
+  /** The default reads the worker's cgroup. */
+  readonly container?: ReadContainer;
   /** Attempts after which a slot is replaced. */
   readonly recycleAfter?: number;
   /** The minimum age at which `recycleAfter` applies to a slot. */
@@ -138,7 +141,7 @@ class ProcessExecutor implements SlotExecutor {
         }),
       inputs: new LocalInputs({ dataDir, isSandboxed: sandbox !== undefined, clock, log }),
       logs: new AttemptLogs({ dataDir, log }),
-      memory: new MemoryWatch(clock, log),
+      memory: new MemoryWatch(clock, log, options.container ?? containerMemory()),
       use: new UseWatch(clock),
       pipes: new RealPipes((error) => log.warn(noPipes, { error })),
       recycleAfter: options.recycleAfter ?? recycleAfterDefault,

@@ -60,8 +60,7 @@ export class ProcessLink implements SlotLink {
     if (pid === undefined) return;
     this.#process.record(pid);
     support.use.add(pid, sampleKey(job), () => slot.open.size);
-    const limitMiB = memoryLimitMiB(job);
-    if (limitMiB !== undefined) this.#watchMemory(pid, limitMiB);
+    this.#watchMemory(pid, memoryLimitMiB(job));
     void this.#prepare(job);
   }
 
@@ -98,11 +97,9 @@ export class ProcessLink implements SlotLink {
     return this.#slot.givenCount() === 1;
   }
 
-  #watchMemory(pid: number, limitMiB: number): void {
-    const onExceeded = (usedMiB: number) => {
-      const message = `its process used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
-      this.#kill({ reason: endReasons.outOfMemory, message });
-    };
+  #watchMemory(pid: number, limitMiB: number | undefined): void {
+    const onExceeded = (usage: string) =>
+      this.#kill({ reason: endReasons.outOfMemory, message: `its process used ${usage}` });
     this.#watched = { limitMiB, slot: () => this.#process.child, group: () => pid, onExceeded };
     this.#support.memory.add(this.#watched);
   }

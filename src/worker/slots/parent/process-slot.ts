@@ -93,10 +93,7 @@ export class ProcessSlot implements Slot {
     this.#killer = new SlotKiller(this.#process, this.#queue, job, support);
     if (this.pid === undefined) return;
     this.#process.record(this.pid);
-    const memoryMiB = memoryLimitMiB(job);
-    if (memoryMiB !== undefined) {
-      this.#killer.watchMemory(memoryMiB, (reason) => (this.#leaving ??= reason));
-    }
+    this.#killer.watchMemory(memoryLimitMiB(job), (reason) => (this.#leaving ??= reason));
     void this.#prepare(job);
   }
 

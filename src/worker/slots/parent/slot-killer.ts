@@ -113,7 +113,7 @@ export class SlotKiller {
     killGroup(this.#commandGroup());
   }
 
-  watchMemory(limitMiB: number, onIdleKill: (reason: string) => void): void {
+  watchMemory(limitMiB: number | undefined, onIdleKill: (reason: string) => void): void {
     const command = this.#runsCommands;
     this.#watched = {
       limitMiB,
@@ -124,9 +124,9 @@ export class SlotKiller {
         const entry = this.#queue.head;
         if (entry) entry.watchedBytes = Math.max(entry.watchedBytes ?? 0, bytes);
       },
-      onExceeded: (usedMiB) => {
+      onExceeded: (usage) => {
         const entry = this.#queue.head;
-        const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
+        const reason = `it used ${usage}`;
         const code = endReasons.outOfMemory.code;
         // A command may have exited with 0 already, while the processes that write its output are killed here.
         if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: command };
