@@ -139,6 +139,13 @@ export interface State {
   readonly reserved: Map<WorkerNumber, TaskClass>;
   /** Derived: the classes that found no room during a placement pass that spans several turns. */
   readonly passedOver: Set<string>;
+  /** Derived: see workers/suspects.ts. */
+  readonly isolation: {
+    /** Among these tasks are all unfinished suspects of ordinary workers. */
+    readonly suspects: Map<JobNumber, Set<number>>;
+    /** The workers that the last placement kept for suspects. */
+    readonly closed: Set<WorkerNumber>;
+  };
   /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
   /** Derived: `parentKey` → worker → the number of such attempts that sleep there. */
@@ -881,6 +888,7 @@ function createDerived() {
     keyLines: new Map(),
     reserved: new Map(),
     passedOver: new Set(),
+    isolation: { suspects: new Map(), closed: new Set() },
     away: new Set(),
     asleep: new Map(),
     orphans: new Set(),

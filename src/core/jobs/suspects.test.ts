@@ -39,11 +39,11 @@ test("a death that is reported twice counts once", () => {
 
 test("a lost worker counts as a death from the second time on, and as poison only for a task that ran alone", () => {
   const { cluster, job } = sharing(200);
-  const seen = Array.from({ length: 6 }, (_, i) => {
+  const seen = Array.from({ length: 8 }, (_, i) => {
     cluster.lose(cluster.worker(`w${i}`, { cpu: 2_000 }));
     return `${suspectPerSlot(job, 0)} ${cluster.letters(job)}`;
   });
-  expect(seen).toEqual(["undefined rr", "12 rr", "1 rr", "1 rr", "1 rr", "1 FF"]);
+  expect(seen).toEqual(["undefined rr", "12 rr", "1 rr", "1 rr", "1 rr", "1 rr", "1 Fr", "1 FF"]);
 });
 
 test("suspects are in the digest, and survive a snapshot", () => {

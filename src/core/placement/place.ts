@@ -37,7 +37,8 @@ import { groupHeads, retryOf, runInGroup } from "../retries/groups.ts";
 import { chooseForRetry } from "./choose-retry.ts";
 import type { AttemptWaits } from "./attempt-waits.ts";
 import { Borrowing } from "./borrow.ts";
-import { assignRun, nextTask, type Run } from "./runs.ts";
+import { isolateSuspects } from "./isolate.ts";
+import { assignRun, nextTask, pastIsolated, type Run } from "./runs.ts";
 
 export interface PlaceOptions extends ExemptWorkers {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
@@ -73,6 +74,14 @@ export function place(turn: Turn, options: PlaceOptions): Placed {
 }
 
 function placeInOrder(turn: Turn, options: PlaceOptions): Placed {
+  const { suspects, closed } = turn.state.isolation;
+  if (suspects.size + closed.size === 0) return placeUnsuspected(turn, options);
+  const isolateAt = isolateSuspects(turn, options);
+  const placed = placeUnsuspected(turn, { ...options, resting: closed.union(options.resting) });
+  return { ...placed, lookAt: Math.min(placed.lookAt, isolateAt) };
+}
+
+function placeUnsuspected(turn: Turn, options: PlaceOptions): Placed {
   const { gangs } = turn.state;
   if (gangs.classes.size + gangs.reserving === 0 && !gangs.justFreed)
     return placeClasses(turn, options);
@@ -212,8 +221,10 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     if (most === 0) return 0;
     const avoids = job.deaths.size > 0;
     if (avoids && looked >= limits.headTasksMax) continue;
-    looked++;
-    for (const task of job.retries ? groupHeads(job, job.retries) : [nextTask(job)]) {
+    const heads = job.retries ? groupHeads(job, job.retries) : [nextTask(job)];
+    const tasks = avoids ? pastIsolated(job, heads) : heads;
+    if (tasks.length > 0) looked++;
+    for (const task of tasks) {
       const run = chooseRun(turn, { job, task, own }, most, step);
       if (!run) continue;
       const { apartKey } = job;

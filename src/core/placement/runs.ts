@@ -1,9 +1,16 @@
 // Assigns consecutive ready tasks of one job to the worker that placement has chosen.
 
+import { taskState } from "../../protocol/model.ts";
 import { attemptOf, firstReady } from "../columns.ts";
-import { firstUnsuspected, runWithoutSuspects, waitsAsSuspect } from "../hosted/suspects.ts";
+import {
+  firstUnsuspected,
+  isSuspect,
+  runWithoutSuspects,
+  waitsAsSuspect,
+} from "../hosted/suspects.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { isIsolated } from "../workers/suspects.ts";
 import type { Choice } from "./choose.ts";
 
 export interface Run extends Pick<Choice, "worker" | "count" | "isProbe"> {
@@ -15,6 +22,18 @@ export interface Run extends Pick<Choice, "worker" | "count" | "isProbe"> {
 export function nextTask(job: Job): number {
   const first = firstReady(job.tasks);
   return job.suspects && !waitsAsSuspect(job) ? firstUnsuspected(job) : first;
+}
+
+/** Replaces each of these ready tasks that isolate.ts assigns with the next one that it does not, if there is any. */
+export function pastIsolated(job: Job, heads: readonly number[]): number[] {
+  const { state, count } = job.tasks;
+  return heads.flatMap((head) => {
+    const isSkipped = (task: number) =>
+      isIsolated(job, task) || isSuspect(job, task) !== isSuspect(job, head);
+    let task = head;
+    while (task >= 0 && isSkipped(task)) task = state.indexOf(taskState.ready, task + 1);
+    return task >= 0 && task < count ? [task] : [];
+  });
 }
 
 /** Returns the number of tasks that it has assigned. */

@@ -269,7 +269,7 @@ export const jobLimits = {
   /**
    * Maximum number of different workers that can die while running the same task. This stops one task from taking
    * down every worker.
-   * @reached The task fails with `poison`.
+   * @reached The task fails with `poison` if it ran alone, and is otherwise isolated.
    * @user
    */
   deathsMax: 3,
@@ -280,6 +280,13 @@ export const jobLimits = {
    * @user
    */
   deathsTotalMax: 9,
+  /**
+   * How long a task that is suspected of killing its workers waits for an empty worker, and how long it then keeps other
+   * tasks off it. Each further death makes this four times as long.
+   * @reached The task runs beside other tasks.
+   * @user
+   */
+  isolationMs: 15 * 60_000,
 
   // Requests and idempotency keys
 
