@@ -199,12 +199,6 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
   ["has no duration or deadline", (ctx) => ctx.waitFor("a", undefined as never)],
   ["is not a valid duration", (ctx) => ctx.sleep("a", "soon")],
   ["longer than 5 years", (ctx) => ctx.sleep("a", "2000d")],
-  [
-    "can have at most 1000 steps",
-    async (ctx) => {
-      for (let i = 0; i <= limits.stepsMax; i++) await ctx.step(`${i}`, () => i);
-    },
-  ],
 ])("a misuse is final, even if it is caught: %s", async (message, run) => {
   const error = { message: expect.stringContaining(message), final: true };
   await expect(ran((ctx) => run(ctx).catch(() => "caught"), 3)).rejects.toMatchObject(error);
@@ -275,10 +269,13 @@ test("connect() inside the task reaches no cluster, and may be closed", async ()
 });
 
 test("none of too many parallel steps has its effect", async () => {
+  const { cappedStepsMax, stepsMax } = limits;
+  Object.assign(limits, { stepsMax: cappedStepsMax });
+  onTestFinished(() => void Object.assign(limits, { stepsMax }));
   let effects = 0;
   const names = Array.from({ length: limits.stepsMax + 1 }, (_, i) => `${i}`);
   const running = ran((ctx) => Promise.all(names.map((name) => ctx.step(name, () => effects++))));
-  await expect(running).rejects.toMatchObject({ code: "too_large", final: true });
+  await expect(running).rejects.toMatchObject({ code: "too_large" });
   expect(effects).toBe(0);
 });
 

@@ -11,7 +11,7 @@ import { clusterOptions, described, dryRunOption, jsonOption } from "../invocati
 
 const about =
   "Release parked jobs, so that the versions that have refused them try them again.\n" +
-  "A new version tries each parked job automatically. Release jobs only if you have removed the cause without one.\n" +
+  "A new version tries each parked job automatically. Release jobs if you have removed the cause without one, or to raise their limits on steps.\n" +
   "A job keeps its steps, and is parked again if its workflow is still refused.";
 
 export function defineRelease(release: Command, cli: Cli): void {

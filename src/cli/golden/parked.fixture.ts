@@ -67,7 +67,7 @@ const why: WhyView = {
   stuck: true,
   change: [
     {
-      text: "If you have removed the cause without a new version, release it.",
+      text: "If it needs no new version to continue, release it.",
       command: "skein job release 9a4c0000",
     },
   ],

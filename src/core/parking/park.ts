@@ -1,10 +1,12 @@
 // Parks a task whose attempt has refused its workflow, and releases parked tasks on request (Q31).
 
 import { limits } from "../../protocol/limits.ts";
+import { moreRoomNote } from "../../protocol/model/steps.ts";
 import { wholeIfGang } from "../gangs/gang.ts";
 import { parseError } from "../jobs/parse-error.ts";
 import type { Answer } from "../refusal.ts";
 import type { Job, State, Worker } from "../state.ts";
+import { addRecords } from "../steps/record.ts";
 import { emit, type Turn } from "../turn.ts";
 import { codeIdOf, parkedTasks } from "./parking.ts";
 import type { Cause, Refusals, TasksParked } from "./parking.ts";
@@ -95,6 +97,9 @@ export function releaseParked(
   const parked = Array.from(parkedTasks(job), ([task]) => task).filter((task) => task >= first);
   const tasks = parked.toSorted((a, b) => a - b);
   const [next] = job.gang ? [] : tasks.splice(limits.sliceTasksMax);
+  // The same code would only reach the same limit again (Q40).
+  if (job.parking?.cause.code === "too_large")
+    for (const task of tasks) addRecords(turn, { job: number, task, records: [moreRoomNote] });
   if (tasks.length > 0) emit(turn, { kind: "tasksUnparked", v: 1, job: number, tasks });
   return { ok: true, released: tasks.length, next };
 }

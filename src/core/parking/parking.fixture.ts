@@ -48,10 +48,10 @@ export class ParkingCluster extends UndoCluster {
   }
 
   /** Ends the current attempt as the engine does when it refuses a workflow. */
-  refuse({ number }: Job, task = 0): void {
+  refuse({ number }: Job, task = 0, error = refusal): void {
     const { tasks } = this.job(number);
     const end = { task, attempt: attemptOf(tasks, task), code: endReasons.parked.code };
-    const bytes = encodeOutcomes([{ ...end, micros: 1e6, logBytes: 0, value: asciiJson(refusal) }]);
+    const bytes = encodeOutcomes([{ ...end, micros: 1e6, logBytes: 0, value: asciiJson(error) }]);
     const { number: worker, info, reports } = this.workerOf(workerOf(tasks, task));
     const from = { worker, incarnation: info.incarnation, n: reports + 1 };
     this.ask({ kind: "report", ...from, blocks: [{ job: number, bytes }], returned: [] });

@@ -274,3 +274,12 @@ test("below feature level 12, a refused task is retried later and uncharged, wit
   }
   expect([shop.where(job), job.tasks.run?.failures[0], job.parking]).toEqual(["w1", 0, undefined]);
 });
+
+test("a release raises the limits on steps only if the job has reached one", () => {
+  const { shop, job } = parked();
+  shop.release(job);
+  expect(shop.recorded).toEqual([]);
+  shop.refuse(job, 0, { ...refusal, fields: { code: "too_large" } });
+  shop.release(job);
+  expect([shop.recorded, shop.where(job)]).toEqual([["skipped skein.limits"], "w1"]);
+});

@@ -77,7 +77,7 @@ export function isFinished({ type }: Pick<StepRecord, "type">): boolean {
   return type === "value" || type === "error";
 }
 
-export function isCounted({ type }: Pick<StepRecord, "type">): boolean {
+function isCounted({ type }: Pick<StepRecord, "type">): boolean {
   return countedStepTypes.includes(type);
 }
 

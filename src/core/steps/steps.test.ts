@@ -77,19 +77,23 @@ describe("recording", () => {
     expect(cluster.state.payloads.get(hash)).toMatchObject({ uses: 1, copies: 2 });
   });
 
-  test("too many steps, too many bytes, a wait of years and a gang's wait are refused", () => {
+  test("a wait of years and a gang's wait are refused", () => {
     const { cluster, job } = running();
     const refusal = (answer: { ok: true } | { ok: false; code: string }) =>
       !answer.ok && answer.code;
     expect(refusal(cluster.record(job, sleep("s", limits.stepWaitMaxMs + 1)))).toBe("invalid");
-    const large = value("a", "x".repeat(limits.stepBytesMax + 1));
-    expect(refusal(cluster.record(job, large))).toBe("too_large");
-    const asks = Array.from({ length: limits.stepsMax }, (_, i) => value(`${i}`));
-    expect(refusal(cluster.record(job, large, { asks }))).toBe(false);
-    expect(refusal(cluster.record(job, sleep("s")))).toBe("too_large");
     const gang = running({ gang: true }, 2);
     expect(refusal(gang.cluster.record(gang.job, sleep("s")))).toBe("cannot_wait");
     expect(refusal(gang.cluster.record(gang.job, value("a")))).toBe(false);
+  });
+
+  test("no record is refused for the number or the size of those before it", () => {
+    const { cluster, job } = running();
+    const large = value("a", "x".repeat(limits.stepBytesMax + 1));
+    const asks = Array.from({ length: limits.stepsMax }, (_, i) => value(`${i}`));
+    cluster.record(job, large, { asks: [large, ...asks] });
+    cluster.record(job, large, { asks: [value("last"), sleep("s")] });
+    expect(cluster.recorded).toEqual(["value last", "sleep s"]);
   });
 });
 
@@ -255,6 +259,17 @@ describe("events", () => {
       "duplicate",
       "too_large",
     ]);
+  });
+
+  test("that are unread do not keep out the one that the task awaits, by their number or size", () => {
+    const { cluster, job } = running();
+    const large = "1".repeat(limits.stepBytesMax / 2 - 1_000);
+    expect(cluster.send(job, "large", 0, large)).toBe("accepted");
+    expect(cluster.send(job, "paid", 0, large)).toBe("too_large");
+    for (let i = 1; i < limits.jobEventsMax; i++) cluster.send(job, `${i}`, 0);
+    expect(cluster.send(job, "paid")).toBe("too_large");
+    cluster.record(job, { type: "wait", name: "paid", ms: day });
+    expect(cluster.send(job, "paid", 0, large)).toBe("accepted");
   });
 });
 

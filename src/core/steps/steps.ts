@@ -8,7 +8,7 @@ export interface TaskSteps {
   readonly task: number;
   /** The number of its records, which are numbered from 1. */
   count: number;
-  /** What counts toward the limits: the steps and waits, and the size of their inline values. */
+  /** The number of its finished steps and its waits, and the size of its inline values. */
   used: number;
   bytes: number;
   /** The last request that was recorded, by its attempt and its number in that attempt. */

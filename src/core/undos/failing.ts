@@ -84,7 +84,7 @@ function indexFailing({ failingUndos }: State, undo: Job): void {
 
 /**
  * Drops the records of unsuccessful tries once an undo with unlimited attempts has enough of them. They decide nothing
- * for such an undo, and would eventually fail it by exceeding the size limit of its steps.
+ * for such an undo, and every attempt would have to read them.
  */
 export function withoutSurplusTries(
   state: State,

@@ -19,6 +19,7 @@ export function refusersText(parked: Refusers): string {
 
 /** What happens next, or what a person must do. */
 export function prospectText(parked: ParkedView): string {
+  if (parked.error.code === "too_large") return "It continues once you release it.";
   if (isOfBundle(parked))
     return "A deploy cannot change its code. Release it if you can remove the cause elsewhere. Otherwise cancel it, which runs its undo, and submit the corrected code.";
   return parked.stuck

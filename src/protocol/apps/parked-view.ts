@@ -5,7 +5,7 @@ import { z } from "zod";
 export const parkedSchema = z.object({
   /** The job's parked tasks. `counts` includes them under `backoff`. */
   tasks: z.int(),
-  /** The job's latest refusal, and the task that it was for. `code` is `unrecorded_await`, `replay_diverged` or `invalid_call`. */
+  /** The job's latest refusal, and the task that it was for. `code` is `unrecorded_await`, `replay_diverged`, `invalid_call` or `too_large`. */
   task: z.int(),
   error: z.object({
     name: z.string(),

@@ -41,11 +41,23 @@ export const flowLimits = {
    */
   heldTaskMs: 7 * 86_400_000,
   /**
-   * Maximum number of steps and waits per task. Every attempt reads all of them.
-   * @reached The task fails with `too_large` and is not retried. Continue the work in a new job.
+   * Maximum number of steps, waits and invokes per task. Every attempt reads all of them. An undo has no such limit.
+   * @reached The job is parked with `too_large` before a further call begins. Each `skein job release` allows as many again.
    * @user
    */
-  stepsMax: 1_000,
+  stepsMax: 20_000,
+  /**
+   * Takes the place of `stepsMax` below feature level 12, also for an undo. A master of 0.11.0 records no more.
+   * @reached The job is retried without using an attempt, and continues once the level has risen.
+   * @user
+   */
+  cappedStepsMax: 1_000,
+  /**
+   * Maximum number of sleeps, waits and invokes that a task has open at once. They stay in the masters' memory.
+   * @reached The job is parked with `invalid_call`. Make the calls in batches, or use `ctx.invokeAll`.
+   * @user
+   */
+  openWaitsMax: 10_000,
   /**
    * Maximum `retry.attempts` of a step, as for a task. Each failed try is recorded, and read by every later attempt.
    * @reached The task fails with `invalid` and is not retried.
@@ -71,12 +83,24 @@ export const flowLimits = {
    */
   retryWaitMs: 8_000,
   /**
-   * Maximum total size of the inline values of a task's steps and events. A value above 16 KiB is stored separately,
-   * and only its reference counts.
-   * @reached The task fails with `too_large` and is not retried. An event is rejected with `too_large`.
+   * Maximum total size of a task's inline values, errors and events. Of a value that is stored separately, only the
+   * reference counts, which has about 100 bytes. An undo has no such limit.
+   * @reached The job is parked with `too_large` before a further call begins. Each `skein job release` allows as much again.
    * @user
    */
-  stepBytesMax: 4 * mib,
+  stepBytesMax: 16 * mib,
+  /**
+   * Takes the place of `stepBytesMax` below feature level 12, also for an undo.
+   * @reached The job is retried without using an attempt, and continues once the level has risen.
+   * @user
+   */
+  cappedStepBytesMax: 4 * mib,
+  /**
+   * The part of `stepBytesMax` in which step values of up to 16 KiB are inline. Larger values are always stored separately.
+   * @reached Further values above 128 bytes are stored separately too, so each costs a replay one request.
+   * @user
+   */
+  stepInlineBytesMax: 3 * mib,
   /**
    * Maximum size of the recorded answers to one task's enqueues, which is enough for about 15,000 jobs. It counts toward
    * `stepBytesMax`.
@@ -90,7 +114,7 @@ export const flowLimits = {
   recordedEnqueuesMax: 10_000,
   /**
    * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
-   * reads those records, and they count toward `stepBytesMax`.
+   * reads those records.
    * @reached The undo is still retried. Further errors are listed only with its attempts.
    * @user
    */
@@ -168,8 +192,8 @@ export const flowLimits = {
    */
   stepConfirmMs: 90_000,
   /**
-   * Maximum number of events per job. Masters hold their names in memory.
-   * @reached `too_large`.
+   * Maximum number of unread events per task. They are also accepted only within the first half of `stepBytesMax`.
+   * @reached `too_large`, except for an event that the task is waiting for.
    * @user
    */
   jobEventsMax: 100,

@@ -152,6 +152,8 @@ export const stepRoutes = {
       logId: z.string().optional(),
       /** Says why the journal is full or failing. The attempt should begin no step meanwhile. */
       blocked: z.string().optional(),
+      /** It decides how many steps a task can have. Set if `after` lies beyond the last record, since 0.12.0. */
+      featureLevel: z.int().optional(),
     }),
   },
   undoWork: {

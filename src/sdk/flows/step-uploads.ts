@@ -1,12 +1,15 @@
 // Uploads what the value of a step refers to: its JSON, if that is too long for the journal, and the files of
 // `ctx.put` in it.
 
+import { hash } from "node:crypto";
 import type { CallerOptions } from "../../client/calls.ts";
 import { createClient } from "../../client/client.ts";
 import type { Client } from "../../client/index.ts";
+import { indexOfParts } from "../../protocol/data/list-parts.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { lineFor } from "../data/names.ts";
+import { filesIn } from "../../protocol/lines.ts";
 import { put } from "../data/put.ts";
+import { storedLine } from "../values/stored-line.ts";
 import { PutFiles } from "./put-files.ts";
 import type { AttemptAccess } from "./slot-transport.ts";
 
@@ -14,18 +17,32 @@ export class StepUploads {
   readonly #client: Client;
   readonly #files: PutFiles;
   /** The JSON of each line that is not recorded yet. An upload that nothing names may not outlast an outage. */
-  readonly #unrecorded = new Map<string, Uint8Array>();
+  readonly #unrecorded = new Map<string, readonly Uint8Array[]>();
 
   constructor(options: CallerOptions, access: AttemptAccess) {
     this.#client = createClient(options);
     this.#files = new PutFiles(this.#client, access);
   }
 
-  async store(json: string, name: string): Promise<string> {
-    const bytes = Buffer.from(json);
+  store(json: string, name: string): Promise<string> {
+    return this.#store(json, name, []);
+  }
+
+  storeParts(jsons: readonly string[], name: string): Promise<string> {
+    const parts = jsons.map((json) => Buffer.from(json));
+    const stored = parts.map((part) => ({ hash: hash("sha256", part), size: part.length }));
+    const files = parts.flatMap((part) => filesIn(part));
+    return this.#store(indexOfParts(stored, files), name, parts);
+  }
+
+  async #store(text: string, name: string, parts: readonly Uint8Array[]): Promise<string> {
+    const bytes = Buffer.from(text);
+    // Making the line first refuses too many files before the upload.
     const what = `The value of step ${JSON.stringify(name)}`;
-    const line = Buffer.from(await lineFor(this.#client, bytes, what)).toString();
-    this.#unrecorded.set(line, bytes);
+    const line = storedLine(bytes, hash("sha256", bytes), what);
+    const all = [...parts, bytes];
+    for (const one of all) await put(this.#client, one);
+    this.#unrecorded.set(line, all);
     return line;
   }
 

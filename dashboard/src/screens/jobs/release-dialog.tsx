@@ -78,5 +78,5 @@ function release(selection: Selection, dryRun: boolean) {
 }
 
 function question(jobs: number): string {
-  return `Release ${plural(jobs, "parked job")}? The versions that have refused a job then try it again. That helps only if you have removed the cause, and a new version needs no release.`;
+  return `Release ${plural(jobs, "parked job")}? The versions that have refused a job then try it again. That helps only if you have removed the cause or the job is at a limit on steps, and a new version needs no release.`;
 }

@@ -1,8 +1,10 @@
 // The routes that send an event to a job, by its id or by its task and caller's id.
 
+import type { SendEventRequest } from "../../../core/steps/events.ts";
 import { checkEventSize } from "../../../protocol/apps/event-size.ts";
 import { keepFirstHint } from "../../../protocol/apps/keep-first.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import { readEventsIn } from "../../../protocol/model/steps.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { rangesText } from "../../storage/store-error.ts";
@@ -30,7 +32,7 @@ export async function handleSendEvent(
   const value = jsonOf(call.bytes, body);
   checkReserve(master);
   const request = { kind: "sendEvent", job: found, task, name, value, pin, actor } as const;
-  const { outcome, job } = await propose(master, request, value.length + 512);
+  const { outcome, job } = await proposeEvent(master, request);
   const late = () => {
     if (isFromOwnClient(call.request)) return { outcome: "late" } as const;
     throw lateEvent(name);
@@ -45,6 +47,18 @@ export async function handleSendEvent(
     return checkComplete(master, job, task ?? 0, records).then(late);
   if (!body.keepFirst) await checkSameValue(context, name, first?.value, value);
   return { outcome: "duplicate" };
+}
+
+/** The state does not know which events have been read, and few jobs have enough of them for that to matter. */
+async function proposeEvent(master: Master, request: SendEventRequest) {
+  const bytes = request.value.length + 512;
+  try {
+    return await propose(master, request, bytes);
+  } catch (error) {
+    if (!(error instanceof SkeinError && error.code === "too_large")) throw error;
+    const eventsRead = readEventsIn(await master.archive.steps(request.job, request.task ?? 0, 0));
+    return propose(master, { ...request, eventsRead }, bytes);
+  }
 }
 
 function lateEvent(name: string): SkeinError {

@@ -69,6 +69,18 @@ test("a long log keeps its id only under the same leader", async () => {
   expect([typeof second, second === first]).toEqual(["string", false]);
 });
 
+test("events that have been read do not count toward the limit", async () => {
+  await Promise.all(Array.from({ length: limits.jobEventsMax }, (_, i) => send(`e${i}`)));
+  expect(await send("next")).toBe("too_large");
+  await add(0, { ...waitForPay, name: "e0", call: { code: "c", after: 0 } });
+  expect([await send("next"), await send("last")]).toEqual(["accepted", "too_large"]);
+});
+
+test("an attempt can ask for the feature level", async () => {
+  const level = world.master.loop.peek(({ featureLevel }) => featureLevel);
+  expect((await exchange({ after: Number.MAX_SAFE_INTEGER })).json["featureLevel"]).toBe(level);
+});
+
 test("a poll returns when the event comes", async () => {
   await add(0, waitForPay);
   const poll = world.post("/v1/attempt/steps?wait=30000", { after: 1 }, pass);

@@ -7,7 +7,12 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
 
 const deferralReasons = new Set<number>([endReasons.retryLater.code, endReasons.noInput.code]);
-const refusalCodes = new Set<unknown>(["unrecorded_await", "replay_diverged", "invalid_call"]);
+const refusalCodes = new Set<unknown>([
+  "unrecorded_await",
+  "replay_diverged",
+  "invalid_call",
+  "too_large",
+]);
 
 export function withDeferredRefusal(view: WhyView, attempts: readonly AttemptRecord[]): WhyView {
   const last = attempts.at(-1);

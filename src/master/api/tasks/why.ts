@@ -255,7 +255,7 @@ export function toStep(change: Change): WhyView["change"][number] {
   switch (change.kind) {
     case "release":
       return {
-        text: "If you have removed the cause without a new version, release it.",
+        text: "If it needs no new version to continue, release it.",
         command: `skein job release ${shortId(change.job)}`,
       };
     case "resume":

@@ -66,7 +66,8 @@ function problemOf({ task, job, jobs }: RefusedTask): Problem {
   const { cause, fix } = wordsOf(job.parking?.cause.code);
   const key = job.spec.concurrency?.hold ? " Later jobs with its ordered key wait for it." : "";
   const all = jobs > 1 ? ` In all, ${count(jobs)} jobs of ${task} are parked.` : "";
-  const remedy = isOfBundle(refusers) ? "A deploy cannot change its code." : fix;
+  const needsDeploy = job.parking?.cause.code !== "too_large";
+  const remedy = needsDeploy && isOfBundle(refusers) ? "A deploy cannot change its code." : fix;
   const text = `Job ${id} (${task}) is parked, because ${cause}. It was refused by ${refusersText(refusers)}.${key}${all} ${remedy} See \`skein why ${id}\`.`;
   const link = jobs > 1 ? listLink(isTerm("task", task)) : `/jobs/${job.id}`;
   return asTrouble(bad(text, `skein why ${id}`, link), { name: "JobsParked", about: task });
@@ -78,6 +79,11 @@ function listLink(...terms: string[]): string {
 }
 
 function wordsOf(code: string | undefined): { cause: string; fix: string } {
+  if (code === "too_large")
+    return {
+      cause: "its workflow has reached a limit on steps",
+      fix: "Unless it is in an endless loop, let it continue with `skein job release`.",
+    };
   if (code === "invalid_call")
     return {
       cause: "its workflow makes an invalid call",

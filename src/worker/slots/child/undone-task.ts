@@ -11,7 +11,7 @@ import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.t
 import { Renames } from "../steps/changes.ts";
 import { isSameCode } from "../steps/code-digest.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
-import { unusableValue } from "../steps/step-values.ts";
+import { jsonOf, unusableValue, valueIn } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -45,8 +45,7 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
       values.push([name, unusableValue(name, call.unusable)]);
       continue;
     }
-    const json = value.startsWith("@") ? await reader.port.load(value) : value;
-    values.push([name, json === "" ? undefined : reader.decode(json)]);
+    values.push([name, await valueIn(reader, await jsonOf(reader, value))]);
   }
   const invokes = [...ofType("invoked"), ...ofType("child")];
   const children = new Map(invokes.map(({ name, value }) => [name, value]));
@@ -75,6 +74,7 @@ export async function undoneTask(work: UndoWork, reader: Reader) {
 function answers({ code, own }: Reader, evidence: StepEvidence | undefined) {
   const notes = own?.records.filter(({ type, value }) => type === "skipped" && value === "asked");
   const known = new Map(notes?.map(({ name, call }) => [name, call?.code]));
+  const traced = new Set(evidence?.steps);
   /** Returns the code that first made this note. */
   const note = (name: string) => {
     if (!known.has(name)) {
@@ -85,7 +85,7 @@ function answers({ code, own }: Reader, evidence: StepEvidence | undefined) {
   };
   return (step: string): boolean => {
     checkStepName(step);
-    if (!evidence || evidence.steps.includes(step)) return true;
+    if (!evidence || traced.has(step)) return true;
     const nameOf = (kind: string) => `skein.${kind}/${step}`.slice(0, limits.stepNameCharsMax);
     // A deploy can add gaps, because an attempt without records is then no longer known to have had the undo's code.
     if (known.has(nameOf("cleared"))) return false;

@@ -22,12 +22,19 @@ import { changedInputs, invalidInReplay } from "./refusals.ts";
 import { Replay, type ReplayAction } from "./replay.ts";
 import { RunDeadline } from "./run-deadline.ts";
 import { StepBackoffs } from "./step-backoffs.ts";
-import { keyOf, type Call, type CallRequest, type EffectVerdict } from "./step-call.ts";
+import {
+  keyOf,
+  stepsAround,
+  type Call,
+  type CallRequest,
+  type EffectVerdict,
+} from "./step-call.ts";
 import { StepErrors } from "./step-errors.ts";
 import { handedOver, type Halt } from "./step-halts.ts";
 import { StepLog } from "./step-log.ts";
 import type { FunctionEnd, StepHost } from "./step-port.ts";
 import { StepRecorder } from "./step-recorder.ts";
+import { StepRoom } from "./step-room.ts";
 import { StepWork } from "./step-work.ts";
 import { SuspensionDelay } from "./suspension-delay.ts";
 import { Turns } from "./turns.ts";
@@ -47,6 +54,7 @@ export class CallLoop {
   readonly work: StepWork;
   readonly deadline: RunDeadline | undefined;
   readonly #host: StepHost;
+  readonly #room: StepRoom;
   readonly #inputs: InvokeInputs;
   readonly #outcomes: CallOutcomes;
   readonly #unrecorded: UnrecordedCalls;
@@ -88,7 +96,8 @@ export class CallLoop {
       if (!status.end) status.refuse(error);
     }));
     const backoffs = (this.backoffs = new StepBackoffs(host, log, calls));
-    const recorder = (this.recorder = new StepRecorder({ host, log, calls, errors }));
+    const room = (this.#room = new StepRoom(host, log, calls));
+    const recorder = (this.recorder = new StepRecorder({ host, log, calls, errors, room }));
     const inputs = (this.#inputs = new InvokeInputs(host, log));
     const outages = (this.outages = new UndoOutages({ host, log, errors, recorder }));
     const parts = { host, log, calls, status, errors, backoffs, recorder };
@@ -138,6 +147,7 @@ export class CallLoop {
     if (others.length > 0) for (const one of [call, ...others]) one.isConcurrent = true;
     if (parent) parent.hasNested = true;
     this.#hasCalls ||= type !== "effect";
+    this.#room.noteCall(call);
     this.replay.reach(call);
     this.#pending.noteCall(call, others);
     this.#idle.noteActivity();
@@ -415,6 +425,13 @@ export class CallLoop {
     const { status, calls, recorder } = this;
     const { type } = call.request;
     const isGoing = () => !status.failure && !status.isHalted;
+    const checking = isGoing() ? this.#room.check(call) : undefined;
+    const refusal = checking && (await checking);
+    if (refusal) {
+      // Such a step may catch the error, and return without having done its work.
+      for (const step of stepsAround(call)) step.hasInvalidCall = true;
+      status.refuse(refusal);
+    }
     const preparing = isGoing() ? recorder.prepare(this.replay.renames.notes) : undefined;
     if (preparing) await preparing;
     const ready = type === "step" && isGoing() ? this.#host.port.ready?.() : undefined;

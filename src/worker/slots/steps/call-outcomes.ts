@@ -9,7 +9,7 @@ import type { StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
 import type { Invocation, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
-import { finalIfLasting, jsonOf, unusableValue } from "./step-values.ts";
+import { finalIfLasting, jsonOf, unusableValue, valueIn } from "./step-values.ts";
 import type { StepRecorder } from "./step-recorder.ts";
 
 interface CallOutcomesOptions {
@@ -57,7 +57,7 @@ export class CallOutcomes {
     if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
     const json = await jsonOf(host, value);
     if (type !== "value") return this.#failure(name, json);
-    const recorded = json === "" ? undefined : host.decode(json);
+    const recorded = await valueIn(host, json);
     const isSettled = request.type === "child" && request.invocation.isSettled;
     return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
   }

@@ -1,7 +1,8 @@
 // The errors that park a job. Each names the cause, and spells out the change that lets the job continue.
 
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
-import { distance, listed } from "../../../protocol/text.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { count, distance, listed, sizeText } from "../../../protocol/text.ts";
 import { toTaskError } from "../common/task-errors.ts";
 import { isEnqueue, patternOfEffect } from "./effect-names.ts";
 import type { FunctionEnd } from "./step-port.ts";
@@ -169,11 +170,38 @@ export function formerName(name: string): SkeinError {
   return refusal("replay_diverged", message, "Give this call another name.");
 }
 
+export function tooManySteps(most: number): SkeinError {
+  const message = `The task would exceed its limit of ${count(most)} steps, waits and invokes.`;
+  return refusal("too_large", message, releaseHint(`${count(limits.stepsMax)} more`));
+}
+
+export function tooManyBytes(most: number): SkeinError {
+  const message = `The task's inline values, errors and events exceed its limit of ${sizeText(most)}.`;
+  return refusal("too_large", message, releaseHint(`another ${sizeText(limits.stepBytesMax)}`));
+}
+
+function releaseHint(more: string): string {
+  return `Unless it is in an endless loop, run skein job release, which lets it continue with ${more}. To keep later jobs below the limit, let the task enqueue a successor.`;
+}
+
+export function cappedSteps(): SkeinError {
+  const message = `Below feature level 12, a task can have at most ${count(limits.cappedStepsMax)} steps, with ${sizeText(limits.cappedStepBytesMax)} of inline values, errors and events.`;
+  const hint = "Upgrade all masters, and remove any cap on the level. The job then continues.";
+  return refusal("too_large", message, hint);
+}
+
+export function tooManyWaits(): SkeinError {
+  const message = `The workflow has more than ${count(limits.openWaitsMax)} sleeps, waits and invokes open at once.`;
+  return refusal("invalid_call", message, "Make these calls in batches, or use ctx.invokeAll.");
+}
+
 const sameCode =
   "If the code is unchanged, it depends on something other than its input and its outcomes, such as the time, a cache or a shared limiter. Read that in a step.";
 
-/** No deploy can follow the hint, if the job has a bundle. */
-export function forStoredCode({ code, message, hint }: SkeinError): SkeinError {
+/** No deploy can follow the hint, if the job has a bundle. A limit needs none. */
+export function forStoredCode(error: SkeinError): SkeinError {
+  const { code, message, hint } = error;
+  if (code === "too_large") return error;
   const remedy =
     "This job keeps the code that it was submitted with, so cancel it, and submit its remaining work again.";
   return refusal(code, message, `${hint} ${remedy}`);

@@ -66,8 +66,7 @@ export class StepLog {
   #opening: Promise<unknown> | undefined;
   /** The number of records that earlier attempts have left, once they are read. */
   inherited: number | undefined;
-  /** What counts toward the limits: the steps and waits, and the size of their inline values. */
-  used = 0;
+  /** The size of the inline values. */
   bytes = 0;
   /** The number of the last record that has ended a sleep or the wait for an event. */
   lastWaitEnd = 0;
@@ -238,7 +237,6 @@ export class StepLog {
     if (type === "skipped" && (value === "missed" || value === "deploy"))
       this.#moved.set(name, (call?.after ?? 0) + 0.5);
     this.#index(known);
-    if (countedStepTypes.includes(type)) this.used++;
     this.bytes += inlineBytesOf(known);
     if (type === "failed" || type === "exhausted") this.#tries.set(name, this.triesOf(name) + 1);
     if (type === "exhausted" && !this.firstExhausted.has(name))

@@ -4,7 +4,6 @@
 import { describe, expect, test } from "vitest";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
-import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
 import { Bursts } from "./bursts.ts";
@@ -253,15 +252,6 @@ describe("a step with once", () => {
     const replay = attempt(records).run.step("publish", publish, once);
     await expect(replay).rejects.toMatchObject(unknown);
     expect(calls).toBe(0);
-  });
-
-  test("does not record its start if the task has no room for its value", async () => {
-    const records = Array.from({ length: limits.stepsMax }, (_, n): StepRecord => {
-      return { type: "value", name: `old-${n}`, value: "" };
-    });
-    const step = attempt(records).run.step("publish", () => 1, once);
-    await expect(step).rejects.toMatchObject({ code: "too_large" });
-    expect(records).toHaveLength(limits.stepsMax);
   });
 
   test("keeps its error when a held task is retried", async () => {

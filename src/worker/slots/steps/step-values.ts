@@ -2,12 +2,13 @@
 
 import { isInstance } from "../../../lib/untrusted.ts";
 import { parseDelay, type Duration } from "../../../protocol/data/duration.ts";
+import { partsIn } from "../../../protocol/data/list-parts.ts";
 import { placeholder } from "../../../protocol/data/unusable.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { secretNameIn, secretWarning } from "../common/process-secrets.ts";
 import { whyNotStored } from "../common/returned-value.ts";
-import type { StepHost } from "./step-port.ts";
+import type { StepHost, StepPort } from "./step-port.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { invalid, unusable } from "./step-texts.ts";
 
@@ -28,12 +29,19 @@ export function finalIfLasting(error: unknown): unknown {
   return lasts ? Object.assign(error, { final: true }) : error;
 }
 
-/** The line that stands for a value, or why there is none. The value is copied at once. */
-export async function lineOf(
-  host: StepHost,
-  name: string,
-  value: unknown,
-): Promise<string | { readonly unusable: string }> {
+/** The line that stands for a value, or why there is none. */
+type Line = string | { readonly unusable: string };
+
+interface Writer {
+  readonly host: StepHost;
+  readonly room: { takeInline(bytes: number): boolean };
+}
+
+/** Even with three bytes for each character, any worker can read a part of this length. */
+const partCharsMax = limits.hostedValueBytesMax / 4;
+
+/** The value is copied at once. */
+export async function lineOf({ host, room }: Writer, name: string, value: unknown): Promise<Line> {
   if (value === undefined) return "";
   let json: string;
   try {
@@ -43,8 +51,41 @@ export async function lineOf(
   }
   const secret = secretNameIn(json);
   if (secret) host.warn(secretWarning(`The value of the step ${JSON.stringify(name)}`, secret));
-  if (Buffer.byteLength(json) <= limits.inlineBytesMax) return json;
-  return host.port.store(json, name).catch((error: unknown) => {
+  if (room.takeInline(Buffer.byteLength(json))) return json;
+  return unlessTooLarge(host.port.store(json, name), value);
+}
+
+/** Results that are too large for one value are stored in parts (Q39). */
+export async function lineOfResults(writer: Writer, name: string, results: unknown): Promise<Line> {
+  const { port, encode } = writer.host;
+  const whole = await lineOf(writer, name, results);
+  if (typeof whole === "string" || !port.storeParts || !Array.isArray(results)) return whole;
+  let parts: string[];
+  try {
+    parts = partsOf(results.map((result) => encode([result]).slice(1, -1)));
+  } catch {
+    // One result is unusable by itself.
+    return whole;
+  }
+  return unlessTooLarge(port.storeParts(parts, name), results);
+}
+
+function partsOf(items: readonly string[]): string[] {
+  const parts: string[][] = [];
+  let room = 0;
+  for (const item of items) {
+    if (item.length >= room) {
+      parts.push([]);
+      room = partCharsMax;
+    }
+    parts.at(-1)?.push(item);
+    room -= item.length + 1;
+  }
+  return parts.map((part) => `[${part.join()}]`);
+}
+
+function unlessTooLarge(storing: Promise<string>, value: unknown): Promise<Line> {
+  return storing.catch((error: unknown) => {
     if (error instanceof SkeinError && error.code === "too_large")
       return { unusable: whyNotStored(value, error) };
     throw error;
@@ -56,8 +97,21 @@ export function unusableValue(name: string, why: string): object {
   return placeholder(why, () => finalIfLasting(unusable(name, why)));
 }
 
-export async function jsonOf({ port }: StepHost, line: string): Promise<string> {
+interface Reader extends Pick<StepHost, "decode"> {
+  readonly port: Pick<StepPort, "load">;
+}
+
+export async function jsonOf({ port }: Reader, line: string): Promise<string> {
   return line.startsWith("@") ? port.load(line) : line;
+}
+
+/** Takes what `jsonOf` returns for the value of a step or an invoke. */
+export async function valueIn(reader: Reader, json: string): Promise<unknown> {
+  const parts = partsIn(json);
+  if (!parts) return json === "" ? undefined : reader.decode(json);
+  const lists: unknown[] = [];
+  for (const line of parts) lists.push(reader.decode(await reader.port.load(line)));
+  return lists.flat();
 }
 
 /** @throws SkeinError `invalid` */

@@ -57,8 +57,13 @@ export class UndoOutages {
     const [now, step] = [host.outageClock(), errors.callBehind(error) ?? ""];
     const since = this.#failingSince(step);
     if (since === undefined) return false;
-    // Near the size limit, the undo should still fail with the step's own error.
-    if (isFinalError(error, host.finalErrors) || log.bytes > limits.stepBytesMax / 2) return false;
+    if (isFinalError(error, host.finalErrors)) return false;
+    // Each further try adds an error for every failing step, and every attempt reads them all.
+    const errorBytes = log.records.reduce(
+      (sum, { type, value }) => sum + (type === "exhausted" ? value.length : 0),
+      0,
+    );
+    if (errorBytes > limits.stepBytesMax / 2) return false;
     const isDue = (name: string) =>
       now - (this.#failingSince(name) ?? -Infinity) < limits.undoOutageMs;
     if (!isDue(step)) return false;
