@@ -113,6 +113,16 @@ function withNested(all: readonly StepRecord[], name: string): Set<string> {
   return names;
 }
 
+/** The call and the steps around it. */
+function withOuter(all: readonly StepRecord[], name: string): Set<string> {
+  const names = new Set([name]);
+  // The loop also visits the names that it adds.
+  for (const inner of names)
+    for (const { name: own, call } of all)
+      if (own === inner && call?.parent !== undefined) names.add(call.parent);
+  return names;
+}
+
 /** The index of each call's outcome, by name. An event or a start counts only if no other record ends its call. */
 function endsIn(records: readonly StepRecord[]): Map<string, number> {
   const ends = new Map<string, number>();
@@ -145,7 +155,8 @@ function checkLater(
       laterSteps: names,
     });
   }
-  const outer = names.find((name) => withNested(all, name).has(from));
+  const around = withOuter(all, from);
+  const outer = names.find((name) => around.has(name));
   if (outer === undefined) return undefined;
   const message = `${shown} would not run, because it is inside step ${JSON.stringify(outer)}, which would be reused.`;
   return refuse("conflict", message, {

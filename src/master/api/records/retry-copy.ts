@@ -1,5 +1,5 @@
 // Reads the records of a task that is retried, and packs the copy (Q9). The copy is one entry, so that the task never
-// runs with half of it. Values that would make that entry too large are stored first.
+// runs with half of it. The journal compresses a long copy, and values that would make it too large are stored first.
 
 import { Readable } from "node:stream";
 import type { StepsCopy } from "../../../core/steps/copy.ts";
@@ -7,15 +7,13 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
-import { hasStepValue, type StepRecord } from "../../../protocol/model/steps.ts";
+import { hasStepValue, referenceBytes, type StepRecord } from "../../../protocol/model/steps.ts";
 import { count } from "../../../protocol/text.ts";
+import { compressionLevel, encodeAtLevel } from "../../deciding/state-machine/codec.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import { mayLackLast } from "./whole-records.ts";
 import { mayHaveUndos } from "./undo-views.ts";
-
-/** A reference is about this long, so a shorter value stays inline. */
-const referenceBytes = 128;
 
 export const fromStartHint =
   "Retry it with --from-start --force, if all of its steps may run again.";
@@ -49,18 +47,35 @@ export async function mayLackUndo(master: Master, number: number): Promise<boole
   return archive.lacks.some(({ last }) => last >= (row?.endedIndex ?? 0));
 }
 
-/** @throws SkeinError `too_large` if the task has too many children. A batch that the journal rejects would fail other requests too. */
-export async function packedCopy(
-  master: Master,
-  all: readonly StepRecord[],
-): Promise<Omit<StepsCopy, "at">> {
-  const records = await shrunk(master, all);
-  if (JSON.stringify(records).length > master.journal.batchBytesMax) {
-    const message = `The task has ${count(records.length)} records of steps and children, which is more than a retry can copy on this journal.`;
-    const hint = `${fromStartHint} To stay below the limit, use one map in place of many submits.`;
-    throw new SkeinError("too_large", message, { hint });
-  }
+type Copy = Omit<StepsCopy, "at">;
+
+/** Storing the values of more records than this, one after another, would outlast the request. */
+const shrunkRecordsMax = 1_000;
+
+/** @throws SkeinError `too_large` if the task has too many records. A batch that the journal rejects would fail other requests too. */
+export async function packedCopy(master: Master, all: readonly StepRecord[]): Promise<Copy> {
+  const whole = all.length > shrunkRecordsMax ? copyOf(all) : undefined;
+  if (whole && fitsBatch(master, whole)) return whole;
+  const copy = copyOf(await shrunk(master, all));
+  if (fitsBatch(master, copy)) return copy;
+  const message = `The task has ${count(all.length)} records of steps and children, which is more than a retry can copy on this journal.`;
+  const hint = `${fromStartHint} To stay below the limit, use one map in place of many submits.`;
+  throw new SkeinError("too_large", message, { hint });
+}
+
+function copyOf(records: readonly StepRecord[]): Copy {
   return { records, payloads: [...new Set(records.flatMap(payloadsOf))] };
+}
+
+function fitsBatch({ journal, loop, blobs }: Master, copy: Copy): boolean {
+  const stored = { ...copy, blobs: copy.payloads.filter((hash) => blobs.isBlob(hash)) };
+  if (Buffer.byteLength(JSON.stringify(stored)) <= journal.batchBytesMax) return true;
+  const level = loop.peek(({ featureLevel }) => featureLevel);
+  if (level < compressionLevel) return false;
+  const place = { job: 0, task: 0, attempt: 0, request: 0 };
+  const { bytes } = encodeAtLevel([{ kind: "stepsAdded", v: 4, ...place, ...stored }], level);
+  // The batch also has the job and its input.
+  return bytes.length + limits.partBytesMax <= journal.batchBytesMax;
 }
 
 function payloadsOf(record: StepRecord): string[] {

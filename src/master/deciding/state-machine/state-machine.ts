@@ -15,7 +15,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { FeatureLevels, StorageIdentity } from "../../../protocol/model/cluster.ts";
-import { encodeEntries, formatFor } from "./codec.ts";
+import { encodeAtLevel } from "./codec.ts";
 import { entriesOfStorage } from "./loss-trouble.ts";
 import { createDigestCheck, foldBatch, type DigestCheck } from "./replay.ts";
 
@@ -129,8 +129,8 @@ export class StateMachine {
 
   encode(at: BatchPosition, entries: readonly Entry[], batchId: string): EncodedBatch {
     const { index, term, time, wall } = at;
-    const { journalId } = this.#state;
-    const format = formatFor(entries);
+    const { journalId, featureLevel } = this.#state;
+    const { format, bytes } = encodeAtLevel(entries, featureLevel);
     return encodeBatch({
       journalId,
       index,
@@ -140,7 +140,7 @@ export class StateMachine {
       time,
       wall,
       format,
-      bytes: encodeEntries(entries, format),
+      bytes,
     });
   }
 

@@ -446,8 +446,17 @@ describe("the retry of parents with thousands of children", () => {
     expect(await viewOf(world, String(id))).toMatchObject({ tasks: 4, open: false });
   });
 
+  test("copies the records of one task even if they fit into a batch only when compressed", async () => {
+    const { number } = await viewOf(
+      world,
+      String((await retry(await failedWith(1, 10_000)))["id"]),
+    );
+    expect(await world.archive.steps(number, 0, 0)).toHaveLength(10_000);
+  });
+
   test("is refused with advice if the records of one task do not fit into a batch", async () => {
-    const id = await failedWith(1, 10_000);
+    const id = await failedWith(1, 1_500);
+    Object.assign(world.master.journal, { batchBytesMax: 256 * 1024 });
     expect((await world.post(`/v1/jobs/${id}/retry`, {})).json).toMatchObject({
       code: "too_large",
       hint: expect.stringContaining("--from-start"),
