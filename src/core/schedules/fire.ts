@@ -62,6 +62,7 @@ export function fire(turn: Turn, request: FireRequest): Fired {
     return { ok: true, outcome: "nothing" };
   }
   const run = runOrSkip(turn, schedule, wall, request);
+  if (typeof run !== "string" && "ok" in run) return run;
   const fired = { kind: "scheduleFired", v: 1, name, wall, nextWall, run } as const;
   const past = withTime(schedule, wall, nextWall);
   emit(turn, mayWrite(turn.state, "scheduleFired", 2) ? { ...fired, v: 2, past } : fired);
@@ -81,13 +82,16 @@ export function needsFiring(state: State, schedule: Schedule, wall: number): boo
   return schedule.nextWall <= wall || hasSteppedBack(schedule.plannedWall, wall);
 }
 
-/** `wall` is the latest time that has come. Earlier ones make no runs of their own (C3). */
+/**
+ * `wall` is the latest time that has come. Earlier ones make no runs of their own (C3). A refusal for lack of capacity
+ * is returned, and leaves the run due.
+ */
 function runOrSkip(
   turn: Turn,
   schedule: Schedule,
   wall: number,
   run: NewRun,
-): ScheduleFired["run"] {
+): ScheduleFired["run"] | Refusal {
   // The second test keeps a clock that was far ahead during the loss from stopping the schedule for that long.
   const isLost = ({ untilWall }: Loss) =>
     wall <= untilWall && !hasSteppedBack(untilWall, turn.wall);
@@ -100,7 +104,8 @@ function runOrSkip(
   if (queued) return { kind: "overlap", why: `Job ${shortId(queued.id)} had not started.` };
   const cause = causeOfRun(turn.state, schedule, wall);
   const answer = submitRun(turn, schedule, { ...run, wall, cause, key: null, isAside: false });
-  if (!answer.ok) return { kind: "refused", why: answer.message };
+  if (!answer.ok)
+    return answer.code === "overloaded" ? answer : { kind: "refused", why: answer.message };
   if (answer.isNew) return run.id;
   const { id } = present(turn.state.jobs.get(answer.job), "the earlier run");
   return { kind: "overlap", why: `Job ${shortId(id)} had not ended.` };

@@ -137,19 +137,30 @@ describe("late runs", () => {
     expect(leader.runs()).toEqual(["06-01T12:03"]);
   });
 
-  test("a full queue accepts a run, and a full memory is named as the reason for none", () => {
+  test("a full queue accepts a run", () => {
     const leader = new Leader(noon);
     const queue = { name: "q", namespace: "default", by: "", paused: null, pausedReason: "" };
     leader.ask({ kind: "setQueue", ...queue, settings: { queuedMax: 1 } });
     leader.set({});
     leader.clock.pass(2 * minute);
-    leader.state.bytes += 2 * limits.stateBytesMax;
-    leader.clock.pass(minute);
     expect(leader.runs()).toEqual(["06-01T12:01", "06-01T12:02"]);
-    expect(leader.schedule().skipped).toMatchObject({
-      kind: "refused",
-      why: expect.stringContaining("memory") as string,
-    });
+  });
+
+  test.each([
+    ["last", ["06-01T13:00"]],
+    ["none", []],
+  ] as const)("a run stays due while memory is full, under the rule %s", (missed, runs) => {
+    const leader = new Leader(noon);
+    leader.set({ timing: cron("0 * * * *"), missed });
+    leader.state.bytes += 2 * limits.stateBytesMax;
+    const { batches } = leader;
+    leader.clock.pass(hour + 30_000);
+    expect([leader.batches, leader.schedule().skipped]).toEqual([batches, null]);
+    expect(leader.asked.length).toBeLessThanOrEqual(1 + 30_000 / limits.scheduleLookMs);
+    leader.clock.pass(10 * minute);
+    leader.state.bytes -= 2 * limits.stateBytesMax;
+    leader.clock.pass(limits.scheduleLookMs);
+    expect(leader.runs()).toEqual(runs);
   });
 });
 
