@@ -50,8 +50,11 @@ export async function mostRelevantTask(
   for (const state of states) {
     const like = counts[state] ?? 0;
     if (like === 0) continue;
-    const page = await client.tasks(job.id, { filter: `state:${state}`, limit: 1 }, options);
-    const [task] = page.items;
+    const first = async (states: string) =>
+      (await client.tasks(job.id, { filter: `state:${states}`, limit: 1 }, options)).items[0];
+    // The count of assigned tasks includes those that have started, but the filter does not.
+    const task =
+      (await first(state)) ?? (state === "assigned" ? await first("running,sleeping") : undefined);
     // The state `backoff` covers both retrying and suspended tasks.
     const suspended = state === "backoff" ? (job.suspended?.tasks ?? 0) : 0;
     if (task) return { task, like: task.suspended ? suspended : like - suspended };
