@@ -11,7 +11,7 @@
 //   when a master has held a long poll, so separate outages do not add up.
 // - An abort throws the signal's reason immediately.
 // - A client with a `lifetime` waits for a leader until that signal is aborted. Then all its calls fail.
-//   With `patience`, it also waits for the journal and the store (T6).
+//   With `patience`, it also waits for the journal and the store (T6), and a change waits for room (P12).
 // - An error with `waits` is retried without a limit, unless the call has its own `retryMs` (D12).
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
 //   master therefore never shows an older state or misses this client's own writes.
@@ -40,8 +40,8 @@ import { isForProxy, MasterList } from "./master-list.ts";
 import { MasterVersions } from "./master-version.ts";
 import { addresses } from "./paths.ts";
 import { tokenTraits } from "../protocol/access/token.ts";
-import { asWaiting, isFull, isOutage, SkeinError, waitsRetryMs } from "../protocol/errors.ts";
-import type { ErrorCode } from "../protocol/errors.ts";
+import { asWaiting, isFull, isOutage, lacksRoom, SkeinError } from "../protocol/errors.ts";
+import { waitsRetryMs, type ErrorCode } from "../protocol/errors.ts";
 import { idleMs, positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { pulseHeader } from "../protocol/headers/own-headers.ts";
@@ -55,9 +55,15 @@ import {
   type TransportResponse,
 } from "./transport.ts";
 import { LivenessMonitor, ProbeMissed } from "./liveness.ts";
-import { clientBackoffMs, failsOver, isRetriedByClient } from "./retry.ts";
+import {
+  backoffMs,
+  clientBackoffMs,
+  clientRetries,
+  failsOver,
+  isRetriedByClient,
+} from "./retry.ts";
 import { Race, type Sending } from "./silence.ts";
-import { atLimit, onAbort, pause, abortReason, type OutageTolerance } from "./wait.ts";
+import { atLimit, noteNoRoom, onAbort, pause, abortReason, type OutageTolerance } from "./wait.ts";
 
 /** The options that every call of a client takes. */
 export interface CallOptions {
@@ -81,7 +87,7 @@ export interface CallerOptions {
   readonly retryMs?: number | undefined;
   /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
   readonly lifetime?: AbortSignal | undefined;
-  /** Extends the wait of `lifetime` to every outage. Only the slot of a task passes it. */
+  /** Extends the wait of `lifetime` to every outage, and to a lack of room. Only the slot of a task passes it. */
   readonly patience?: OutageTolerance | undefined;
   /** Calls wait without a limit while a disk is full, as those with the pass of a task always do. */
   readonly waitsForRoom?: boolean | undefined;
@@ -198,6 +204,13 @@ export class Caller {
       if (error.details.waits && options.retryMs === undefined) {
         await this.#backOff(waitsRetryMs, error, signal);
         [begin, tries] = [performance.now(), 0];
+        continue;
+      }
+      if (isPatient && this.#patience && request.method !== "GET" && lacksRoom(error)) {
+        const paused = this.#patience.during(pause(backoffMs(error, tries, clientRetries), signal));
+        noteNoRoom(this.#patience, error);
+        await paused;
+        begin = performance.now();
         continue;
       }
       const isEndless = isPatient && (this.#patience ? isOutage(error) : failsOver(error.code));

@@ -294,7 +294,9 @@ describe("the client of a task", () => {
   const patience = { during: <T>(wait: Promise<T>) => wait, failed: () => {} };
   const ofTask = { lifetime: new AbortController().signal, retryMs: 0, patience };
 
-  it.each(["outcome_unknown", "worker_away", "journal_full", "internal"] as const)(
+  const outages = ["outcome_unknown", "worker_away", "journal_full", "internal"] as const;
+
+  it.each([...outages, "queue_full", "overloaded"] as const)(
     "repeats a submit with its key for as long as it gets %s",
     async (code) => {
       const { master, client } = await started(ofTask);
@@ -304,7 +306,8 @@ describe("the client of a task", () => {
     },
   );
 
-  it.each(["queue_full", "overloaded", "invalid"] as const)("gives up after %s", async (code) => {
+  it("gives up after any other error", async () => {
+    const code = "invalid";
     const { master, client } = await started(ofTask);
     master.refuse(/POST/, new SkeinError(code, "No."), Infinity);
     await expect(submitLines(client, "1\n")).rejects.toMatchObject({ code });

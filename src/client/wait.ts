@@ -2,12 +2,18 @@
 
 import type { SkeinError } from "../protocol/errors.ts";
 
-/** Lets the calls of a task wait out an outage, and keeps that time from counting against the task. */
+/** Lets the calls of a task wait out an outage or a lack of room, and keeps that time from counting against the task. */
 export interface OutageTolerance {
   /** Wraps a promise that waits for the cluster, and settles with it. */
   during<T>(wait: Promise<T>): Promise<T>;
-  /** Called with a description of the cause whenever a request fails because of an outage. */
-  failed(cause: string): void;
+  /** Called with a description of the cause whenever a request fails. With `awaitsRoom`, the task releases its place. */
+  failed(cause: string, awaitsRoom?: boolean): void;
+}
+
+/** Notes a refusal that `lacksRoom`. Congestion asks for a pause of only 1 s, and would grow if more tasks started. */
+export function noteNoRoom(patience: OutageTolerance, error: SkeinError): void {
+  const isCongestion = error.code === "overloaded" && (error.details.retryAfter ?? 0) <= 1;
+  patience.failed(error.message, !isCongestion);
 }
 
 /** The longest delay that `setTimeout` supports. A longer timer fires immediately. */

@@ -187,6 +187,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "childAdded":
     case "claimed":
     case "lent":
+    case "roomAwaited":
     case "startedOver":
     case "childrenLeft":
     case "asking":

@@ -48,7 +48,7 @@ const bytesPerTimer = 100;
 /** A job that is loaded with its inputs in a buffer no longer shares its columns. */
 const bytesPerBuffer = 600;
 /** About what the estimate charges for a delayed or suspended job with a small input. */
-const bytesPerWaitingJob = 1_200;
+export const bytesPerWaitingJob = 1_200;
 /** What a row saves at least, compared with the object, and how much of the rest is outside the heap. */
 const bytesSavedPerRow = 800;
 const offHeapPerRow = 100;

@@ -60,6 +60,7 @@ import { submit } from "./jobs/submit.ts";
 import { noteAbandon, noteOverdue } from "./hosted/note-overdue.ts";
 import type { NoteAbandonRequest, NoteOverdueRequest } from "./hosted/note-overdue.ts";
 import { resultsWait, type ResultsWaitRequest } from "./flows/results-wait.ts";
+import { roomWaits, type RoomWaitsRequest } from "./flows/room-waits.ts";
 import { pass, type PassRequest } from "./flows/child-records.ts";
 import { addProgress, type ProgressRequest } from "./flows/progress.ts";
 import { wait, type WaitRequest } from "./flows/wait.ts";
@@ -112,6 +113,7 @@ type Command =
   | PassRequest
   | ProgressRequest
   | ResultsWaitRequest
+  | RoomWaitsRequest
   | NoteOverdueRequest
   | NoteAbandonRequest
   | RetryHeldRequest
@@ -224,6 +226,7 @@ export interface Answers {
   readonly keepLonger: Answer;
   readonly forgetPruned: Answer;
   readonly resultsWait: Answer;
+  readonly roomWaits: Answer;
   readonly noteOverdue: Answer;
   readonly noteAbandon: Answer;
   readonly changeStore: Answer;
@@ -372,6 +375,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return keepLonger(turn, request);
     case "resultsWait":
       return resultsWait(turn, request);
+    case "roomWaits":
+      return roomWaits(turn, request);
     case "noteOverdue":
       return noteOverdue(turn, request);
     case "noteAbandon":

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
 import { lines, masterWithRoom, plainSpec, type Submitted } from "./cluster.fixture.ts";
 import { attempts } from "./flows/flows.fixture.ts";
@@ -60,7 +61,6 @@ describe("new work is refused at the limit", () => {
     ["maps", () => ({ tasks: 500 })],
     ["open jobs", () => ({ open: true })],
     ["jobs with long labels", (n) => ({ spec: { labels: { a: "€".repeat(250), n: `${n}` } } })],
-    ["jobs in queues of their own", (n) => ({ spec: { queue: `q${n}` } })],
     ["jobs with keys", (n) => ({ key: { kind: "user", key: `k${n}`, fingerprint: "f" } })],
   ])("%s", (_, job) => {
     const cluster = new SmallCluster();
@@ -71,6 +71,13 @@ describe("new work is refused at the limit", () => {
     });
     expect(cluster.share).toBeCloseTo(1, 0.7);
     expect(decodeState(encodeState(cluster.state)).footprint).toEqual(cluster.state.footprint);
+  });
+
+  test("jobs in queues of their own, once they have also used the reserve for small queues", () => {
+    const cluster = new SmallCluster();
+    const refusal = cluster.fill((n) => cluster.trySubmit({ spec: { queue: `q${n}` } }));
+    expect(refusal.code).toBe("overloaded");
+    expect(cluster.share).toBeCloseTo(limits.smallQueueShare, 1);
   });
 
   test("large inputs, which do not count against the heap", () => {
@@ -144,7 +151,7 @@ describe("accepted work can finish", () => {
     cluster.fill();
     const enqueued = { callerId: "next", term: 1 };
     expect(cluster.with({ enqueued }).ok).toBe(false);
-    expect(cluster.with({ enqueued: { ...enqueued, isByTask: true } }).ok).toBe(true);
+    expect(cluster.with({ enqueued: { ...enqueued, sender: parent.number } }).ok).toBe(true);
     expect(cluster.ask({ kind: "part", job: open.number, part: 0, input: lines(9) }).ok).toBe(true);
     expect(cluster.invoked(parent, "child").spec.childOf).toBeDefined();
   });

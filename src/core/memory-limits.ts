@@ -35,7 +35,7 @@ export function checkMemory(
   return refuse("overloaded", message, { hint: adviceOn(state, use), retryAfter: 5 });
 }
 
-/** A running task is never told to try again, because the queued work that takes the room may wait for it. */
+/** The task is not told to try again, because the queued work that takes the room may wait for it. */
 export function checkMemoryOfTask(
   { state, memory }: Sized,
   what: string,
@@ -59,9 +59,19 @@ export function checkJobFits({ state, memory }: Sized, tasks: number): Refusal |
 // A small job takes three times the memory once it has started, unless it is suspended. So a backlog that fits would
 // outgrow the memory if all of its jobs failed and backed off, or if all of its flows woke up before any could run.
 
-/** Whether jobs must wait with their first attempt. This ends with the backoffs of the others. */
+/** Whether jobs must wait with their first attempt. This ends with the backoffs of the others, or when the hook catches up. */
 export function holdsStarts(sized: Sized): boolean {
+  if (sized.state.hooks.size > 0 && laggingHook(sized) !== undefined) return true;
   return isCrowdedBy(sized, taskState.backoff);
+}
+
+/** The name of a hook that has no room for its jobs, and would lose occurrences if many more jobs ended (C6). */
+export function laggingHook({ state, memory }: Sized): string | undefined {
+  for (const { name, paused, waiting } of state.hooks.values()) {
+    if (paused !== null || waiting.length < limits.hookWaitingMax / 2) continue;
+    return shareOf(memoryUse(state, memory)) > limits.throttleShare ? name : undefined;
+  }
+  return undefined;
 }
 
 /** A hook may be the alarm about the failures. */

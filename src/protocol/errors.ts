@@ -495,7 +495,12 @@ export function isFull({ code }: SkeinError): boolean {
   return code === "journal_full" || code === "no_room";
 }
 
-/** `overloaded` and `queue_full` are missing, because the work that takes the room may wait for the caller. */
+/** Whether a request was refused because memory or a queue is full, or because too many requests are in progress. */
+export function lacksRoom({ code }: SkeinError): boolean {
+  return code === "overloaded" || code === "queue_full";
+}
+
+/** A lack of room is no outage, because the work that takes the room may need the caller's place. */
 const outageCodes: readonly ErrorCode[] = [
   "unreachable",
   "not_leading",

@@ -256,6 +256,8 @@ function tellOfSharing(cluster: GangCluster): void {
   const job = cluster.submit({ spec: { ...here, perSlot: 200 }, tasks: 3 });
   const attempt = { job: job.number, task: 0, attempt: 1 };
   cluster.ask({ kind: "resultsWait", worker: workerOf(job.tasks, 0), attempts: [attempt] });
+  for (const attempts of [[{ ...attempt, task: 1 }], []])
+    cluster.ask({ kind: "roomWaits", worker: workerOf(job.tasks, 1), attempts });
   cluster.end(job, 0, 0);
   for (const task of [1, 2]) cluster.end(job, endReasons.slotDied.code, task);
   cluster.end(job, 0, 1);

@@ -50,8 +50,8 @@ Nothing is truncated silently. A rejected request gets an [error](errors.md) tha
     sections(all.filter(({ isForUsers }) => isForUsers)),
     "## Queues",
     `A queue has no limits until you set them with \`skein queue set\`. While \`--queued-max\` or more tasks wait, a submit or a part of its
-inputs is rejected with \`queue_full\`, and can be retried after 5 s. The last accepted request may exceed the limit. The SDK's \`map\` waits for
-capacity indefinitely.`,
+inputs is rejected with \`queue_full\`, and can be retried after 5 s. The last accepted request may exceed the limit. The SDK's \`map\` and
+[running tasks](apps.md#waiting-for-room) wait for room indefinitely.`,
     memoryPerTask(),
   );
 }

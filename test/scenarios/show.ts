@@ -69,6 +69,7 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "childAdded":
     case "claimed":
     case "lent":
+    case "roomAwaited":
     case "startedOver":
     case "childrenLeft":
     case "asking":
@@ -102,6 +103,8 @@ function taskWords(names: Names, entry: TaskEntry): string {
     case "claimed":
     case "lent":
       return `${names.job(entry.job)}/${entry.task} #${entry.attempt}: ${names.job(entry.child)}`;
+    case "roomAwaited":
+      return `${names.job(entry.job)}/${entry.task} #${entry.attempt}: ${entry.on ? "begins" : "ends"}`;
     case "startedOver":
       return `${names.job(entry.job)}/${entry.task} #${entry.attempt}`;
     case "childrenLeft":

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { SkeinError } from "../../protocol/errors.ts";
+import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import { pause } from "../wait.ts";
 import { offerAttempts } from "./attempt-line.ts";
 import { NamedJobs } from "./named-jobs.ts";
@@ -14,6 +14,7 @@ function callsDuring(error: SkeinError) {
     isDown: true,
     stalls: 0,
     tracked: 0,
+    awaitsRoom: false,
     ends: [] as string[],
     over: new AbortController(),
   };
@@ -31,8 +32,9 @@ function callsDuring(error: SkeinError) {
   });
   // A handle may be older than the attempt.
   const job = jobs.job("mail", "7");
+  const failed = (_cause: string, awaitsRoom = false) => void (world.awaitsRoom = awaitsRoom);
   onTestFinished(
-    offerAttempts(() => ({ over: world.over.signal, track, patience: { during, failed() {} } })),
+    offerAttempts(() => ({ over: world.over.signal, track, patience: { during, failed } })),
   );
   for (const call of [jobs.enqueue("mail"), job.cancel(), job.view(), job.result({ timeout: 0 })]) {
     call.then(
@@ -70,10 +72,40 @@ test("a call that outlasts its attempt gets its callTimeout from then on", async
 });
 
 test.each([
-  new SkeinError("queue_full", "The queue is full."),
-  new SkeinError("unreachable", "The connection was closed.", { closed: true }),
-])("the callTimeout still limits what is not an outage: $message", async (error) => {
-  const world = callsDuring(error);
+  ["queue_full", 5, true],
+  ["overloaded", 5, true],
+  ["overloaded", 1, false],
+] as const)("calls wait out %s with a pause of %d s", async (code, retryAfter, awaitsRoom) => {
+  const world = callsDuring(new SkeinError(code, "It is full.", { retryAfter }));
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(world).toMatchObject({ ends: [], awaitsRoom });
+  world.isDown = false;
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect(world).toMatchObject({ ends: Array(4).fill("done"), stalls: 0 });
+});
+
+test("a task feeds a queue as fast as it drains, and backs off while it does not", async () => {
+  const patience = { during: <T>(wait: Promise<T>) => wait, failed() {} };
+  const over = new AbortController().signal;
+  onTestFinished(offerAttempts(() => ({ over, track: patience.during, patience })));
+  const problem = toProblem(new SkeinError("queue_full", "It is full.", { retryAfter: 5 }));
+  let [room, requests, isDone] = [0, 0, false];
+  const jobs = new NamedJobs(async ({ body = "" }) => {
+    requests++;
+    const sent: unknown[] = JSON.parse(body).jobs;
+    return { items: sent.map((_, i) => (i < room ? { created: true } : { problem })) };
+  });
+  const all = Array.from({ length: 20 }, () => ({ task: "mail" }));
+  void jobs.enqueueMany(all).then(() => (isDone = true));
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(requests).toBeLessThan(20);
+  room = 1;
+  await vi.advanceTimersByTimeAsync(15_000);
+  expect(isDone).toBe(true);
+});
+
+test("the callTimeout still limits the calls on a connection that was closed", async () => {
+  const world = callsDuring(new SkeinError("unreachable", "It was closed.", { closed: true }));
   await vi.advanceTimersByTimeAsync(6_000);
   expect([world.ends.length, world.stalls]).toEqual([4, 0]);
 });

@@ -1,14 +1,14 @@
 // Makes a producer that has its own connection, such as `worker.jobs`, behave like `ctx.skein` during an attempt:
-// its calls wait out an outage, and its changes delay the attempt's success (Y5). The requests stay its own, so
-// its token and its cluster do not change, and its jobs are not children.
+// its calls wait out an outage or a lack of room, and its changes delay the attempt's success (Y5). The requests stay
+// its own, so its token and its cluster do not change, and its jobs are not children.
 //
 // A call may only have inherited the attempt's context, from a timer or a rate limiter. So the end of the attempt
 // does not end the call, but starts its `callTimeout`. This code belongs to the slot, and not to a producer's bundle.
 
 import type { StreamEnd } from "../../protocol/data/stream-items.ts";
-import { isOutage, SkeinError } from "../../protocol/errors.ts";
+import { isOutage, lacksRoom, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
-import { pause, type OutageTolerance } from "../wait.ts";
+import { noteNoRoom, pause, type OutageTolerance } from "../wait.ts";
 import { lineChannel, waitChannel, type LineRequest, type WaitById } from "./line-channel.ts";
 import type { Line } from "./named-job.ts";
 import type { Limit } from "./tries.ts";
@@ -95,20 +95,22 @@ function lineDuring(attempt: CallingAttempt, line: Line): Line {
   };
 }
 
-/** The `callTimeout` limits only how long other refusals, such as `queue_full`, are retried. */
+/** The `callTimeout` limits only how long other errors are retried. */
 function pausedInOutages(attempt: CallingAttempt, limit: Limit): Limit {
   let refusedSince = Infinity;
   return {
     ...limit,
     isPaused: () => refusedSince === Infinity && !attempt.over.aborted,
     runsSince: () => refusedSince,
+    awaitsRoom: true,
     retries(error) {
-      if (!mayPass(error)) {
+      if (!mayPass(error) && !lacksRoom(error)) {
         refusedSince = Math.min(refusedSince, performance.now());
         return isRetryable(error);
       }
       refusedSince = Infinity;
-      attempt.patience.failed(error.message);
+      if (lacksRoom(error)) noteNoRoom(attempt.patience, error);
+      else attempt.patience.failed(error.message);
       return true;
     },
   };

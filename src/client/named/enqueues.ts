@@ -226,7 +226,8 @@ export class EnqueueSender {
       const batch = batches.find(({ length }) => length === items?.length) ?? wrongLength();
       this.#last = undefined;
       this.#respondedAt = performance.now();
-      this.#pause(batch.filter((one, index) => isResent(one, items?.[index])));
+      const refused = batch.filter((one, index) => isResent(one, items?.[index]));
+      if (refused.length > 0) this.#pause(refused, batch);
     } catch (error) {
       if (!signal.aborted)
         flight.failure = error instanceof Error ? error : new Error(String(error));
@@ -250,13 +251,15 @@ export class EnqueueSender {
   }
 
   /** Jobs with the same pause are resent together, because a random pause for each would shuffle them. */
-  #pause(refused: readonly Member[]): void {
-    if (refused.length === 0) return;
+  #pause(refused: readonly Member[], batch: readonly Member[]): void {
+    // A queue that has made room for some jobs will soon have more.
+    if (batch.some(({ done, refusals }) => !done && refusals > 0))
+      for (const one of refused) if (one.limit.awaitsRoom) one.refusals = 1;
     const tries = Math.min(...refused.map((one) => one.tries - 1));
     const jitterMs = retryDelayMs(tries, namedRetries.backoffMsMax);
     const groups = new Map<number, Member[]>();
     for (const member of refused) {
-      const ms = Math.max(jitterMs, leastPauseMs(member));
+      const ms = Math.max(jitterMs, leastPauseMs(member, this.#tookMs));
       const group = groups.get(ms) ?? [];
       groups.set(ms, group);
       group.push(member);
@@ -367,9 +370,10 @@ function startOf({ began, turnAt = began }: Member): number {
   return Math.max(began, turnAt);
 }
 
-function leastPauseMs(member: Member): number {
+function leastPauseMs(member: Member, tookMs = 0): number {
   const { last, refusals, limit } = member;
-  if (last && isOutOfCapacity(last)) return refusedPauseMs(last, refusals, limit, startOf(member));
+  if (last && isOutOfCapacity(last))
+    return refusedPauseMs(last, refusals, limit, startOf(member), tookMs);
   return (last?.details.retryAfter ?? 0) * 1_000;
 }
 
@@ -380,5 +384,5 @@ function batchPauseMs(members: readonly Member[], error: SkeinError): number {
   if (failsOver(error.code)) return Math.min(...members.slice(0, failoverDrawsMax).map(draw));
   if (!isOutOfCapacity(error)) return draw();
   const jitterMs = retryDelayMs(0);
-  return Math.max(jitterMs, ...members.filter(({ done }) => done).map(leastPauseMs));
+  return Math.max(jitterMs, ...members.filter(({ done }) => done).map((one) => leastPauseMs(one)));
 }

@@ -68,13 +68,14 @@ test("so does an event, which keeps its key", async () => {
   expect(sent.map(({ key }) => key)).toEqual(Array(4).fill(sent[0]?.key));
 });
 
-test.each(["queue_full", "overloaded"] as const)("but %s still ends such a call", async (code) => {
-  const problem = toProblem(new SkeinError(code, "It is full."));
-  const { jobs } = inTask([], () => ({ items: [{ problem }] }));
-  await expect(jobs.enqueue("t", 1, { callTimeout: 1 })).rejects.toMatchObject({ code });
+test.each(["queue_full", "overloaded"] as const)("such a call also waits out %s", async (code) => {
+  const items = [{ problem: toProblem(new SkeinError(code, "It is full.")) }, { created: true }];
+  const { jobs } = inTask([], () => ({ items: [items.shift()] }));
+  const enqueued = jobs.enqueue("t", 1, { callTimeout: 1 });
+  expect(await enqueued).toEqual({ created: true });
 });
 
-test("and so does its signal", async () => {
+test("but its signal ends it", async () => {
   const stop = new AbortController();
   const { jobs } = inTask([], () => (stop.abort(), Promise.reject(outage[0])));
   const enqueued = jobs.enqueue("t", 1, { signal: stop.signal });

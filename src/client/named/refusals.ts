@@ -2,11 +2,13 @@
 //
 // A refused request costs a leader more than an accepted one, so it is sent at most three times in 10 s. A call that
 // ends with a request in flight has an unknown outcome, so none is resent just before its end.
+// A task that feeds a full queue begins with shorter pauses, or the queue would be empty most of the time.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Limit } from "./tries.ts";
 
 const repeatedPauseMs = 5_000;
+const feedingPauseMs = 100;
 /** A call that has no time for its pauses gets two tries more, each after this share of its time. */
 const shortPauseShare = 0.4;
 /** No resend begins in this share of a call's time, up to `reserveMsMax`. */
@@ -28,13 +30,16 @@ export function resendableMs(limit: Limit, began: number, tookMs = 0): number {
   return endsAt - reserveMs - performance.now();
 }
 
-/** The least pause before the next try. `refusals` includes this one. */
+/** The least pause before the next try. `refusals` includes this one. `tookMs` is the duration of a recent request. */
 export function refusedPauseMs(
   { code, details: { retryAfter = 0 } }: SkeinError,
   refusals: number,
   limit: Limit,
   began: number,
+  tookMs = 0,
 ): number {
+  if (limit.awaitsRoom && code === "queue_full")
+    return Math.min(Math.max(feedingPauseMs * 2 ** (refusals - 1), 10 * tookMs), repeatedPauseMs);
   const askedMs = retryAfter * 1_000;
   const ms = refusals > 1 ? Math.max(askedMs, repeatedPauseMs) : askedMs;
   if (refusals > 2 || ms < resendableMs(limit, began)) return ms;

@@ -41,6 +41,8 @@ export interface Limit extends TimeLimit {
   readonly retries?: (error: SkeinError) => boolean;
   /** With `isPaused`: when its time last began to pass, or infinity during a pause. */
   readonly runsSince?: () => number;
+  /** The call is a task's, and waits for room for as long as that takes (P12). */
+  readonly awaitsRoom?: boolean;
 }
 
 /** @throws SkeinError `invalid`, or the reason of a signal that is aborted already */

@@ -14,7 +14,7 @@ import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
 import { present } from "../invariants.ts";
-import { isAsleep } from "../flows/families.ts";
+import { awaitsRoom, isAsleep } from "../flows/families.ts";
 import { isHeld } from "../flows/held.ts";
 import { loanOf } from "../flows/loans.ts";
 import { isOnSameSide, isSuitable, workerFilters } from "../placement/filters.ts";
@@ -163,7 +163,8 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
     return [reason("result", text, [id])];
   }
   if (stalled !== undefined) {
-    const text = `It is running on worker ${id}, and its timeouts are paused: ${stalled}.`;
+    const does = awaitsRoom(job, task) ? "has released its place" : "is running";
+    const text = `It ${does} on worker ${id}, and its timeouts are paused: ${stalled}.`;
     return [reason("stalled", text, [id])];
   }
   const ails = said.ailing?.get(worker?.number ?? 0);

@@ -3,12 +3,14 @@
 import { endReason } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
 import { workerOf } from "../columns.ts";
+import { awaitsRoom } from "../flows/families.ts";
 import { words } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { childText } from "./apps.ts";
 
 /** Says what a sleeping task waits for. Returns undefined if it is awake. */
 export function sleepText(state: State, job: Job, task: number): string | undefined {
+  if (awaitsRoom(job, task)) return "It is waiting for room to add jobs";
   const waits = job.flow?.families.get(task)?.waits;
   const [first = 0] = waits ?? [];
   const child = state.jobs.get(first);

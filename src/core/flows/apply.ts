@@ -12,13 +12,13 @@ import { beginIntervals } from "./checkpoints.ts";
 import { isHeld } from "./held.ts";
 import { updateChild } from "./fold-records.ts";
 import { familyOf, flowOf, setChild } from "./families.ts";
-import { startWaiting } from "./sleep.ts";
+import { endWait, startWaiting } from "./sleep.ts";
 import type { Job, State } from "../state.ts";
 import { noteReady, startHold, endHold } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
 import type { HeldRetried, Held, ChildAdded, ChildrenLeft } from "./entries.ts";
 import type { FlowEntry } from "./entries.ts";
-import type { Family } from "./flow.ts";
+import { roomForCall, type Family } from "./flow.ts";
 import { noteUndoReady } from "../undos/due.ts";
 
 export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): void {
@@ -41,6 +41,13 @@ export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): vo
     }
     case "lent":
       return startWaiting(state, job, { family, child: entry.child }, effects);
+    case "roomAwaited":
+      return (entry.on ? startWaiting : endWait)(
+        state,
+        job,
+        { family, child: roomForCall },
+        effects,
+      );
     case "startedOver": {
       const { task: first, attempt } = entry;
       const [worker, reason] = [workerOf(job.tasks, first), endReasons.startsOver.code];

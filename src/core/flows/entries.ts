@@ -26,6 +26,12 @@ export interface Lent extends AttemptName {
   readonly v: 1 | 2;
   readonly child: JobNumber;
 }
+/** A call of the attempt begins or ceases to wait for room. The attempt sleeps meanwhile (P12). */
+export interface RoomAwaited extends AttemptName {
+  readonly kind: "roomAwaited";
+  readonly v: 1;
+  readonly on: boolean;
+}
 /** A claimed child has other inputs than the attempt sends. The attempt is cancelled, and is not charged. */
 export interface StartedOver extends AttemptName {
   readonly kind: "startedOver";
@@ -101,6 +107,7 @@ export type FlowEntry =
   | ChildAdded
   | Claimed
   | Lent
+  | RoomAwaited
   | StartedOver
   | ChildrenLeft
   | Held

@@ -3,10 +3,14 @@
 import type { JobNumber } from "../../protocol/ids.ts";
 import type { Job, State } from "../state.ts";
 import { sumKin } from "../sums.ts";
-import type { Child, Family, JobFlow } from "./flow.ts";
+import { roomForCall, type Child, type Family, type JobFlow } from "./flow.ts";
 
 export function isAsleep(job: Job, task: number): boolean {
   return (job.flow?.families.get(task)?.waits.size ?? 0) > 0;
+}
+
+export function awaitsRoom(job: Job, task: number): boolean {
+  return job.flow?.families.get(task)?.waits.has(roomForCall) === true;
 }
 
 export function flowOf(job: Job): JobFlow {

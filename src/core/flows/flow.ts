@@ -4,6 +4,12 @@ import type { JobId, JobNumber, WorkerNumber } from "../../protocol/ids.ts";
 
 /** Stands for a child in `waits` while the attempt's result waits for the store (O15). No job has this number. */
 export const ownResult: JobNumber = 0;
+/** Stands for a child in `waits` while a call of the attempt waits for room (P12). */
+export const roomForCall: JobNumber = -1;
+
+export function isChildWait(awaited: JobNumber): boolean {
+  return awaited !== ownResult && awaited !== roomForCall;
+}
 
 /** A job gets this when one of its tasks first submits a child, sleeps or is held. */
 export interface JobFlow {

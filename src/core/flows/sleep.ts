@@ -9,15 +9,15 @@ import type { Effect } from "../effect.ts";
 import { present } from "../invariants.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { sumKin } from "../sums.ts";
-import { ownResult, type Family } from "./flow.ts";
+import { isChildWait, type Family } from "./flow.ts";
 import { asleepMaxOn } from "./crowds.ts";
 import { familyAbove, flowOf } from "./families.ts";
 
-/** Whether a task like the job's sleeps on the worker because its result waits for the store. */
-export function hasResultAsleep(state: State, { parentKey }: Job, worker: Worker): boolean {
+/** Whether a task like the job's sleeps on the worker until `awaited`, which is `ownResult` or `roomForCall`. */
+export function hasAsleepFor(state: State, { parentKey }: Job, worker: Worker, awaited: JobNumber) {
   return sleepersOn(state, worker).some(({ job: number, first }) => {
     const job = state.jobs.get(number);
-    return job?.parentKey === parentKey && job.flow?.families.get(first)?.waits.has(ownResult);
+    return job?.parentKey === parentKey && job.flow?.families.get(first)?.waits.has(awaited);
   });
 }
 
@@ -63,18 +63,18 @@ export function lacksWhatSleepersKeep(state: State, job: Job, worker: Worker): b
   });
 }
 
-export function startWaiting(
-  state: State,
-  job: Job,
-  { family, child }: { readonly family: Family; readonly child: JobNumber },
-  effects: Effect[],
-): void {
+interface Wait {
+  readonly family: Family;
+  readonly child: JobNumber;
+}
+
+export function startWaiting(state: State, job: Job, { family, child }: Wait, effects: Effect[]) {
   family.waits.add(child);
   sumKin(job, child, 0, 1);
   state.touched.jobs.add(job.number);
   if (family.waits.size > 1) return;
-  // An outage of the store says nothing about later tasks.
-  if (child !== ownResult) {
+  // An outage of the store or a lack of room says nothing about later tasks.
+  if (isChildWait(child)) {
     flowOf(job).hasSlept = true;
     job.kind.sleeps = true;
   }
@@ -86,9 +86,14 @@ export function startWaiting(
 /** Called when a child has ended. Its parent wakes if it waits for no other. */
 export function childEnded(state: State, child: Job, effects: Effect[]): void {
   const family = familyAbove(state, child);
-  if (!family?.waits.delete(child.number)) return;
+  if (!family?.waits.has(child.number)) return;
   const job = present(state.jobs.get(family.job), `job ${family.job}`);
-  sumKin(job, child.number, 0, -1);
+  endWait(state, job, { family, child: child.number }, effects);
+}
+
+export function endWait(state: State, job: Job, { family, child }: Wait, effects: Effect[]): void {
+  family.waits.delete(child);
+  sumKin(job, child, 0, -1);
   state.touched.jobs.add(job.number);
   if (family.waits.size > 0) return;
   wakeUp(state, job, family.task);

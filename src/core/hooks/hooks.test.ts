@@ -218,6 +218,22 @@ describe("a hook", () => {
     expect(cluster.state.hooks.get("refund")?.refused).toBeNull();
   });
 
+  test("that has no room for its jobs holds back other jobs before it would lose an occurrence", () => {
+    const cluster = new HookCluster();
+    cluster.set("refund");
+    cluster.setQueue({}, true, "later");
+    const [first, second] = [cluster.submit(), cluster.submit({ spec: { queue: "later" } })];
+    cluster.memory = [masterWithRoom(1)];
+    cluster.end(first, failed);
+    const { waiting } = present(cluster.state.hooks.get("refund"), "the hook");
+    while (waiting.length < limits.hookWaitingMax / 2) waiting.push(present(waiting[0], "one"));
+    cluster.setQueue({}, false, "later");
+    expect(cluster.letters(second)).toBe("r");
+    waiting.length = 1;
+    cluster.wait(limits.hookRetryMs);
+    expect(cluster.letters(second)).toBe("a");
+  });
+
   test("makes no job while its owner has no token", () => {
     const cluster = new HookCluster();
     cluster.set("refund", { by: "ana" });

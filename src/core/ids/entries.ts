@@ -11,8 +11,8 @@ export interface Enqueued {
   readonly term: number;
   /** The wall-clock time before which the job does not start. */
   readonly atWall?: number | undefined;
-  /** A running task enqueues the job, and may fail if it cannot. */
-  readonly isByTask?: boolean | undefined;
+  /** The job whose running task enqueues this one, and waits if there is no room. */
+  readonly sender?: JobNumber | undefined;
   /** The job that this one retries. It may have left the state. */
   readonly retries?: JobNumber | undefined;
   /** With `reuseId`: the ended job whose id this one takes over, or 0 if the id is free. It may have left the state. */

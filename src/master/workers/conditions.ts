@@ -7,6 +7,7 @@
 
 import { mayReportOn } from "../../core/apps/scope.ts";
 import type { Building } from "../../core/environments/verdict.ts";
+import { roomWaitChanges } from "../../core/flows/room-waits.ts";
 import type { State, Job, Worker } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { copyingMax, type UnstoredResult, type WorkerLoad } from "../../protocol/messages.ts";
@@ -131,4 +132,12 @@ export function lendWaitingResults(
   if (!copying || !blobs?.term?.storing.isFailing) return;
   const attempts = copying.slice(0, copyingMax);
   loop.request({ kind: "resultsWait", worker, attempts }, 64 * attempts.length, () => {});
+}
+
+/** Most loads change nothing, and cost no request. A refusal needs no handling, because the worker repeats its list. */
+export function lendForRoom({ loop }: SessionsPorts, worker: number, load: WorkerLoad): void {
+  const attempts = load.unstored?.filter(({ awaitsRoom }) => awaitsRoom === true) ?? [];
+  const request = { kind: "roomWaits", worker, attempts } as const;
+  if (loop.peek((state) => roomWaitChanges(state, request).length > 0))
+    loop.request(request, 64 * (attempts.length + 1), () => {});
 }

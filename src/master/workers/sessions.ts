@@ -28,7 +28,7 @@ import type {
 } from "../../protocol/messages.ts";
 import { Activity } from "./activity.ts";
 import { DuplicateWorkers, numberOf } from "./duplicate-workers.ts";
-import { Conditions, lendWaitingResults } from "./conditions.ts";
+import { Conditions, lendForRoom, lendWaitingResults } from "./conditions.ts";
 import { announcedBy, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
 import { lossBytes, WorkerLiveness } from "./liveness.ts";
@@ -511,6 +511,7 @@ export class WorkerSessions {
     this.serving.takeLoads(worker, message.load.replicas);
     if (this.conditions.take(worker, incarnation, message.load)) loop.poke();
     lendWaitingResults(this.#ports, worker, message.load);
+    lendForRoom(this.#ports, worker, message.load);
     takeOverdue(this.#ports, worker, message.load, (order) => this.sendTo(worker, order));
   }
 

@@ -168,18 +168,38 @@ export const jobLimits = {
    */
   delayedShare: 0.8,
   /**
-   * Fraction of the state limit for what follows from accepted work: jobs from running tasks and hooks, parts of open
-   * jobs, named values, and events that no task waits for yet.
-   * @reached `overloaded`; retry in 5 s.
+   * Fraction of the state limit for what follows from accepted work: jobs from running tasks, parts of open jobs, named
+   * values, and events that no task waits for yet.
+   * @reached `overloaded`; retry in 5 s. A task waits for room.
    * @user
    */
   followUpShare: 1.1,
+  /**
+   * Fraction of the state limit up to which the backlog of a queue or a task counts as small. Its size is estimated from
+   * the number of its jobs and the input of the new one.
+   * @reached Its jobs cannot use `smallQueueShare` or `finishingShare`.
+   * @user
+   */
+  smallBacklogShare: 0.025,
+  /**
+   * Fraction of the state limit for a queue with a small backlog, so that the backlogs of other queues do not lock it out.
+   * @reached `overloaded`; retry in 5 s.
+   * @user
+   */
+  smallQueueShare: 1.2,
   /**
    * Fraction of the state limit above which started jobs are finished first, because they take more memory.
    * @reached First attempts wait while many jobs back off. Suspended tasks wake later while many woken ones are queued.
    * @user
    */
   throttleShare: 1.25,
+  /**
+   * Fraction of the state limit for the jobs that accepted work needs in order to finish: those of hooks, and those that a
+   * task enqueues for itself or for a task with a small backlog.
+   * @reached The hook or the task waits for room. So does a parent, while many similar children are ready.
+   * @user
+   */
+  finishingShare: 1.5,
   /**
    * Fraction of the state limit for the children, waits and checkpoints of running tasks.
    * @reached `too_large`.

@@ -78,6 +78,9 @@ export const enqueuedJobSchema = z
       description:
         "Set by workers, and never used for other work. A job with the same task, id and seed has the same step keys.",
     }),
+    sender: name.optional().meta({
+      description: "Set by workers: the id of the job whose running task enqueues this one.",
+    }),
     tagged: taggedField,
     converted: z.string().optional().meta({
       description:

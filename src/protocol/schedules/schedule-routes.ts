@@ -53,7 +53,8 @@ export const scheduleSettingsSchema = z.strictObject({
   options: givenSchema.omit({ ...refusedFields, overlap: true }).optional(),
   /** Instead of `options`: the same settings, written as in an enqueue. */
   enqueueOptions: enqueuedJobSchema
-    .omit({ task: true, input: true, id: true, reuseId: true, callKey: true, seed: true })
+    .omit({ task: true, input: true, id: true, reuseId: true, callKey: true })
+    .omit({ seed: true, sender: true })
     .omit({ keepFirst: true })
     .omit({ ...refusedNames, at: true, delay: true, overlap: true, traceparent: true })
     .optional(),

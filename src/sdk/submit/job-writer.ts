@@ -16,7 +16,7 @@ import { setTimeout } from "node:timers/promises";
 import type { Client, JobSpecInput, JobView, SubmittedView } from "../../client/index.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { resumeLabel } from "../../protocol/compute/resume.ts";
-import { incompleteJob, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
+import { incompleteJob, lacksRoom, SkeinError, type ErrorCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
 import { packedBefore } from "../bundling/same-code.ts";
@@ -415,9 +415,7 @@ export async function whenThereIsRoom<T>(
     try {
       return await send();
     } catch (error) {
-      const isFull =
-        error instanceof SkeinError && (error.code === "queue_full" || error.code === "overloaded");
-      if (!isFull) throw error;
+      if (!(error instanceof SkeinError && lacksRoom(error))) throw error;
       await setTimeout((error.details.retryAfter ?? 1) * 1_000, undefined, signal && { signal });
     }
   }

@@ -4,10 +4,12 @@
 
 import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
+import { roomForCall } from "../../../core/flows/flow.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
 import { areKeysCrowded, checkRoomForNewJob } from "../../../core/jobs/key-room.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
@@ -417,8 +419,10 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const whole = after || reuse ? Object.assign({}, own, after, reuse) : own;
   const trace = member.traceparent ?? sender.traceparent;
   const { spec, span } = traceSubmit(trace, whole, jobId);
-  const isByTask = sender.actor.pass !== undefined;
+  const from =
+    sender.actor.pass?.job ?? (member.sender ? runningJob(context, member.sender) : undefined);
   const reuses = reuse && wanted.reuses;
+  const { atWall } = member;
   // It has no parent even with a pass, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {
     kind: "submit",
@@ -431,10 +435,11 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     parts: [partOf(member, spec)],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
-    enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall, isByTask, reuses },
+    enqueued: { callerId: wanted.id, term: sending.term, atWall, sender: from, reuses },
   };
   const answered = (submitted: Submitted) => {
     span?.end();
+    if (submitted.ok && from !== undefined) noteRoomFound(context, from);
     const finish = (answer: Answer) => {
       conclude(wanted, answer);
       if (sender.bytes) context.poisoned.note(sender.bytes, wanted.answer);
@@ -445,6 +450,22 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     else finish(answerOf(context, wanted, submitted));
   };
   requestSubmit(context, request, member.input.part.bytes.length + 512, answered, member.sequence);
+}
+
+/** A timer that a task has started may outlast it, and a task may enqueue in another cluster. */
+function runningJob({ master }: ApiContext, id: string): number | undefined {
+  return master.loop.peek(({ jobs, jobNumbers }) => {
+    const job = jobs.peek(jobNumbers.get(id) ?? 0);
+    return job && phaseOf(job) === "running" ? job.number : undefined;
+  });
+}
+
+/** A task that feeds a full queue is not stalled for as long as that queue drains (P12). */
+function noteRoomFound({ master }: ApiContext, sender: number): void {
+  master.loop.peek(({ jobs }) => {
+    for (const { task, waits } of jobs.get(sender)?.flow?.families.values() ?? [])
+      if (waits.has(roomForCall)) master.troubles.progress.advanced(sender, task);
+  });
 }
 
 /** A skip changes nothing, so a job that may be skipped takes effect at most once even without its key. */

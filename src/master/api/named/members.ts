@@ -60,6 +60,8 @@ export interface Member {
   readonly key?: RequestKey;
   /** Seeds the job's keys: the random id of that row, or the key of a task's call (Q13). */
   readonly cause?: string;
+  /** The id of the job whose task claims to enqueue it. */
+  readonly sender?: string | undefined;
   /** When that row was inserted. */
   readonly trigger?: { readonly wall: number };
   /** The rows with its ordered key. None is enqueued after one of them has been refused (I9). */
@@ -208,7 +210,7 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
     if (scope === "kind") (policy ??= {})[name] = member[name];
     else if (scope === "job") (own ??= {})[name] = member[name];
   }
-  const { task, traceparent, converted } = member;
+  const { task, traceparent, converted, sender } = member;
   if (typeof task !== "string" || !namePattern.test(task)) {
     const hint = "Use the name passed to defineTask: up to 128 letters, digits and _ . : @ # -.";
     throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
@@ -233,7 +235,8 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
     traceparent: typeof traceparent === "string" ? traceparent : undefined,
   };
   if (policy) refuseFalsyObjects(policy);
-  return cause === undefined ? read : { ...read, cause };
+  if (cause === undefined) return read;
+  return { ...read, cause, sender: typeof sender === "string" ? sender : undefined };
 }
 
 /** The converter refuses other types, but takes `retry: 0` for an absent option, so the task's retries would apply. */

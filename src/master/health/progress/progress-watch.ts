@@ -113,6 +113,11 @@ export class ProgressWatch {
     }
   }
 
+  /** Notes an advance that no effect shows. */
+  advanced(job: number, task: number): void {
+    this.#silences.advanced(job, task);
+  }
+
   /** Call this once per second. `term` is 0 on a standby. No time counts while the leader cannot commit. */
   tick(
     state: State,

@@ -7,7 +7,7 @@
 
 import { attemptOf, stateOf } from "../../../core/columns.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
-import { ownResult } from "../../../core/flows/flow.ts";
+import { isChildWait } from "../../../core/flows/flow.ts";
 import { regularWorkers, tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import type { StartedAttempt } from "../../../core/workers/worker.ts";
@@ -194,7 +194,7 @@ export class Silences {
   }
 
   *#awaitedBy({ number, flow }: Job, task: number): Generator<number> {
-    for (const child of flow?.families.get(task)?.waits ?? []) if (child !== ownResult) yield child;
+    for (const child of flow?.families.get(task)?.waits ?? []) if (isChildWait(child)) yield child;
     yield* this.#signals.awaitedBy(number, task);
   }
 }

@@ -3,7 +3,13 @@
 import { stateOf } from "../../../core/columns.ts";
 import type { Reason } from "../../../core/explain/explain.ts";
 import { memoryUse, shareOf } from "../../../core/footprint.ts";
-import { adviceOn, holdsStarts, isFirstStart, limitText } from "../../../core/memory-limits.ts";
+import {
+  adviceOn,
+  holdsStarts,
+  isFirstStart,
+  laggingHook,
+  limitText,
+} from "../../../core/memory-limits.ts";
 import type { Job } from "../../../core/state.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Turn } from "../../../core/turn.ts";
@@ -17,7 +23,6 @@ const warnShare = 0.7;
 /** A request is refused if it would exceed the limit, so a full state stays a little below it. */
 const fullShare = 0.95;
 
-const startsHeld = "New jobs start once those that are backing off have been retried.";
 const wakesHeld = "Suspended tasks wake once those that are already awake have run.";
 const delaysHeld = "Delayed jobs that are due start once the ready ones of their queue have run.";
 
@@ -27,10 +32,10 @@ export function ofMemory(sized: Sized): Problem[] {
   if (share < warnShare) return [];
   const rejected =
     share < fullShare
-      ? `Delayed jobs are rejected from ${limits.delayedShare * 100} %, and all new jobs at 100 %.`
-      : "New jobs that do not fit are rejected.";
+      ? `Delayed jobs are rejected from ${limits.delayedShare * 100} %, and other new jobs at 100 %.`
+      : "New jobs that do not fit are rejected, and tasks and schedules wait for room.";
   const held = [
-    ...(holdsStarts(sized) ? [startsHeld] : []),
+    ...(holdsStarts(sized) ? [startsHeld(sized)] : []),
     ...(sized.state.overdue.length > 0 ? [wakesHeld] : []),
     ...(sized.state.overdueDelays.size > 0 ? [delaysHeld] : []),
   ];
@@ -50,7 +55,14 @@ export function memoryReasons(sized: Sized, job: Job, task: number): Reason[] {
   if (isDue && job.delayMs > 0 && sized.state.overdueDelays.has(job.spec.queue))
     return reason(delaysHeld);
   const isNew = stateOf(job.tasks, task) === taskState.ready && isFirstStart(job) && !job.gang;
-  return isNew && holdsStarts(sized) ? reason(startsHeld) : [];
+  return isNew && holdsStarts(sized) ? reason(startsHeld(sized)) : [];
+}
+
+function startsHeld(sized: Sized): string {
+  const hook = laggingHook(sized);
+  return hook === undefined
+    ? "New jobs start once those that are backing off have been retried."
+    : `New jobs start once hook ${hook} has caught up.`;
 }
 
 function fullText({ state, memory }: Sized): string {

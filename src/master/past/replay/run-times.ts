@@ -7,7 +7,7 @@
 
 import { workerOf } from "../../../core/columns.ts";
 import type { Effect } from "../../../core/effect.ts";
-import { ownResult } from "../../../core/flows/flow.ts";
+import { isChildWait } from "../../../core/flows/flow.ts";
 import type { Entry } from "../../../core/entry.ts";
 import { present } from "../../../core/invariants.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -58,7 +58,7 @@ export class RunTimes {
     this.#slots = new Slots(state);
     for (const { job, task, assignedTime } of this.#slots.adopt()) {
       for (const number of job.flow?.families.get(task)?.waits ?? []) {
-        if (number === ownResult) continue;
+        if (!isChildWait(number)) continue;
         this.#step("wait", { job: job.number, task, child: number }, assignedTime);
       }
     }
@@ -80,7 +80,7 @@ export class RunTimes {
       const { verdict } = entry;
       if (verdict.kind === "again" && verdict.blamed === null) this.#dropRound(entry.job, time);
     } else if (entry.kind === "childAdded") this.#step("submit", entry, time);
-    else if (entry.kind === "lent" && entry.child !== ownResult) this.#step("wait", entry, time);
+    else if (entry.kind === "lent" && isChildWait(entry.child)) this.#step("wait", entry, time);
     else for (const attempt of this.#takenBy(entry)) this.#interrupt(attempt, time);
   }
 

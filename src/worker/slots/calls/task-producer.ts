@@ -14,7 +14,7 @@ import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { capture } from "../../../protocol/data/capture.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";
 import { namedInput } from "../../../protocol/data/sent-value.ts";
-import { jobSeed, sendNamed } from "../../../protocol/data/slot-mark.ts";
+import { jobSeed, jobSender, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { KeySource } from "../../../protocol/model.ts";
@@ -33,6 +33,8 @@ export interface ProducingAttempt extends EffectPorts {
   readonly receipts: Receipts;
   /** Whether the masters accept a seed for a job's step keys. */
   readonly seedsJobs: boolean;
+  /** The id of the attempt's job, if the masters accept it. Its enqueues then count as accepted work with any token (P12). */
+  readonly sender?: string | undefined;
   /** Returns the same object for all code that one try of a step has started. */
   readonly step: () => { readonly name: string } | undefined;
   /** Keeps the attempt from succeeding or halting until the change is made. */
@@ -236,6 +238,7 @@ export class TaskProducer {
       id: job.id === undefined && !job.keepFirst ? key : job.id,
       ...(job.reuseId && { callKey: job.callKey ?? key }),
       ...(this.#attempt.seedsJobs && { [jobSeed]: seed }),
+      ...(this.#attempt.sender !== undefined && { [jobSender]: this.#attempt.sender }),
     };
   }
 

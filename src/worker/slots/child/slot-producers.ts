@@ -17,7 +17,7 @@ type ProducerHost = AttemptHost & { readonly isInSetup: boolean };
  * for longer is a timer or a connection, whose ranks would grow without end.
  */
 const outlastingMs = 600_000;
-/** A master of 0.11.0 rejects a job that has a seed. */
+/** A master of 0.11.0 rejects a job that has a seed or a sender. */
 const seedLevel = 12;
 
 /** Lets producers with their own connections, and invalid calls, find the running attempt. Returns a function that stops this. */
@@ -62,10 +62,12 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
   const { keyOf, track, declare, failed } = effectsOf(attempt);
   // A loop or a server that the task has left running would otherwise delay its success forever.
   const isOver = () => skein.hasReturned || !host.isRunning(attempt);
+  const seedsJobs = (attempt.job.featureLevel ?? 0) >= seedLevel;
   return (attempt.producer = new TaskProducer({
     isRepeat: mayHaveRecords(attempt),
     receipts: skein.receipts,
-    seedsJobs: (attempt.job.featureLevel ?? 0) >= seedLevel,
+    seedsJobs,
+    sender: seedsJobs ? attempt.job.job : undefined,
     step: () => originOfCode(attempt.bursts),
     keyOf,
     track,

@@ -23,7 +23,11 @@ interface Wait {
   readonly since: number;
   isNoticed: boolean;
   cause: string | undefined;
+  /** This lasts through later outages, because the call has still found no room. */
+  awaitsRoom?: boolean;
 }
+
+const callText = "a call to the cluster is waiting";
 
 /** A wait without an error counts as more than a slow response after this long. */
 const overdueMs = 1_000;
@@ -42,6 +46,8 @@ export class AttemptStalls {
   readonly #waits = new Set<Wait>();
   #repeat: NodeJS.Timeout | undefined;
   #hasLogged = false;
+  /** The cause that all open waits have. Each of thousands of calls may name it again. */
+  #commonCause: string | undefined;
   /** The length of the stalls that are over, when the last of them ended, and when the current one began. */
   #pastMs = 0;
   #resumedAt = 0;
@@ -66,6 +72,7 @@ export class AttemptStalls {
       this.#tell();
     }, stallNoticeMs);
     this.#waits.add(wait);
+    this.#commonCause = undefined;
     return () => {
       clearTimeout(notice);
       if (!this.#waits.delete(wait) || !wait.isNoticed) return;
@@ -74,14 +81,19 @@ export class AttemptStalls {
     };
   }
 
-  during<T>(promise: Promise<T>, what = "a call to the cluster is waiting", isRecording = false) {
+  during<T>(promise: Promise<T>, what = callText, isRecording = false) {
     return promise.finally(this.begin(what, { isRecording }));
   }
 
   /** Names the cause of the open waits, as a sentence. */
-  failed(cause: string): void {
+  failed(cause: string, awaitsRoom = false): void {
+    if (cause === this.#commonCause) return;
+    this.#commonCause = cause;
     const changed = [...this.#waits].filter((wait) => wait.cause !== cause);
-    for (const wait of changed) wait.cause = cause;
+    for (const wait of changed) {
+      wait.cause = cause;
+      wait.awaitsRoom ||= awaitsRoom && wait.what === callText;
+    }
     if (changed.some(({ isNoticed }) => isNoticed)) this.#tell();
   }
 
@@ -96,12 +108,15 @@ export class AttemptStalls {
       return void this.#ports.tell(null);
     }
     this.#stalledAt ??= Math.max(oldest.since, this.#resumedAt);
-    const shown = noticed.find(({ isRecording }) => isRecording) ?? oldest;
+    const forRoom = noticed.find(({ awaitsRoom }) => awaitsRoom);
+    const shown = noticed.find(({ isRecording }) => isRecording) ?? forRoom ?? oldest;
     const { what = "it is waiting for the end of a sleep", cause, isRecording } = shown;
     const text = cause === undefined ? what : `${what}. ${cause.replace(/\.$/, "")}`;
     const why = isOverdue(shown) ? text : undefined;
-    const isInStep = isRecording || this.#ports.isStepRunning();
-    if (!this.#ports.tell({ forMs: performance.now() - oldest.since, isInStep, why })) return;
+    // A drain must not wait for room, because the draining worker may be the only one that could make it.
+    const isInStep = isRecording || (!forRoom && this.#ports.isStepRunning());
+    const stall = { forMs: performance.now() - oldest.since, isInStep, why };
+    if (!this.#ports.tell(forRoom ? { ...stall, awaitsRoom: true } : stall)) return;
     this.#repeat = setTimeout(() => this.#tell(), waitsRetryMs).unref();
     if (cause === undefined || this.#hasLogged) return;
     this.#hasLogged = true;

@@ -48,6 +48,8 @@ export interface Stall {
   readonly isInStep: boolean;
   /** A clause for `skein why`. It is absent while the wait may be just a slow response. */
   readonly why?: string | undefined;
+  /** A call is waiting for room, which other jobs must make. */
+  readonly awaitsRoom?: boolean;
 }
 
 /** An extension outlasts its step's timeout by this much, which covers recording the start and the outcome. */

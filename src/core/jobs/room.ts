@@ -1,0 +1,173 @@
+// Decides whether memory and the queue have room for more work (P7, P12).
+//
+// A task that is refused waits for room. So each limit has a reserve for the work that those waits depend on, and no
+// task is made to wait for jobs that it blocks itself.
+
+import { limits } from "../../protocol/limits.ts";
+import { taskState, type JobSpec, type PhaseCounts } from "../../protocol/model.ts";
+import { isCrowded } from "../flows/crowds.ts";
+import type { Parent } from "../flows/flow.ts";
+import { bytesPerWaitingJob, growthBy, memoryUse } from "../footprint.ts";
+import type { Enqueued } from "../ids/entries.ts";
+import { checkJobFits, checkMemory, checkMemoryOfTask } from "../memory-limits.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { Job, JobSettings, State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { jobsInPhase, workInQueue, workOfNamedTask, type Work } from "./phases.ts";
+import { isQueueFull } from "./queue.ts";
+
+type Parts = Parameters<typeof growthBy>[0];
+
+/** The fields of a submit that decide its room. */
+interface NewJob {
+  readonly spec: JobSpec;
+  readonly parts: Parts;
+  readonly parent?: Parent | undefined;
+  readonly enqueued?: Enqueued | undefined;
+  readonly due?: boolean | undefined;
+}
+
+export function roomForJob(turn: Turn, request: NewJob): Refusal | undefined {
+  const { state } = turn;
+  const { spec, parts, parent, enqueued, due } = request;
+  const number = parent?.job ?? enqueued?.sender;
+  const sender = number === undefined ? undefined : state.jobs.get(number);
+  if (spec.childOf) return memoryForChild(turn, spec, parts, sender, () => readyLike(state, spec));
+  const full =
+    sender || spec.hook !== undefined
+      ? memoryForFollowUp(turn, spec, parts, sender)
+      : memoryForNewJob(turn, spec, parts);
+  return full ?? (due ? undefined : roomInQueue(state, spec, parts, sender));
+}
+
+export function roomForPart(
+  turn: Turn,
+  { spec, tasks }: Job,
+  input: Parts[number],
+  sender: Job | undefined,
+): Refusal | undefined {
+  const parts = [input];
+  const ready = () => ({ jobs: 0, tasks: tasks.counts[taskState.ready] ?? 0 });
+  if (spec.childOf) return memoryForChild(turn, spec, parts, sender, ready);
+  const full = checkShare(turn, parts, limits.followUpShare);
+  if (full && !fitsQueueReserve(turn, spec, parts))
+    return checkJobFits(turn, tasks.count + input.count) ?? full;
+  return roomInQueue(turn.state, spec, parts, sender);
+}
+
+// ── memory ───────────────────────────────────────────────────────────────────────────────
+
+function checkShare(turn: Turn, parts: Parts, share: number): Refusal | undefined {
+  return checkMemory(turn, "queued work", growthBy(parts), share);
+}
+
+function memoryForNewJob(turn: Turn, spec: JobSpec, parts: Parts) {
+  const full =
+    checkMemory(turn, "queued work", growthBy(parts)) ??
+    (spec.delayMs > 0 && memoryForDelay(turn, parts));
+  return full && !fitsQueueReserve(turn, spec, parts) ? full : undefined;
+}
+
+/** Reminders may wait for months, so they must not take the room of work that could run now. */
+function memoryForDelay(turn: Turn, parts: Parts): Refusal | undefined {
+  const crowded = checkMemory(turn, "delayed jobs", growthBy(parts), limits.delayedShare);
+  if (!crowded) return undefined;
+  return refuse("overloaded", crowded.message, {
+    retryAfter: 60,
+    hint: "Jobs without a delay are still accepted. Cancel delayed jobs, or submit them closer to their start time.",
+  });
+}
+
+/** The reserve applies only while other queues have jobs, because it is meant to protect this one from them. */
+function fitsQueueReserve(turn: Turn, { queue }: JobSettings, parts: Parts): boolean {
+  const { state } = turn;
+  const backlog = backlogOf(workInQueue(state, queue));
+  const isAlone = backlog.jobs >= state.jobs.size - state.finished.size;
+  if (isAlone || !isSmall(turn, backlog, parts)) return false;
+  return !checkShare(turn, parts, limits.smallQueueShare);
+}
+
+/**
+ * A fan-out stops at `followUpShare`. Its jobs may have to enqueue others before they can end and free their memory,
+ * so the next stage gets a reserve.
+ */
+function memoryForFollowUp(turn: Turn, spec: JobSettings, parts: Parts, sender: Job | undefined) {
+  const { state } = turn;
+  const full = checkShare(turn, parts, limits.followUpShare);
+  if (!full) return undefined;
+  if (sender && !mayBlock(state, sender, spec)) {
+    const isNamed = spec.code.kind === "app";
+    const work = isNamed ? workOfNamedTask(state, spec.task) : workInQueue(state, spec.queue);
+    if (!isSmall(turn, backlogOf(work), parts))
+      return fitsQueueReserve(turn, spec, parts) ? undefined : full;
+  }
+  return checkShare(turn, parts, limits.finishingShare);
+}
+
+/**
+ * A child waits only for a backlog of similar ones. Any other memory may belong to the parents that wait for it, so
+ * that waiting would never make room (F4). A command would give up the wait.
+ */
+function memoryForChild(
+  turn: Turn,
+  spec: JobSettings,
+  parts: Parts,
+  sender: Job | undefined,
+  ready: () => Backlog,
+): Refusal | undefined {
+  const full = checkShare(turn, parts, limits.finishingShare);
+  if (!full) return undefined;
+  const canWait = sender && sender.spec.code.kind !== "command" && sender.spec.task !== spec.task;
+  if (canWait && !isSmall(turn, ready(), parts)) return full;
+  const hint = "Run fewer parents concurrently, or use map to create one job with many tasks.";
+  return checkMemoryOfTask(turn, "child", hint, growthBy(parts));
+}
+
+interface Backlog {
+  readonly jobs: number;
+  readonly tasks: number;
+}
+
+function backlogOf({ jobs, tasks }: Work): Backlog {
+  const sum = (counts: PhaseCounts) => Object.values(counts).reduce((a, b) => a + b, 0);
+  return { jobs: sum(jobs), tasks: sum(tasks) };
+}
+
+function readyLike({ kinds }: State, { task }: JobSettings): Backlog {
+  let jobs = 0;
+  for (const kind of kinds.byNumber.values())
+    if (kind.spec.task === task) jobs += jobsInPhase(kind, "ready", true);
+  return { jobs, tasks: jobs };
+}
+
+/** The state has no sizes by queue or task, so this assumes that the backlog's inputs are as large as the new ones. */
+function isSmall({ state, memory }: Turn, { jobs, tasks }: Backlog, parts: Parts): boolean {
+  const count = parts.reduce((sum, part) => sum + part.count, 0);
+  const bytes = jobs * bytesPerWaitingJob + (tasks * growthBy(parts).bytes) / Math.max(1, count);
+  return bytes <= limits.smallBacklogShare * memoryUse(state, memory).bytesMax;
+}
+
+// ── queues ───────────────────────────────────────────────────────────────────────────────
+
+/** A queue that is not full accepts any part, because a part with more tasks than its limit could otherwise never be accepted. */
+function roomInQueue(state: State, spec: JobSettings, parts: Parts, sender: Job | undefined) {
+  const queue = state.queues.get(spec.queue);
+  if (!queue || !isQueueFull(queue) || parts.every(({ count }) => count === 0)) return undefined;
+  if (sender && mayBlock(state, sender, spec)) return undefined;
+  return refuse(
+    "queue_full",
+    `Queue "${queue.name}" allows at most ${queue.settings.queuedMax} waiting tasks and already has ${queue.waiting - queue.suspended - queue.parked}.`,
+    { retryAfter: 5 },
+  );
+}
+
+/**
+ * Whether the jobs that would make room may be unable to start while the sender waits. It keeps its concurrency key
+ * (F6), and no more tasks like it start once enough of them sleep (F8). A replica never waits.
+ */
+function mayBlock(state: State, sender: Job, { queue, task, concurrency }: JobSettings): boolean {
+  const own = sender.spec;
+  if (own.serves) return false;
+  if (concurrency && concurrency.key === own.concurrency?.key) return true;
+  return own.queue === queue && (own.task === task || isCrowded(state, sender));
+}
