@@ -67,7 +67,7 @@ describe.skipIf(process.platform !== "linux" || !hasPython)(
     test("of a daemon is in the peak of a task without a limit", async () => {
       await using trial = new Trial({ command });
       const daemon = python('open("full", "w"); time.sleep(600)');
-      const script = `(setsid ${daemon} &); until [ -e full ]; do sleep 0.1; done; sleep 3`;
+      const script = `(setsid ${daemon} >/dev/null 2>&1 &); until [ -e full ]; do sleep 0.1; done; sleep 3`;
       expect((await trial.one(script)).facts?.use?.peakBytes).toBeGreaterThan(60 * mib);
     });
   },
