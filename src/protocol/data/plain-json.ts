@@ -1,7 +1,7 @@
 // Checks the options of a call that sends them as plain JSON. An object such as a Date or a Map is a mistake there.
 
 import { invalid, SkeinError } from "../errors.ts";
-import { limits } from "../limits.ts";
+import { clientLimits } from "../limits/clients.ts";
 import { hasToJson, typeOf } from "./values.ts";
 
 interface Walk {
@@ -19,8 +19,11 @@ export function checkPlain(value: unknown, what: string): void {
 function checkPart(value: unknown, walk: Walk): void {
   const { path } = walk;
   // A value that contains itself reaches this depth quickly.
-  if (path.length >= limits.nestingMax)
-    refuse(walk, `has a circular reference, or is nested deeper than ${limits.nestingMax} levels`);
+  if (path.length >= clientLimits.nestingMax)
+    refuse(
+      walk,
+      `has a circular reference, or is nested deeper than ${clientLimits.nestingMax} levels`,
+    );
   if (typeof value !== "object" || value === null) refuse(walk, `is ${described(value)}`);
   const isList = Array.isArray(value);
   if (!isList) checkRecord(value, walk);

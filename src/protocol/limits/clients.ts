@@ -14,4 +14,12 @@ export const clientLimits = {
    * @reached Further discovered addresses are ignored. Configured addresses are always retained.
    */
   mastersKnownMax: 16,
+  /**
+   * Maximum nesting depth of a JSON body, and of an enqueued job's input. Deeper nesting could overflow the stack of
+   * code that traverses the value.
+   * @reached `bad_request`, or `invalid` for an enqueue. The CLI reports `bad_input`. The inputs of a run or a map are
+   * sent as lines, and may have 10,000 levels.
+   * @user
+   */
+  nestingMax: 256,
 } as const;

@@ -50,14 +50,6 @@ export const jobLimits = {
    */
   inputBytesMax: 256 * mib,
   /**
-   * Maximum nesting depth of a JSON body, and of an enqueued job's input. Deeper nesting could overflow the stack of
-   * code that traverses the value.
-   * @reached `bad_request`, or `invalid` for an enqueue. The CLI reports `bad_input`. The inputs of a run or a map are
-   * sent as lines, and may have 10,000 levels.
-   * @user
-   */
-  nestingMax: 256,
-  /**
    * Maximum number of keys of an object in a request, such as a job's custom resources. Inputs, results and events are exempt.
    * @reached `invalid`.
    */
