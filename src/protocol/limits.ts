@@ -1,8 +1,9 @@
 // The cluster's limits, combined from one file per subject. Sizes are in bytes and times in milliseconds.
 // `pastLimits` in limits/past.ts is separate, because neither the core nor a worker needs it.
 //
-// `npm run reference` generates docs/reference/all-limits.md from the comments in those files. Each comment says what
-// is limited and why, and `@reached` says what happens at the limit. `@user` also lists it in docs/reference/limits.md.
+// Each comment in those files says what is limited and why, and `@reached` says what happens past the limit.
+// `@user` marks a limit that users can reach: past it, their work is rejected, held back, cut or deleted.
+// `npm run reference` lists those in docs/reference/limits.md. The others tune Skein, and the manual omits them.
 
 import { apiLimits } from "./limits/api.ts";
 import { clientLimits } from "./limits/clients.ts";

@@ -1,4 +1,4 @@
-// Makes the two pages of limits from the values and comments in the source.
+// Makes the list of limits from the values and comments in the source.
 
 import { readdirSync, readFileSync } from "node:fs";
 import * as columns from "../../src/core/columns.ts";
@@ -45,7 +45,7 @@ export function limitsPage(all: readonly Limit[]): string {
   return page(
     "Limits",
     source,
-    `These are the limits that you may encounter when you use or operate Skein. [All limits](all-limits.md) also lists the internal ones.
+    `These are the limits that you can reach when you use or operate Skein. A maximum or minimum is itself allowed.
 Nothing is truncated silently. A rejected request gets an [error](errors.md) that explains what to do and, where applicable, when to retry.`,
     sections(all.filter(({ isForUsers }) => isForUsers)),
     "## Queues",
@@ -56,18 +56,8 @@ inputs is rejected with \`queue_full\`, and can be retried after 5 s. The last a
   );
 }
 
-export function allLimitsPage(all: readonly Limit[]): string {
-  return page(
-    "All limits",
-    source,
-    `This page lists every named limit and its rationale. [Limits](limits.md) lists only those that affect users. Names in the last column are
-[error codes](errors.md) or end reasons of tasks, and numbers such as K7 are [rules](../internals/rules.md).`,
-    sections(all),
-  );
-}
-
 function sections(some: readonly Limit[]): string {
-  const head = ["limit", "value", "description", "when reached"];
+  const head = ["limit", "value", "description", "past the limit"];
   const rowOf = (limit: Limit) => [
     code(limit.name),
     valueText(limit),
@@ -86,14 +76,14 @@ const grouped = (value: number): string => value.toLocaleString("en-US");
 
 /** A limit's name tells its unit. */
 function valueText({ name, value }: Limit): string {
-  if (name.endsWith("Ms")) return timeText(value);
-  if (/Bytes(Max|Min|Above)?$/.test(name))
+  if (/Ms(Max|Min)?$/.test(name)) return timeText(value);
+  if (/Bytes(Max|Min)?$/.test(name))
     return value % 2 ** 20 === 0 ? `${grouped(value / 2 ** 20)} MiB` : `${value / 1024} KiB`;
-  return value < 1 ? `${Math.round(value * 100)} %` : grouped(value);
+  return /(Share|At)$/.test(name) || value < 1 ? `${grouped(value * 100)} %` : grouped(value);
 }
 
 function timeText(ms: number): string {
-  if (ms > 86_400_000 && ms % 86_400_000 === 0) return `${ms / 86_400_000} days`;
+  if (ms > 86_400_000 && ms % 86_400_000 === 0) return `${grouped(ms / 86_400_000)} days`;
   if (ms >= 3_600_000) return `${ms / 3_600_000} h`;
   if (ms > 60_000 && ms % 30_000 === 0) return `${ms / 60_000} min`;
   return ms >= 1_000 ? `${ms / 1_000} s` : `${ms} ms`;

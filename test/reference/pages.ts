@@ -5,7 +5,7 @@ import { withFigures, withSpeed } from "../../bench/pages.ts";
 import { readResults } from "../../bench/results.ts";
 import { cliPage } from "./cli.ts";
 import { errorsPage } from "./errors.ts";
-import { allLimitsPage, limitsPage, readLimits } from "./limits.ts";
+import { limitsPage, readLimits } from "./limits.ts";
 import { withMetrics } from "./metrics.ts";
 import { sdkPage } from "./sdk.ts";
 
@@ -18,7 +18,6 @@ export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
   "reference/sdk.md": sdkPage,
   "reference/errors.md": errorsPage,
   "reference/limits.md": () => limitsPage(readLimits()),
-  "reference/all-limits.md": () => allLimitsPage(readLimits()),
   "reference/metrics.md": () => withMetrics(read("reference/metrics.md")),
   "performance.md": () => withFigures(read("performance.md"), readResults()),
   "../README.md": () => withSpeed(read("../README.md"), readResults()),

@@ -39,11 +39,13 @@ export const apiLimits = {
   /**
    * Maximum number of concurrent event streams per master. Each push writes to all of them.
    * @reached `overloaded`; retry in 5 s.
+   * @user
    */
   viewersMax: 5_000,
   /**
    * Maximum number of individual jobs that one event stream can follow.
    * @reached `bad_request`. Follow `jobs` instead.
+   * @user
    */
   viewerJobsMax: 32,
   /**
@@ -60,11 +62,13 @@ export const apiLimits = {
   /**
    * Maximum number of terms in a filter, which is evaluated for every row.
    * @reached `bad_request`. Use a shorter filter.
+   * @user
    */
   filterTermsMax: 32,
   /**
    * Maximum number of values in one filter term.
    * @reached `bad_request`. Use a shorter filter.
+   * @user
    */
   filterValuesMax: 64,
 
@@ -108,6 +112,7 @@ export const apiLimits = {
   /**
    * Maximum number of queue patterns in a token with the role `app`.
    * @reached `invalid`.
+   * @user
    */
   tokenQueuesMax: 100,
   /**
@@ -119,6 +124,7 @@ export const apiLimits = {
   /**
    * The lifetime of the token that commands derive with `--database`. They share it for the first half of that time.
    * @reached A running command derives the next one. A browser has to log in again.
+   * @user
    */
   derivedTokenMs: 12 * 3_600_000,
   /**

@@ -70,13 +70,11 @@ export const computeLimits = {
    * Initial backoff after a failed build, during which the worker gets no tasks with that environment. It doubles
    * with each failure.
    * @reached The worker can retry the build.
-   * @user
    */
   buildPauseMs: 30_000,
   /**
    * Maximum backoff after failed builds.
    * @reached The backoff stops increasing.
-   * @user
    */
   buildPauseMaxMs: 600_000,
   /**

@@ -98,25 +98,25 @@ export const flowLimits = {
   /**
    * The part of `stepBytesMax` in which step values of up to 16 KiB are inline. Larger values are always stored separately.
    * @reached Further values above 128 bytes are stored separately too, so each costs a replay one request.
-   * @user
    */
   stepInlineBytesMax: 3 * mib,
   /**
    * Maximum size of the recorded answers to one task's enqueues, which is enough for about 15,000 jobs. It counts toward
    * `stepBytesMax`.
    * @reached A repeat of any further enqueue is recognized only while its job is retained.
+   * @user
    */
   enqueueReceiptBytesMax: 512 * kib,
   /**
    * Number of calls of `enqueue` and `enqueueMany` outside steps that an attempt keeps for the history of a workflow.
    * @reached A further call is still deduplicated, but a replay that changes its input creates another job.
+   * @user
    */
   recordedEnqueuesMax: 10_000,
   /**
    * Number of consecutive failures whose tries an undo with unlimited attempts records among its steps. Every attempt
    * reads those records.
    * @reached The undo is still retried. Further errors are listed only with its attempts.
-   * @user
    */
   undoTriesRecordedMax: 20,
   /**
@@ -135,13 +135,11 @@ export const flowLimits = {
   /**
    * Maximum delay between those further tries.
    * @reached The delay stops doubling.
-   * @user
    */
   undoOutageBackoffMs: 5 * 60_000,
   /**
    * How long an undo may fail without finishing a step, including its backoffs.
    * @reached The trouble `UndoFailing` begins, and `skein doctor` fails. The undo is still retried.
-   * @user
    */
   undoFailingMs: 15 * 60_000,
   /**
@@ -161,7 +159,6 @@ export const flowLimits = {
    * finish quickly, and after a race the function may continue without the other waits. An attempt also stays for a
    * sleep that is shorter than this, as long as no other job waits for its place or key.
    * @reached The task is suspended.
-   * @user
    */
   stepLingerMs: 5_000,
   /**
@@ -183,7 +180,6 @@ export const flowLimits = {
    * How long a suspended function is watched for a call that follows a foreign await. A replay also waits this long for
    * a bundle of 0.11.0 or earlier to reach a recorded call.
    * @reached The suspension becomes final, or the job is parked.
-   * @user
    */
   stepQuietMs: 60_000,
   /**
@@ -229,6 +225,7 @@ export const flowLimits = {
    * Maximum number of apps recorded in the state.
    * @reached The app that has been without workers the longest is removed. If all apps have workers, the new worker
    * exits.
+   * @user
    */
   appsMax: 100,
   /**
@@ -252,7 +249,6 @@ export const flowLimits = {
   /**
    * How long jobs with steps wait after their own version and all newer ones have lost their last worker.
    * @reached They resume on an older version, with a warning.
-   * @user
    */
   versionWaitMs: 60_000,
   /**

@@ -22,6 +22,7 @@ export const jobLimits = {
    * Maximum size of one part of a job's inputs. Each part is one journal entry, and small parts keep batches and
    * turns short.
    * @reached `too_large`. The SDK and the API split inputs into parts.
+   * @user
    */
   partBytesMax: 256 * kib,
   /**
@@ -52,6 +53,7 @@ export const jobLimits = {
   /**
    * Maximum number of keys of an object in a request, such as a job's custom resources. Inputs, results and events are exempt.
    * @reached `invalid`.
+   * @user
    */
   objectKeysMax: 20_000,
   /**
@@ -102,6 +104,7 @@ export const jobLimits = {
   /**
    * Maximum size of an image in a contact sheet. The browser holds every visible image in memory at full size.
    * @reached `too_large`. The file can still be downloaded.
+   * @user
    */
   imageBytesMax: 32 * mib,
   /**
@@ -224,7 +227,6 @@ export const jobLimits = {
   /**
    * Maximum total size of the requests queued in memory for the leader's loop.
    * @reached `overloaded`; retry in 1 s. Results are still accepted.
-   * @user
    */
   inboxBytesMax: 64 * mib,
   /**
@@ -254,7 +256,6 @@ export const jobLimits = {
   /**
    * How long the client of an open job can be inactive while `skein map --resume` waits for that job.
    * @reached The job is cancelled as soon as none of its tasks is ready or running, and the resume continues.
-   * @user
    */
   resumeSilenceMs: 10_000,
   /**
@@ -266,6 +267,7 @@ export const jobLimits = {
   /**
    * Maximum size of a file whose content `skein map --resume` compares.
    * @reached Its size and times are compared, so touching it counts as a change.
+   * @user
    */
   resumeHashBytesMax: 32 * 2 ** 20,
   /**
@@ -296,7 +298,6 @@ export const jobLimits = {
    * How long a task that is suspected of killing its workers waits for an empty worker, and how long it then keeps other
    * tasks off it. Each further death makes this four times as long.
    * @reached The task runs beside other tasks.
-   * @user
    */
   isolationMs: 15 * 60_000,
 
@@ -357,7 +358,6 @@ export const jobLimits = {
   /**
    * Maximum size of an enqueued input that is journaled with its job, and stays in memory until the job finishes.
    * @reached The leader stores the input as a payload.
-   * @user
    */
   enqueueInlineBytesMax: 256 * kib,
   /**
@@ -395,6 +395,7 @@ export const jobLimits = {
   /**
    * Share of the memory for the state that the stored keys of requests may take. Above a quarter of it, those of Skein's own clients and of deleted jobs are kept only for `receiptMs`.
    * @reached A request that must store a key is rejected with `overloaded`.
+   * @user
    */
   requestKeyShare: 0.25,
   /**
@@ -412,6 +413,7 @@ export const jobLimits = {
   /**
    * Minimum time for which the leader remembers the outcome of a request with an idempotency key. The maximum is twice that.
    * @reached A resend is handled as after a failover.
+   * @user
    */
   receiptMs: 300_000,
   /**

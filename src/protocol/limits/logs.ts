@@ -26,6 +26,7 @@ export const logLimits = {
   /**
    * Maximum total size of the logs on a worker's disk.
    * @reached The oldest files are removed.
+   * @user
    */
   logsWorkerBytesMax: 1_024 * mib,
   /**
@@ -78,6 +79,7 @@ export const logLimits = {
   /**
    * Maximum line length in a log search.
    * @reached The line is treated as several lines.
+   * @user
    */
   logLineBytesMax: 1 * mib,
   /**

@@ -90,6 +90,7 @@ export const masterLimits = {
    * Maximum number of connections to a master's port. It exceeds the sum of `viewersMax` and `taskStreamsMax`, so
    * that readers of streams leave connections for workers and other clients.
    * @reached With `--listen`, a silent connection is closed. If there is none, the new connection is closed.
+   * @user
    */
   masterConnectionsMax: 10_000,
   /**

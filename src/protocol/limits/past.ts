@@ -9,11 +9,13 @@ export const pastLimits = {
   /**
    * Minimum size accepted by `--history`. Backups and new masters need the batches since the last snapshot.
    * @reached The option is rejected.
+   * @user
    */
   historyBytesMin: 64 * mib,
   /**
    * Minimum size accepted by `--archive`. Clients read results from the archive.
    * @reached The option is rejected.
+   * @user
    */
   archiveBytesMin: 16 * mib,
   /**
@@ -67,20 +69,17 @@ export const pastLimits = {
   /**
    * How long work that is due can go without progress, if its task is usually quick.
    * @reached `skein status` reports a stall. The work is not interrupted.
-   * @user
    */
   stallMs: 60_000,
   /**
    * The same, as a multiple of the task's usual duration, which is the median of its recent attempts. The
    * longer of the two applies.
    * @reached `skein status` reports a stall.
-   * @user
    */
   stallFactor: 5,
   /**
    * Replaces `stallMs` for a task whose usual duration is unknown.
    * @reached `skein status` reports a stall.
-   * @user
    */
   stallUnknownMs: 900_000,
   /**
@@ -92,12 +91,12 @@ export const pastLimits = {
    * How long due work can go without advancing, without a worker or with only failures before it is critical. A
    * queue's `stallAfter` overrides it.
    * @reached The status is bad, and `skein doctor` fails. The work is not interrupted.
-   * @user
    */
   stallAfterMs: 600_000,
   /**
-   * Maximum `stallAfter` of a queue. The minimum is `stallMs`.
+   * Maximum `stallAfter` of a queue. The minimum is one minute.
    * @reached The setting is rejected.
+   * @user
    */
   stallAfterMaxMs: 30 * 86_400_000,
 
@@ -261,6 +260,7 @@ export const pastLimits = {
    * Timeout for a replay. It expires early enough to suggest a shorter time range before the query process is
    * terminated.
    * @reached `too_large`; request a shorter time range.
+   * @user
    */
   replayMs: 40_000,
   /**

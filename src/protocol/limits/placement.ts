@@ -45,12 +45,12 @@ export const placementLimits = {
   /**
    * How long a killed process can take to release a device.
    * @reached The device remains allocated, and the worker starts no tasks until the process exits.
-   * @user
    */
   deviceExitMs: 60_000,
   /**
    * Maximum number of queues that a worker can list with `--queue`. Placement scans them for each class.
    * @reached The worker does not start.
+   * @user
    */
   workerQueuesMax: 64,
   /**
@@ -107,7 +107,6 @@ export const placementLimits = {
   /**
    * How long a retry waits for a worker that has not failed it, after its backoff.
    * @reached It may return to the same worker, unless that worker keeps failing.
-   * @user
    */
   retryElsewhereMs: 30_000,
   /**

@@ -8,7 +8,6 @@ export const scalingLimits = {
    * How long a service can be idle before it scales to zero. A cold start costs the next caller more than an idle
    * replica costs the cluster.
    * @reached A service with a minimum of 0 replicas stops its last one.
-   * @user
    */
   sleepAfterMs: 5 * 60_000,
   /**
@@ -20,7 +19,6 @@ export const scalingLimits = {
   /**
    * Stabilization window for scaling a service down. Load that has just dropped often returns.
    * @reached The service scales down to its peak demand in the window.
-   * @user
    */
   scaleDownMs: 60_000,
   /**
@@ -65,7 +63,6 @@ export const scalingLimits = {
   /**
    * How long a pool can have a surplus machine. Booting a machine costs more than a few idle minutes.
    * @reached A machine that was not needed during this time is drained.
-   * @user
    */
   poolIdleMs: 5 * 60_000,
   /**

@@ -35,7 +35,6 @@ export const serviceLimits = {
    * How long all replicas of a new version must stay ready. A bad version often starts normally and crashes on its
    * first calls.
    * @reached The new version becomes current.
-   * @user
    */
   versionProvenMs: 30_000,
   /**
@@ -170,6 +169,7 @@ export const serviceLimits = {
   /**
    * Timeout for receiving a call's headers, so that a slow client cannot tie up a connection.
    * @reached 408, and the connection is closed.
+   * @user
    */
   callHeadMs: 10_000,
   /**

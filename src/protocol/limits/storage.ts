@@ -47,8 +47,9 @@ export const storageLimits = {
    */
   archiveBytesMax: 10_000 * mib,
   /**
-   * Maximum number of timeline rows of one kind per window.
+   * Maximum number of timeline rows of one kind in 10 seconds.
    * @reached Further events are counted, and one row reports how many were omitted.
+   * @user
    */
   timelineRowsMax: 100,
   /**
@@ -60,6 +61,7 @@ export const storageLimits = {
    * Number of timeline rows retained for each of four groups: jobs and attempts; `user.asked` and `data.freed`;
    * `data.named` and `schedule.changed`; and all other events.
    * @reached The oldest rows are pruned. Streams that resume from a pruned row are reset.
+   * @user
    */
   timelineKeptRows: 200_000,
   /**
@@ -99,6 +101,7 @@ export const storageLimits = {
    * Maximum size of a blob stored in PostgreSQL when the cluster has no bucket.
    * @reached A larger blob is replicated to two machines, and is lost if both are. If all disks are temporary, the
    * database takes it up to `payloadBytesMax`. With `--store`, it is stored in the bucket.
+   * @user
    */
   databaseBlobBytesMax: 16 * mib,
   /**
@@ -144,6 +147,7 @@ export const storageLimits = {
    * Maximum number of times in a row that a task's result, or a file in it, can be lost before it is recorded. Each
    * loss runs the task again without using an attempt.
    * @reached The task fails with `payload_gone`.
+   * @user
    */
   resultLossesMax: 5,
   /**
@@ -240,6 +244,7 @@ export const storageLimits = {
   /**
    * Minimum value of `--database-max`. A single stored blob can be this large.
    * @reached The option is rejected.
+   * @user
    */
   databaseBytesMin: 16 * mib,
   /**

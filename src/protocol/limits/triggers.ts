@@ -48,16 +48,19 @@ export const triggerLimits = {
   /**
    * Maximum number of hooks per cluster. Every finished job is matched against all of them.
    * @reached A new hook is rejected with `conflict`.
+   * @user
    */
   hooksMax: 100,
   /**
    * Maximum number of tasks that a hook can list with `--for`. Every finished job is matched against all of them.
    * @reached The hook is rejected with `invalid`.
+   * @user
    */
   hookTasksMax: 100,
   /**
    * Maximum number of occurrences queued in the masters' memory for a hook that is paused or cannot create its jobs.
    * @reached Further occurrences are dropped and counted as lost.
+   * @user
    */
   hookWaitingMax: 100_000,
   /**
@@ -70,6 +73,7 @@ export const triggerLimits = {
    * Maximum number of concurrent jobs per hook, unless its task has its own concurrency key. A flood of failures must
    * not occupy every worker.
    * @reached Further jobs wait in the `hooks` queue.
+   * @user
    */
   hookRunningMax: 4,
   /**
@@ -81,6 +85,7 @@ export const triggerLimits = {
    * Maximum size of a finished job's input that is passed to a hook's task, which may have far less memory than that
    * job had.
    * @reached The event has `omitted: "too_large"` in place of the input.
+   * @user
    */
   hookInputBytesMax: 4 * mib,
   /**
@@ -91,21 +96,25 @@ export const triggerLimits = {
   /**
    * Maximum number of occurrences described in one webhook call. Receivers expect small bodies.
    * @reached The rest are only counted.
+   * @user
    */
   webhookExamplesMax: 10,
   /**
    * Maximum length of an error message in a webhook call, and of each quoted string in its `text`.
    * @reached The string is truncated.
+   * @user
    */
   webhookTextMax: 300,
   /**
    * Maximum number of attempts for a webhook's job. The backoff doubles from 15 s and totals about two hours.
    * @reached The job fails. Resend it with `skein job retry`.
+   * @user
    */
   webhookAttempts: 10,
   /**
    * Timeout for a webhook's response. Standard Webhooks recommends 15 to 30 s.
    * @reached The attempt fails.
+   * @user
    */
   webhookTimeoutMs: 15_000,
 } as const;

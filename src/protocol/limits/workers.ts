@@ -93,12 +93,12 @@ export const workerLimits = {
    * Fraction of a slot's memory, or of the memory still free after its first task, that finished tasks can leave
    * allocated. Leaked memory must not cause later tasks to fail.
    * @reached The slot is replaced before its next task.
-   * @user
    */
   leftBehindShare: 0.5,
   /**
    * Maximum value of `perSlot`. If a slot dies, all of its attempts run again.
    * @reached `invalid`.
+   * @user
    */
   perSlotMax: 10_000,
   /**
@@ -181,6 +181,7 @@ export const workerLimits = {
    * Maximum number of paused concurrency keys. A pause outlives its jobs, so the limit on jobs does not bound this
    * number.
    * @reached Only the task that called `ctx.retryAfter` is delayed.
+   * @user
    */
   pausedKeysMax: 100_000,
 
@@ -203,13 +204,13 @@ export const workerLimits = {
    * Maximum number of queues, and of tasks, for which a hosted worker sets a concurrency. Every registration is
    * journaled with all of them.
    * @reached `invalid`.
+   * @user
    */
   placeLimitsMax: 1_000,
   /**
    * How long a task that is suspected of crashing its hosted worker waits after each crash, and how long a new worker
    * runs only other tasks. Journal replay depends on this value.
    * @reached The task can start again.
-   * @user
    */
   suspectDelayMs: 10_000,
   /**
@@ -232,6 +233,7 @@ export const workerLimits = {
   /**
    * Maximum size of the output of `ctx.log` and `ctx.emit` that a hosted worker keeps in memory.
    * @reached The oldest output is dropped, up to the first emitted value that no master has. The log reports any gap.
+   * @user
    */
   hostedLogBytesMax: 4 * mib,
   /**
