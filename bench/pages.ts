@@ -65,7 +65,7 @@ function originOf(results: Results): string {
   return `${origin}\n**The text describes the benchmarks of ${skeinVersion()}, whose loads and settings may differ from those of that run.**`;
 }
 
-function tableOf(head: readonly string[], rows: readonly string[][]): string {
+export function tableOf(head: readonly string[], rows: readonly string[][]): string {
   const alignments = head.map((_, at) => (at === 0 ? "---" : "---:"));
   return [head, alignments, ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }

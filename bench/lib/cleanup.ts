@@ -1,16 +1,17 @@
 /**
- * Cleans up the benchmark's processes and temporary directories.
+ * Cleans up the benchmark's processes, temporary directories and cgroups.
  *
  * - Signals go only to live child handles, so they can never hit a reused process id.
  * - Cleanup runs on every exit except SIGKILL.
  */
 import type { ChildProcess } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 const children = new Map<ChildProcess, NodeJS.Signals>();
 const directories = new Set<string>();
+const cgroups = new Set<string>();
 let watching = false;
 
 /** Registers a child for cleanup. `signal` stops it when there is no time for a graceful shutdown. */
@@ -30,6 +31,17 @@ export function makeTemporaryDirectory(label: string): string {
 function removeTemporaryDirectory(directory: string): void {
   rmSync(directory, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
   directories.delete(directory);
+}
+
+/** Registers a cgroup for cleanup. Register its processes too, because only an empty cgroup can be removed. */
+export function keepCgroup(folder: string): void {
+  watchForTheEnd();
+  cgroups.add(folder);
+}
+
+export function removeCgroup(folder: string): void {
+  rmdirSync(folder);
+  cgroups.delete(folder);
 }
 
 /** Sends `signal` to a child, then SIGKILL after `graceMs`. */
@@ -70,6 +82,7 @@ function endEverything(): void {
   for (const child of children.keys()) if (isAlive(child) && runs(child)) child.kill("SIGKILL");
   waitWhile(anyChildRuns, 500);
   for (const directory of directories) removeTemporaryDirectory(directory);
+  for (const cgroup of cgroups) removeCgroup(cgroup);
 }
 
 function anyChildRuns(): boolean {

@@ -27,12 +27,24 @@ let schemas = 0;
 export const newSchema = (): string => `jobs_${++schemas}`;
 
 /** Returns a function that counts rows. Its argument is the text after `from`. */
-export async function openCounter(open: AsyncDisposableStack, { url }: Database) {
+export async function openCounter(open: AsyncDisposableStack, database: Database) {
+  const client = await connect(open, database);
+  return async (rows: string): Promise<number> =>
+    Number((await client.query(`select count(*) from ${rows}`)).rows[0]?.count);
+}
+
+/** Returns a function that reads the bytes of the database's tables and indexes, so without the write-ahead log. */
+export async function openSizeReader(open: AsyncDisposableStack, database: Database) {
+  const client = await connect(open, database);
+  return async (): Promise<number> =>
+    Number((await client.query("select pg_database_size(current_database()) as n")).rows[0]?.n);
+}
+
+async function connect(open: AsyncDisposableStack, { url }: Database): Promise<pg.Client> {
   const client = new pg.Client({ connectionString: url });
   await client.connect();
   open.defer(() => client.end());
-  return async (rows: string): Promise<number> =>
-    Number((await client.query(`select count(*) from ${rows}`)).rows[0]?.count);
+  return client;
 }
 
 /** With `tls`, it accepts only TLS, and has a self-signed `certificate` for "localhost". */

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { monotonicMs } from "../../lib/clock.ts";
 import type { Kind } from "../../lib/instance.ts";
-import { between, randomFrom } from "./random.ts";
+import { between, randomFrom } from "../../lib/random.ts";
 import { median, total } from "../../lib/statistics.ts";
 import { spentBy } from "../../lib/usage.ts";
 import type { Fleet } from "./fleet.ts";
