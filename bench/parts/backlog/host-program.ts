@@ -18,11 +18,14 @@ const ping = defineTask({ name: "ping", queue: "other", run: (n: number) => n })
 let producer: ReturnType<typeof createProducer> | undefined;
 const progress = { attempts: 0, succeeded: 0 };
 let ledger = -1;
+/** `ctx.attempt` would not do, because it also counts assignments that never started. */
+const failedOnce = new Set<string>();
 
 const letter = defineTask({
   name: "letter",
   run(input: Input, ctx) {
-    const fails = input.fails === true && ctx.attempt === 1;
+    const fails = input.fails === true && !failedOnce.has(ctx.id);
+    if (fails) failedOnce.add(ctx.id);
     writeSync(ledger, lineOf(ctx.id, input, fails ? "failed" : "ran"));
     progress.attempts++;
     if (fails) throw new Error("The provider is unavailable.");
