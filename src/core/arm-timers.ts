@@ -1,7 +1,6 @@
 // Rebuilds the timers from the state, after a snapshot is loaded or when stale timers pile up.
 
 import { taskState } from "../protocol/model.ts";
-import { isDormant } from "./columns.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
 import { isHeld } from "./flows/held.ts";
@@ -66,13 +65,14 @@ export function armTimers(state: State): void {
 
 /** Arms the same timers as `armJob` would. A million rows must not hold up the loop, so it decodes little else. */
 function armPacked({ timers, wallTimers, time: now }: State, packed: PackedJob): void {
-  const job = packed.number;
-  const isStep = isDormant(packed);
+  const { number: job, phase } = packed;
+  const isDelay = phase === "delayed" || phase === "blocked";
+  const kind = phase === "retrying" ? "backoff" : "step";
   const timerAt = (at: number): Timer =>
-    isStep ? { at, kind: "step", job, task: 0 } : { at, kind: "wake", job };
+    isDelay ? { at, kind: "wake", job } : { at, kind, job, task: 0 };
   for (const { time, wall } of packed.deadlines) {
-    addTimer(timers, timerAt(time));
-    if (wall !== undefined && (isStep || time > now)) addTimer(wallTimers, timerAt(wall));
+    if (phase !== "blocked" || time > now) addTimer(timers, timerAt(time));
+    if (wall !== undefined && (!isDelay || time > now)) addTimer(wallTimers, timerAt(wall));
   }
   const { queuedMs } = packed.kind.spec.timeouts;
   if (queuedMs > 0)

@@ -12,12 +12,13 @@ import type { WorkerNumber } from "../protocol/ids.ts";
 import { taskState, type Needs, environmentHash } from "../protocol/model.ts";
 import { drillQueue } from "../protocol/model/drills.ts";
 import { present } from "./invariants.ts";
-import { byAge, insertJob, jobsIn, makeLine, removeJob } from "./job-line.ts";
+import { insertJob, makeLine, removeJob, scanLine } from "./job-line.ts";
 import { isCrowded } from "./flows/crowds.ts";
 import { suspectsKey, waitsAsSuspect } from "./hosted/suspects.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
+import { isPacked, wholeJob } from "./packing/scanned.ts";
 import { sharingOf } from "./sharing.ts";
-import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
+import type { Amount, Job, JobSettings, PackedJob, ScannedJob, State, TaskClass } from "./state.ts";
 import { dropTicket, extendTicket, noteServed, takeTicket } from "./tenants.ts";
 import { raisedSpec } from "./memory/outgrown.ts";
 import { hasOlderVersion } from "./apps/ranks.ts";
@@ -61,14 +62,14 @@ function needsOf(spec: JobSettings) {
 
 /** The class that has the job's ready tasks, or would get them. */
 export function classFor(state: State, job: Job): TaskClass {
-  return state.classes.get(keyOfClass(job)) ?? makeClass(job);
+  return state.classes.get(keyOfClass(job)) ?? makeClass(state, job);
 }
 
-export function keyOfClass(job: Job): string {
+export function keyOfClass(job: ScannedJob): string {
   return job.apartKey ?? job.classKey;
 }
 
-function makeClass(job: Job): TaskClass {
+function makeClass(state: State, job: Job): TaskClass {
   return {
     key: keyOfClass(job),
     queue: job.spec.queue,
@@ -77,9 +78,11 @@ function makeClass(job: Job): TaskClass {
     belowKeeper: job.spec.childOf?.keeps ?? false,
     shape: shapeOf(job),
     splitFrom: isSplit(job) ? job.parentKey : null,
+    jobs: state.jobs,
     blocks: [],
+    tickets: null,
     size: 0,
-    open: makeLine(),
+    open: makeLine(state),
     ready: 0,
     headSince: -1,
     reserved: 0,
@@ -122,9 +125,11 @@ function isSplit({ apartKey, parentKey }: Job, mark = splitMark): boolean {
 }
 
 function classOf(state: State, job: Job): TaskClass {
-  const found = state.classes.get(keyOfClass(job));
-  if (found) return found;
-  const made = makeClass(job);
+  return state.classes.get(keyOfClass(job)) ?? addClass(state, job);
+}
+
+function addClass(state: State, job: Job): TaskClass {
+  const made = makeClass(state, job);
   state.classes.set(made.key, made);
   if (job.gang) state.gangs.classes.add(made.key);
   const queue = present(state.queues.get(made.queue), `queue ${made.queue}`);
@@ -207,13 +212,22 @@ export function readyAssigned(state: State, job: Job, count: number, now: number
 }
 
 function changeClass(state: State, job: Job, change: number, now: number): void {
-  const own = classOf(state, job);
+  changeLines(state, classOf(state, job), job, change, now);
+}
+
+/** Called when a ready job is loaded as a row. */
+export function restoreReady(state: State, job: PackedJob): void {
+  const own = state.classes.get(keyOfClass(job)) ?? addClass(state, job.toJob());
+  changeLines(state, own, job, 1, 1);
+}
+
+function changeLines(state: State, own: TaskClass, job: ScannedJob, change: number, now: number) {
   const before = now - change;
   if (before === 0 && now > 0) {
-    insertJob(own, job, byAge);
+    insertJob(own, job.number);
     openJob(state, own, job);
   } else if (before > 0 && now === 0) {
-    removeJob(own, job, byAge);
+    removeJob(own, job.number);
     closeJob(state, own, job);
   }
   own.ready += change;
@@ -228,21 +242,26 @@ function changeClass(state: State, job: Job, change: number, now: number): void 
 
 /** Moves the ready jobs with this `parentKey` into a class of their own, unless they have it. */
 export function setApart(state: State, key: string): void {
+  if (!state.classes.has(key)) moveApart(state, key);
+}
+
+/** The same while a snapshot is loaded, when only some of them may be in that class. */
+export function moveApart(state: State, key: string): void {
   const common = state.classes.get(key.slice(0, key.indexOf("\n")));
-  if (!common || state.classes.has(key)) return;
-  const { headSince, reserved } = common;
-  const jobs = [...jobsIn(common)];
-  if (!jobs.some((job) => job.parentKey === key)) return;
-  const readyOf = (job: Job) => job.tasks.counts[taskState.ready] ?? 0;
-  // All jobs leave the class and come back, each to the one that is now its own.
-  for (const job of jobs.toReversed()) changeClass(state, job, -readyOf(job), 0);
-  for (const job of jobs) {
-    if (job.parentKey === key) job.apartKey = key;
-    changeClass(state, job, readyOf(job), readyOf(job));
-    classOf(state, job).headSince = headSince;
+  if (!common) return;
+  const { headSince } = common;
+  const numbers: number[] = [];
+  for (const job of scanLine(common)) if (job.parentKey === key) numbers.push(job.number);
+  for (const number of numbers) {
+    const job = present(state.jobs.peek(number), "a job of a class");
+    const ready = isPacked(job) ? 1 : (job.tasks.counts[taskState.ready] ?? 0);
+    changeLines(state, common, job, -ready, 0);
+    if (!isPacked(job)) job.apartKey = key;
+    const own = state.classes.get(key) ?? addClass(state, { ...wholeJob(job), apartKey: key });
+    changeLines(state, own, job, ready, ready);
+    own.headSince = headSince;
   }
-  const rest = state.classes.get(common.key);
-  if (rest) reserve(state, rest, reserved);
+  if (common.ready > 0) common.headSince = headSince;
 }
 
 /** Reserves a worker for the class. Worker 0 clears the reservation. */

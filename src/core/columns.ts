@@ -268,6 +268,6 @@ export function unended(job: Job): number {
 }
 
 /** The task's `since`, in cluster time: when it was assigned or became ready, or when its backoff ends. */
-export function sinceOf(job: Job, task: number): number {
+export function sinceOf(job: Pick<Job, "createdTime" | "tasks">, task: number): number {
   return job.createdTime + (job.tasks.run?.since[task] ?? 0);
 }

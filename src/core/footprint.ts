@@ -2,13 +2,13 @@
 //
 // `state.bytes` is the base, and columns.ts has its prices. It is part of the digest, so those prices never change.
 // This file adds what they leave out. Nothing here is journaled, so a later version may change any of it.
-// A packed job counts as its row. It counts as an object again when it wakes, so wakes wait while memory is short.
+// A packed job is on disk, so only its places in the indexes count.
 
 import { limits } from "../protocol/limits.ts";
 import { offsetBytesPerTask, runBytesPerTask, stateBytesPerTask } from "./columns.ts";
-import { countsPackedRows } from "./masters/old-rules.ts";
-import { isPacked } from "./packing/scanned.ts";
-import type { ClientKeys, Footprint, Part, ScannedJob, State } from "./state.ts";
+import { spillsBacklog } from "./masters/old-rules.ts";
+import type { ClientKeys, Footprint, Job, Part, State } from "./state.ts";
+import type { Timers } from "./timers.ts";
 
 /** The memory of one master. */
 export interface MasterMemory {
@@ -35,7 +35,7 @@ export interface Growth {
   readonly offHeap: number;
 }
 
-// Measured on Node 20, which footprint.test.ts repeats.
+// These are measured, which footprint.test.ts repeats.
 const bytesPerQueue = 1_500;
 const bytesPerClass = 1_000;
 const bytesPerConcurrencyKey = 700;
@@ -43,15 +43,20 @@ const bytesPerMapEntry = 300;
 const bytesPerUserKey = 250;
 const bytesPerClient = 400;
 const bytesPerClientKey = 200;
-/** Most timers have a twin by the wall clock, which this includes. */
-const bytesPerTimer = 100;
+const bytesPerUniqueName = 24;
+const bytesPerTenant = 150;
+const bytesPerTimer = 24;
+const bytesPerTimerObject = 76;
 /** A job that is loaded with its inputs in a buffer no longer shares its columns. */
 const bytesPerBuffer = 600;
 /** About what the estimate charges for a delayed or suspended job with a small input. */
 export const bytesPerWaitingJob = 1_200;
-/** What a row saves at least, compared with the object, and how much of the rest is outside the heap. */
-const bytesSavedPerRow = 800;
-const offHeapPerRow = 100;
+/** The places of a packed job in the indexes and lines, and how much of that is outside the heap. */
+const bytesPerRow = 60;
+const offHeapPerRow = 24;
+const bytesPerPage = 300;
+/** Below level 12, a master may keep its rows in memory. This is what one saves there, compared with the object. */
+const bytesSavedPerOldRow = 720;
 export const bytesPerTask = stateBytesPerTask + runBytesPerTask;
 
 export const noGrowth: Growth = { bytes: 0, offHeap: 0 };
@@ -63,7 +68,7 @@ export function memoryUse(
   growth = noGrowth,
 ): MemoryUse {
   const bytes = bytesOfState(state) + growth.bytes;
-  const offHeap = state.footprint.offHeap + packedJobs(state) * offHeapPerRow;
+  const offHeap = bytesOffHeap(state);
   const inHeap = bytes - offHeap - growth.offHeap;
   let use: MemoryUse = { bytes, bytesMax: limits.stateBytesMax, bound: "ceiling", master: "" };
   for (const { master, bytes: memoryBytes } of masters) {
@@ -97,34 +102,48 @@ export function fitsTwice(state: State, memoryBytes: number): boolean {
 }
 
 export function bytesOfState(state: State): number {
-  return bytesAsObjects(state) - packedJobs(state) * bytesSavedPerRow;
+  const { packing, jobs } = state;
+  const rows = spillsBacklog(state)
+    ? jobs.packedCount * bytesPerRow + jobs.packedPages * bytesPerPage + packing.spill.heldBytes
+    : packing.bytes - jobs.packedCount * bytesSavedPerOldRow;
+  return bytesUnpacked(state) + rows;
 }
 
-/** The jobs that count as rows. */
+export function bytesOffHeap(state: State): number {
+  const held = spillsBacklog(state) ? state.packing.spill.heldBytes : 0;
+  return state.footprint.offHeap + state.jobs.packedCount * offHeapPerRow + held;
+}
+
 export function packedJobs(state: State): number {
-  return countsPackedRows(state) ? state.jobs.packedCount : 0;
+  return state.jobs.packedCount;
 }
 
-function bytesAsObjects(state: State): number {
-  let timers = state.timers.heap.length + state.overdue.length;
-  for (const { heap } of state.overdueDelays.values()) timers += heap.length;
-  const entries = state.keyPaces.size + state.keyPauses.size + state.unique.size + state.kept.size;
+/** The part of the estimate that packing can reduce. */
+export function bytesOfObjects({ bytes, packing, footprint }: State): number {
+  return bytes - packing.bytes + footprint.extra;
+}
+
+/** The estimate without the jobs that are packed. It differs between masters. */
+export function bytesUnpacked(state: State): number {
+  let timers = bytesOfTimers(state.timers) + bytesOfTimers(state.wallTimers);
+  for (const line of state.overdueDelays.values()) timers += bytesOfTimers(line);
+  const entries = state.keyPaces.size + state.keyPauses.size + state.kept.size;
   const settling = state.outstanding.size + state.predecessors.size + state.orderedKeys.size;
   return (
-    state.bytes +
-    state.footprint.extra +
+    bytesOfObjects(state) +
     state.footprint.keys +
     state.queues.size * bytesPerQueue +
     state.classes.size * bytesPerClass +
     state.concurrency.size * bytesPerConcurrencyKey +
+    state.unique.size * bytesPerUniqueName +
     (entries + settling) * bytesPerMapEntry +
-    timers * bytesPerTimer
+    state.overdue.length * bytesPerTimerObject +
+    timers
   );
 }
 
-/** Roughly the part of the estimate that is in use now, without the jobs that are packed. It differs between masters. */
-export function bytesUnpacked(state: State): number {
-  return bytesAsObjects(state) - state.jobs.packedCount * bytesPerWaitingJob;
+function bytesOfTimers({ heap, objects }: Timers): number {
+  return heap.length * bytesPerTimer + objects * bytesPerTimerObject;
 }
 
 /** The memory of parts that are not in the state yet, once their tasks have run. */
@@ -137,16 +156,19 @@ export function growthBy(parts: readonly { bytes: Uint8Array; count: number }[])
 
 // ── keeping `state.footprint` ────────────────────────────────────────────────────────────
 
-/** Counts a job as it enters or leaves the state. Its labels may take two bytes per character. */
-export function countJob({ footprint }: Counted, job: ScannedJob, sign: 1 | -1): void {
-  footprint.extra += sign * (isPacked(job) ? job.labelsLength : job.labels.length);
+/** Counts a job's object as it enters or leaves the state. Its labels may take two bytes per character. */
+export function countJob({ footprint }: Counted, job: Job, sign: 1 | -1): void {
+  footprint.extra += sign * job.labels.length;
   countTasks({ footprint }, job, sign * job.tasks.count);
-  if (isPacked(job)) countInputs({ footprint }, { bytes: job.longInput, count: 1 }, sign);
-  else for (const part of job.parts) countInputs({ footprint }, part, sign);
+  for (const part of job.parts) countInputs({ footprint }, part, sign);
+}
+
+export function countTenants({ footprint }: Counted, change: number): void {
+  footprint.extra += change * bytesPerTenant;
 }
 
 /** A task's run columns count from the start, because an accepted job must be able to run. */
-export function countTasks({ footprint }: Counted, { tasks }: ScannedJob, count: number): void {
+export function countTasks({ footprint }: Counted, { tasks }: Job, count: number): void {
   footprint.offHeap += count * bytesPerTask;
   if (tasks.run === null) footprint.extra += count * runBytesPerTask;
 }
@@ -183,12 +205,14 @@ export function countClient(
 /** Counts everything from scratch. */
 export function footprintOf(state: State): Footprint {
   const counted = { footprint: { extra: 0, keys: 0, clients: 0, pins: 0, offHeap: 0 } };
-  for (const job of state.jobs.scan()) countJob(counted, job, 1);
+  for (const job of state.jobs.unpacked()) countJob(counted, job, 1);
   countKeys(counted, state);
   return counted.footprint;
 }
 
-export function countKeys(counted: Counted, { userKeys, clients }: State): void {
+export function countKeys(counted: Counted, { userKeys, clients, queues }: State): void {
+  for (const { tickets } of queues.values())
+    for (const { tenants } of tickets?.values() ?? []) countTenants(counted, tenants.size);
   for (const key of userKeys.keys()) countUserKey(counted, key, 1);
   for (const [name, client] of clients) countClient(counted, name, client, 1);
 }

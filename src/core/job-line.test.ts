@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import * as fc from "fast-check";
 import { Cluster } from "./cluster.fixture.ts";
 import {
-  byTicket,
+  hasJob,
   firstOf,
   insertJob,
   jobsIn,
@@ -10,9 +10,9 @@ import {
   makeLine,
   removeJob,
 } from "./job-line.ts";
-import type { Job } from "./state.ts";
+import { createState, type Job } from "./state.ts";
 
-const numbersOf = (jobs: Iterable<Job>) => Array.from(jobs, ({ number }) => number);
+const numbersOf = (jobs: Iterable<{ number: number }>) => Array.from(jobs, ({ number }) => number);
 
 it("a line keeps its jobs in the order of their tickets and their age, whoever comes and goes", async () => {
   const model = new Cluster().submit();
@@ -21,17 +21,19 @@ it("a line keeps its jobs in the order of their tickets and their age, whoever c
     number: i + 1,
     ticket: i % 7,
   }));
+  const state = createState("test");
+  for (const job of jobs) state.jobs.add(job);
   const run = fc.tuple(fc.nat(jobs.length - 1), fc.nat(jobs.length));
   await fc.assert(
     fc.property(fc.array(run, { minLength: 1, maxLength: 12 }), (runs) => {
-      const line = makeLine();
+      const line = makeLine(state);
       const there = new Set<Job>();
       for (const [from, count] of runs) {
         for (const job of jobs.slice(from, from + count)) {
-          if (there.delete(job)) removeJob(line, job, byTicket);
+          if (there.delete(job)) removeJob(line, job.number, job.ticket);
           else {
             there.add(job);
-            insertJob(line, job, byTicket);
+            insertJob(line, job.number, job.ticket);
           }
         }
         const sorted = numbersOf(
@@ -40,6 +42,9 @@ it("a line keeps its jobs in the order of their tickets and their age, whoever c
         expect(numbersOf(jobsIn(line)).join()).toBe(sorted.join());
         expect(numbersOf(lastToFirst(line)).join()).toBe(sorted.toReversed().join());
         expect(numbersOf(jobsIn(line, 3))).toEqual(sorted.slice(0, 3));
+        expect(
+          jobs.filter((job) => hasJob(line, job.number, job.ticket) !== there.has(job)),
+        ).toEqual([]);
         expect([firstOf(line), line.size]).toEqual([sorted[0] ?? 0, sorted.length]);
       }
     }),

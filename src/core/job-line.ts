@@ -1,101 +1,145 @@
-// A sorted list of jobs. It may hold a million, and with tenants or concurrency keys it changes anywhere. So it
-// is kept in short blocks, and a change moves only the jobs of one block.
+// A sorted list of jobs. It may hold a million, and with tenants or concurrency keys it changes anywhere. So it is kept
+// in short blocks, and a change moves only the jobs of one block.
+//
+// A line is ordered by ticket, and then by age. One that is ordered by age alone gets no tickets. It holds only numbers,
+// because most jobs of a long line are packed (A13).
 
 import type { JobNumber } from "../protocol/ids.ts";
-import { broken } from "./invariants.ts";
-import type { Job, JobLine } from "./state.ts";
+import { broken, present } from "./invariants.ts";
+import type { Job, JobLine, ScannedJob, State } from "./state.ts";
 
-/** Whether `a` comes before `b`. Every change of one line must use the same order. */
-export type Order = (a: Job, b: Job) => boolean;
+type Ticketed = Pick<Job, "number" | "ticket">;
 
-export const byAge: Order = (a, b) => a.number < b.number;
-
-/** The order in which jobs start. Without tenants, all tickets are 0. */
-export const byTicket: Order = (a, b) =>
-  a.ticket === b.ticket ? a.number < b.number : a.ticket < b.ticket;
+/** Whether `a` starts before `b`. Without tenants, all tickets are 0. */
+export function byTicket(a: Ticketed, b: Ticketed): boolean {
+  return a.ticket === b.ticket ? a.number < b.number : a.ticket < b.ticket;
+}
 
 const blockJobsMax = 256;
 
-export function makeLine(): JobLine {
-  return { blocks: [], size: 0 };
-}
-
-export function frontOf({ blocks }: JobLine): Job | undefined {
-  return blocks[0]?.[0];
+export function makeLine({ jobs }: Pick<State, "jobs">): JobLine {
+  return { jobs, blocks: [], tickets: null, size: 0 };
 }
 
 /** The number of the first job, or 0. */
-export function firstOf(line: JobLine): JobNumber {
-  return frontOf(line)?.number ?? 0;
+export function firstOf({ blocks }: JobLine): JobNumber {
+  return blocks[0]?.[0] ?? 0;
 }
 
-/** The first jobs, in order. The line must not change meanwhile. */
-export function* jobsIn({ blocks }: JobLine, most = Infinity): Generator<Job> {
+export function frontOf(line: JobLine): Job | undefined {
+  return line.size === 0 ? undefined : line.jobs.get(firstOf(line));
+}
+
+/** Like `frontOf`, without unpacking the job. */
+export function peekFront(line: JobLine): ScannedJob | undefined {
+  return line.size === 0 ? undefined : line.jobs.peek(firstOf(line));
+}
+
+/** The line must not change during any of these iterations. */
+export function* numbersIn({ blocks }: JobLine): Generator<JobNumber> {
+  for (const block of blocks) yield* block;
+}
+
+/** The first jobs, in order. It unpacks each one, so use `scanLine` unless only a few are taken. */
+export function* jobsIn({ jobs, blocks }: JobLine, most = Infinity): Generator<Job> {
   let left = most;
   for (const block of blocks) {
-    for (const job of block) {
+    for (const number of block) {
       if (left-- <= 0) return;
-      yield job;
+      yield present(jobs.get(number), "a job of a line");
     }
   }
 }
 
-export function* lastToFirst({ blocks }: JobLine): Generator<Job> {
-  for (let at = blocks.length - 1; at >= 0; at--) yield* blocks[at]?.toReversed() ?? [];
+/** All jobs in order, as they are stored. */
+export function* scanLine({ jobs, blocks }: JobLine): Generator<ScannedJob> {
+  for (const block of blocks)
+    for (const number of block) yield present(jobs.peek(number), "a job of a line");
 }
 
-export function hasJob({ blocks }: JobLine, job: Job, order: Order): boolean {
-  const block = blocks[blockOf(blocks, job, order)];
-  return block?.[placeIn(block, job, order)] === job;
+export function* lastToFirst({ jobs, blocks }: JobLine): Generator<ScannedJob> {
+  for (let at = blocks.length - 1; at >= 0; at--) {
+    for (const number of blocks[at]?.toReversed() ?? [])
+      yield present(jobs.peek(number), "a job of a line");
+  }
 }
 
-export function insertJob(line: JobLine, job: Job, order: Order): void {
-  const { blocks } = line;
-  line.size++;
-  const tail = blocks[blocks.length - 1];
-  const last = tail?.[tail.length - 1];
-  // An array that grows reserves room for 17 items, and most lines of keys have one job.
-  if (!tail || !last) line.blocks = [[job]];
-  else if (!order(last, job)) insertInside(blocks, job, order);
-  else if (tail.length < blockJobsMax) tail.push(job);
-  else blocks.push([job]);
+export function hasJob(line: JobLine, number: JobNumber, ticket = 0): boolean {
+  const at = blockOf(line, number, ticket);
+  return line.blocks[at]?.[placeIn(line, at, number, ticket)] === number;
 }
 
-function insertInside(blocks: Job[][], job: Job, order: Order): void {
-  const at = blockOf(blocks, job, order);
+export function insertJob(line: JobLine, number: JobNumber, ticket = 0): void {
+  if (line.size++ === 0) {
+    // An array that grows reserves room for 17 items, and most lines of keys have one job.
+    line.blocks = [[number]];
+    line.tickets = ticket === 0 ? null : [[ticket]];
+    return;
+  }
+  if (ticket !== 0) line.tickets ??= line.blocks.map((block) => block.map(() => 0));
+  const { blocks, tickets } = line;
+  let at = blocks.length - 1;
+  let place = blocks[at]?.length ?? 0;
+  if (!isBefore(line, at, place - 1, number, ticket)) {
+    at = blockOf(line, number, ticket);
+    place = placeIn(line, at, number, ticket);
+  }
+  insertAt(blocks, at, place, number);
+  if (tickets) insertAt(tickets, at, place, ticket);
+}
+
+function insertAt(blocks: number[][], at: number, place: number, value: number): void {
   const block = blocks[at] ?? broken("no block in the job line contains the job");
-  block.splice(placeIn(block, job, order), 0, job);
-  if (block.length > blockJobsMax) blocks.splice(at + 1, 0, block.splice(blockJobsMax / 2));
+  if (place === block.length) block.push(value);
+  else block.splice(place, 0, value);
+  if (block.length <= blockJobsMax) return;
+  // A line that grows at its end leaves full blocks. The copies have no spare room.
+  const kept = place === blockJobsMax ? place : blockJobsMax / 2;
+  blocks.splice(at, 1, block.slice(0, kept), block.slice(kept));
 }
 
-export function removeJob(line: JobLine, job: Job, order: Order): void {
-  const { blocks } = line;
-  const at = frontOf(line) === job ? 0 : blockOf(blocks, job, order);
-  const block = blocks[at] ?? broken(`job ${job.id} is not in its line`);
-  if (block[0] === job) block.shift();
-  else if (block.splice(placeIn(block, job, order), 1)[0] !== job)
-    broken(`job ${job.id} is out of order in its line`);
-  if (block.length === 0) blocks.splice(at, 1);
+export function removeJob(line: JobLine, number: JobNumber, ticket = 0): void {
+  const { blocks, tickets } = line;
+  const isFirst = firstOf(line) === number;
+  const at = isFirst ? 0 : blockOf(line, number, ticket);
+  const place = isFirst ? 0 : placeIn(line, at, number, ticket);
+  if (blocks[at]?.[place] !== number) broken(`job ${number} is not at its place in its line`);
+  removeAt(blocks, at, place);
+  if (tickets) removeAt(tickets, at, place);
   line.size--;
 }
 
+function removeAt(blocks: number[][], at: number, place: number): void {
+  const block = blocks[at] ?? [];
+  if (place === 0) block.shift();
+  else block.splice(place, 1);
+  if (block.length === 0) blocks.splice(at, 1);
+}
+
+/** Whether the job at this place comes before the one with this number and ticket. */
+function isBefore(line: JobLine, at: number, place: number, number: JobNumber, ticket: number) {
+  const own = line.tickets?.[at]?.[place] ?? 0;
+  return own === ticket ? (line.blocks[at]?.[place] ?? 0) < number : own < ticket;
+}
+
 /** The first block whose last job does not come before this one. */
-function blockOf(blocks: readonly Job[][], job: Job, order: Order): number {
-  let [low, high] = [0, blocks.length];
+function blockOf(line: JobLine, number: JobNumber, ticket: number): number {
+  let [low, high] = [0, line.blocks.length];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (order(blocks[middle]?.at(-1) ?? job, job)) low = middle + 1;
+    const last = (line.blocks[middle]?.length ?? 0) - 1;
+    if (isBefore(line, middle, last, number, ticket)) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
-/** The index of the job, or the index at which it would be inserted. */
-function placeIn(block: readonly Job[], job: Job, order: Order): number {
-  let [low, high] = [0, block.length];
+/** The index of the job in a block, or the index at which it would be inserted. */
+function placeIn(line: JobLine, at: number, number: JobNumber, ticket: number): number {
+  let [low, high] = [0, line.blocks[at]?.length ?? 0];
   while (low < high) {
     const middle = (low + high) >> 1;
-    if (order(block[middle] ?? job, job)) low = middle + 1;
+    if (isBefore(line, at, middle, number, ticket)) low = middle + 1;
     else high = middle;
   }
   return low;

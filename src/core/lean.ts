@@ -33,8 +33,8 @@ export function ownPayloads(job: Job): Map<PayloadHash, number> {
 }
 
 /** Adds a job to an index or removes it. The index keeps no empty set. */
-export function setMember(index: Map<string, Set<Job>>, key: string, job: Job, is: boolean): void {
+export function setMember<T>(index: Map<string, Set<T>>, key: string, job: T, is: boolean): void {
   const jobs = index.get(key);
-  if (is) index.set(key, (jobs ?? new Set<Job>()).add(job));
+  if (is) index.set(key, (jobs ?? new Set<T>()).add(job));
   else if (jobs?.delete(job) && jobs.size === 0) index.delete(key);
 }

@@ -2,30 +2,31 @@
 // job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
 // A job that halts until it gets more memory is left out too, and so is one that a loss holds back (X31).
 
-import { byTicket, frontOf, insertJob, removeJob } from "./job-line.ts";
+import { insertJob, peekFront, removeJob } from "./job-line.ts";
 import { blockingLoss } from "./losses/exposure.ts";
+import { isPacked } from "./packing/scanned.ts";
 import { roomUnderKey } from "./settling/key-sharing.ts";
-import type { Job, KeyLine, State, TaskClass } from "./state.ts";
+import type { KeyLine, ScannedJob, State, TaskClass } from "./state.ts";
 
 /** Called when the job gets its first ready task. */
-export function openJob(state: State, own: TaskClass, job: Job): void {
-  if (job.outgrown?.halts) return;
+export function openJob(state: State, own: TaskClass, job: ScannedJob): void {
+  if (halts(job)) return;
   if (job.spec.concurrency === null)
-    return blockingLoss(state, job) ? undefined : insertJob(own.open, job, byTicket);
+    return blockingLoss(state, job) ? undefined : insertJob(own.open, job.number, job.ticket);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key, lineName(state, own, job));
-  insertJob(line, job, byTicket);
+  insertJob(line, job.number, job.ticket);
   show(state, key, line);
 }
 
 /** Called when the job has no ready tasks left. */
-export function closeJob(state: State, own: TaskClass, job: Job): void {
-  if (job.outgrown?.halts) return;
+export function closeJob(state: State, own: TaskClass, job: ScannedJob): void {
+  if (halts(job)) return;
   if (job.spec.concurrency === null)
-    return blockingLoss(state, job) ? undefined : removeJob(own.open, job, byTicket);
+    return blockingLoss(state, job) ? undefined : removeJob(own.open, job.number, job.ticket);
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key, lineName(state, own, job));
-  removeJob(line, job, byTicket);
+  removeJob(line, job.number, job.ticket);
   show(state, key, line);
   if (line.size > 0) return;
   const lines = state.keyLines.get(key);
@@ -43,7 +44,7 @@ export function keyChanged(state: State, key: string): void {
  * The holder of a key must not queue behind the plain jobs that wait for it (F14), and no job behind one that a loss holds
  * back. The latter still needs a line, because the tickets of tenants depend on the lines, and must not depend on a loss.
  */
-function lineName(state: State, own: TaskClass, job: Job): string {
+function lineName(state: State, own: TaskClass, job: ScannedJob): string {
   if (blockingLoss(state, job)) return `lost ${own.key}`;
   return job.spec.concurrency?.hold ? `held ${own.key}` : own.key;
 }
@@ -52,19 +53,26 @@ function lineOf(state: State, own: TaskClass, key: string, name: string): KeyLin
   let lines = state.keyLines.get(key);
   if (!lines) state.keyLines.set(key, (lines = new Map()));
   let line = lines.get(name);
-  if (!line) lines.set(name, (line = { blocks: [], size: 0, own, shown: undefined }));
+  if (line) return line;
+  line = { jobs: state.jobs, blocks: [], tickets: null, size: 0, own, shown: 0, shownTicket: 0 };
+  lines.set(name, line);
   return line;
 }
 
 function show(state: State, key: string, line: KeyLine): void {
   const use = state.concurrency.get(key);
-  const first = frontOf(line);
+  const first = peekFront(line);
   const front = first && !blockingLoss(state, first) ? first : undefined;
   const hasRoom =
     front && (!use || roomUnderKey(state, front, use) > 0) && !state.keyPauses.has(key);
   const shown = hasRoom && state.keyPaces.get(key)?.waits !== true ? front : undefined;
-  if (shown === line.shown) return;
-  if (line.shown) removeJob(line.own.open, line.shown, byTicket);
-  if (shown) insertJob(line.own.open, shown, byTicket);
-  line.shown = shown;
+  if ((shown?.number ?? 0) === line.shown) return;
+  if (line.shown !== 0) removeJob(line.own.open, line.shown, line.shownTicket);
+  if (shown) insertJob(line.own.open, shown.number, shown.ticket);
+  line.shown = shown?.number ?? 0;
+  line.shownTicket = shown?.ticket ?? 0;
+}
+
+function halts(job: ScannedJob): boolean {
+  return !isPacked(job) && job.outgrown?.halts === true;
 }

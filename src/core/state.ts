@@ -5,12 +5,13 @@ import type { Places } from "../protocol/apps/places.ts";
 import type { LateCancel } from "./ids/entries.ts";
 import type { SharedSlots } from "../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type { EndState, JobSpec } from "../protocol/model.ts";
+import type { EndState, JobPhase, JobSpec } from "../protocol/model.ts";
 import type { FeatureLevels, QueueSettings, StorageIdentity } from "../protocol/model/cluster.ts";
 import type { Hosted, WorkerInfo } from "../protocol/model/workers.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import { callerKey, JobIndex } from "./packing/job-index.ts";
 import { JobTable } from "./packing/job-table.ts";
+import { createPacking, MemorySpill, type Packing, type Spill } from "./packing/spill.ts";
 import type { Service } from "./services/service.ts";
 import { createTimers, type StepTimer, type Timers } from "./timers.ts";
 import type { Schedule } from "./schedules/schedule.ts";
@@ -55,6 +56,8 @@ export interface State {
 
   readonly kinds: Kinds;
   readonly jobs: JobTable<Job, PackedJob>;
+  /** Derived: where the packed jobs are stored. */
+  readonly packing: Packing;
   /** Derived: the jobs by their ids. */
   readonly jobNumbers: JobIndex;
   nextJob: JobNumber;
@@ -123,7 +126,7 @@ export interface State {
   copiesWanted: number;
   /** Derived: jobs whose waiting tasks may now be able to start or end → the next task to check. */
   readonly wakeChecks: Map<JobNumber, number>;
-  /** Derived: unfinished jobs that are open or have run columns. No other job runs, backs off or has held tasks. */
+  /** Derived: the unpacked, unfinished jobs that are open or have run columns. No other job runs or has held tasks. */
   readonly underway: Set<Job>;
   /** Derived: the unfinished jobs that have `outgrown`. */
   readonly outgrown: Set<Job>;
@@ -161,13 +164,13 @@ export interface State {
   /** Derived: an undo's name → its jobs that have `failingSince`, the earliest first. They are never packed. */
   readonly failingUndos: Map<string, Set<Job>>;
   /** Derived: the id of a job → its outstanding children and undos (see settling/settled.ts). */
-  readonly outstanding: Map<string, Set<Job>>;
+  readonly outstanding: Map<string, Set<JobNumber>>;
   /** Derived: the unsuccessful jobs that are outstanding, by each name that a successor may share. */
   readonly predecessors: Map<string, Set<Job>>;
   /** Derived: the line of each ordered key, and by a holder's number that of its descendants (see settling/ordered-keys.ts). */
   readonly orderedKeys: Map<string | number, OrderedKey>;
   /** Derived: the unfinished jobs of each unique name, in all scopes (see flows/unique.ts). */
-  readonly unique: Map<string, Set<Job>>;
+  readonly unique: JobIndex;
   /** Derived: the tasks of all kept versions of apps, by their names. */
   readonly definitions: Map<string, Definition>;
   /** Derived: `callerKey` → the job in the state that has this caller's id. */
@@ -182,7 +185,7 @@ export interface State {
 }
 
 export interface Footprint {
-  /** The bytes of jobs that `State.bytes` does not count, and those of idempotency keys. */
+  /** The bytes of unpacked jobs and of tenants that `State.bytes` does not count, and those of idempotency keys. */
   extra: number;
   keys: number;
   /** The part of `keys` that is not for users' own keys. */
@@ -415,15 +418,20 @@ export interface Job {
 }
 
 /**
- * A delayed or suspended job that is stored as a row of bytes (see packing/pack.ts). Every read of a field decodes it.
- * Prefer `kind.spec` to `spec`, which may have to parse the rare fields.
+ * A waiting job that is stored as a row of bytes (see packing/packable.ts). Every read of a field decodes it. Prefer
+ * `kind.spec` to `spec`, which may have to parse the rare fields, and `phase` to `tasks` and `steps`, which may have to
+ * read the input.
  */
 export interface PackedJob extends Readonly<Pick<Job, PackedField>> {
-  /** The end of its delay, or the deadlines of its suspension. */
+  readonly phase: JobPhase;
+  readonly isChild: boolean;
+  /** Whether it has a `versionRank`. */
+  readonly isPinned: boolean;
+  readonly hasUnique: boolean;
+  readonly ignoresWall: Job["ignoresWall"];
+  readonly backoffWalls: Job["backoffWalls"];
+  /** The end of its delay or its backoff, or the deadlines of its waits. */
   readonly deadlines: readonly Deadline[];
-  /** Its input, if an object would hold it in a buffer. */
-  readonly longInput: Uint8Array | null;
-  readonly labelsLength: number;
   /** Continues a hash of `JobIndex` with one of its ids, without building the string. Undefined if it has no such id. */
   hashOf(name: "id" | "callerId", seed: number): number | undefined;
   /** Whether the text occurs in its ids, or in the JSON of its labels or rare fields. */
@@ -435,7 +443,7 @@ export interface PackedJob extends Readonly<Pick<Job, PackedField>> {
 type PackedField =
   | "number" | "id" | "callerId" | "kind" | "spec" | "labels" | "payloads" | "tasks" | "steps" | "flow"
   | "createdTime" | "createdWall" | "delayMs" | "wakeTime" | "ended" | "endedWall" | "runMicros" | "runCount"
-  | "hashA" | "hashB" | "retriedBy" | "idReusedBy" | "ignoresWall" | "backoffWalls";
+  | "hashA" | "hashB" | "retriedBy" | "idReusedBy" | "startedWall" | "ticket" | "classKey" | "parentKey" | "apartKey";
 
 /** `wall` is undefined if only cluster time applies. */
 export interface Deadline {
@@ -533,9 +541,12 @@ export interface RunColumns {
   reason: Uint8Array;
 }
 
-/** Jobs in order, in blocks that are never empty. Use it through job-line.ts. */
+/** The numbers of jobs in order, in blocks that are never empty. Use it through job-line.ts. */
 export interface JobLine {
-  blocks: Job[][];
+  readonly jobs: State["jobs"];
+  blocks: JobNumber[][];
+  /** The ticket of each job in `blocks`, or null while all are 0. */
+  tickets: number[][] | null;
   size: number;
 }
 
@@ -564,8 +575,9 @@ export interface TaskClass extends JobLine {
 /** The jobs of a class that share a concurrency key. */
 export interface KeyLine extends JobLine {
   readonly own: TaskClass;
-  /** The job that represents this line in the class's `open` list. */
-  shown: Job | undefined;
+  /** The job that represents this line in the class's `open` list, or 0, and its ticket. */
+  shown: JobNumber;
+  shownTicket: number;
 }
 
 /** The unsettled jobs with one ordered key, oldest first. */
@@ -794,7 +806,7 @@ export interface Touched {
   readonly schedules: Set<string>;
 }
 
-export function createState(journalId: string): State {
+export function createState(journalId: string, spill: Spill = new MemorySpill()): State {
   return {
     journalId,
     index: 0,
@@ -822,6 +834,7 @@ export function createState(journalId: string): State {
       byTask: new Map(),
     },
     ...createJobs(journalId),
+    packing: createPacking(spill),
     nextJob: 1,
     finished: new Set(),
     finishedTasks: 0,
@@ -865,7 +878,8 @@ function createJobs(journalId: string) {
     const job = jobs.peek(number);
     return job && callerKey(job.kind.spec.task, job.callerId);
   });
-  return { jobs, jobNumbers, callerIds };
+  const unique = new JobIndex(journalId, (number) => jobs.peek(number)?.spec.unique);
+  return { jobs, jobNumbers, callerIds, unique };
 }
 
 function createDerived() {
@@ -899,7 +913,6 @@ function createDerived() {
     outstanding: new Map(),
     predecessors: new Map(),
     orderedKeys: new Map(),
-    unique: new Map(),
     definitions: new Map(),
     readers: new Map(),
     parking: { byName: new Map(), due: new Set(), areAllDue: false },

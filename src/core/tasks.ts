@@ -268,6 +268,7 @@ function takeBack(
   queue.assigned -= range.count;
   queue.waiting += range.count;
   useKey(state, job, -range.count);
+  state.jobs.markDue(job.number);
   state.touched.jobs.add(job.number);
 }
 

@@ -8,7 +8,9 @@
 import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
-import { frontOf, jobsIn } from "./job-line.ts";
+import { countTenants } from "./footprint.ts";
+import { numbersIn, peekFront } from "./job-line.ts";
+import { closeJob, openJob } from "./open-jobs.ts";
 import { pairs, type Loose } from "./plain.ts";
 import type { Job, Queue, State, TaskClass, Tenant, Tickets } from "./state.ts";
 
@@ -24,23 +26,26 @@ export function takeTicket(state: State, job: Job, ready: number, isBack: boolea
   if (!known && tenant === undefined) return;
   const tickets = known ?? beginTickets(state, queue, priority);
   const served = beingServed(state, queue, tickets, job);
-  const own = join(tickets, job);
+  const own = join(state, tickets, job);
   job.ticket = Math.max(1, isBack ? served : Math.max(own.last, served) + 1);
   own.last = Math.max(own.last, job.ticket + ready - 1);
   state.touched.jobs.add(job.number);
 }
 
-/** The jobs that are ready get their tickets by age, so every line stays sorted. */
+/** The jobs that are ready get their tickets by age, so their order stays the same. */
 function beginTickets(state: State, queue: Queue, priority: number): Tickets {
   const tickets: Tickets = { serving: 0, tenants: new Map() };
   (queue.tickets ??= new Map()).set(priority, tickets);
-  const jobs = classesAt(state, queue, priority).flatMap((own) => [...jobsIn(own)]);
-  for (const job of jobs.sort((a, b) => a.number - b.number)) {
-    const own = join(tickets, job);
-    job.ticket = own.last + 1;
-    own.last += job.tasks.counts[taskState.ready] ?? 0;
+  const numbers = classesAt(state, queue, priority).flatMap((own) => [...numbersIn(own)]);
+  state.jobs.update(Float64Array.from(numbers).sort(), (job) => {
+    const own = present(state.classes.get(job.apartKey ?? job.classKey), "class of a ready job");
+    const tenant = join(state, tickets, job);
+    closeJob(state, own, job);
+    job.ticket = tenant.last + 1;
+    openJob(state, own, job);
+    tenant.last += job.tasks.counts[taskState.ready] ?? 0;
     state.touched.jobs.add(job.number);
-  }
+  });
   return tickets;
 }
 
@@ -48,9 +53,12 @@ function classesAt(state: State, queue: Queue, priority: number): TaskClass[] {
   return [...(state.classesOf.get(queue) ?? [])].filter((own) => own.priority === priority);
 }
 
-function join({ tenants }: Tickets, { spec: { tenant = "" } }: Job): Tenant {
+function join(state: State, { tenants }: Tickets, { spec: { tenant = "" } }: Job): Tenant {
   let own = tenants.get(tenant);
-  if (!own) tenants.set(tenant, (own = { last: 0, jobs: 0 }));
+  if (!own) {
+    tenants.set(tenant, (own = { last: 0, jobs: 0 }));
+    countTenants(state, 1);
+  }
   own.jobs++;
   return own;
 }
@@ -64,7 +72,7 @@ function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job)
   let least = Infinity;
   for (const line of (concurrency && state.keyLines.get(concurrency.key)?.values()) ?? []) {
     if (line.own.queue === queue.name && line.own.priority === priority)
-      least = Math.min(least, frontOf(line)?.ticket ?? Infinity);
+      least = Math.min(least, peekFront(line)?.ticket ?? Infinity);
   }
   if (least === Infinity) least = oldestTicket(state.classes.get(job.apartKey ?? job.classKey));
   if (least < Infinity) return Math.min(serving, least);
@@ -78,8 +86,8 @@ function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job)
 
 /** A job with a key may be far behind only because of that key. */
 function oldestTicket(own: TaskClass | undefined): number {
-  const job = own && frontOf(own);
-  return job?.spec.concurrency === null ? job.ticket : Infinity;
+  const job = own && peekFront(own);
+  return job?.kind.spec.concurrency === null ? job.ticket : Infinity;
 }
 
 /** Called when more tasks of a job with a ticket become ready. */
@@ -102,6 +110,7 @@ export function dropTicket(state: State, job: Job): void {
   job.ticket = 0;
   if (--tenantOf(tickets, job).jobs > 0) return;
   tickets.tenants.delete(job.spec.tenant ?? "");
+  countTenants(state, -1);
   if (tickets.tenants.size > 0) return;
   const queue = present(state.queues.get(job.spec.queue), "queue");
   queue.tickets?.delete(job.spec.priority);

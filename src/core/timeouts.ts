@@ -9,12 +9,13 @@ import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
 import { expireHeld, giveUp } from "./flows/holding.ts";
 import { wakeOrEnd, sweepSlice } from "./jobs/stop.ts";
+import { jobNumbered } from "./invariants.ts";
 import { partOf } from "./parts.ts";
 import { forgetHosted, forgetWorkers } from "./workers/forget-worker.ts";
 import { finishDrains } from "./workers/worker.ts";
 import { expireNames } from "./data/names.ts";
 import { freePayloads } from "./data/payloads.ts";
-import { sinceOf, isDormant, stateOf } from "./columns.ts";
+import { sinceOf, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { isHeld } from "./flows/held.ts";
@@ -44,12 +45,17 @@ import { reviewTrials } from "./parking/trials.ts";
 import { isParked } from "./parking/parking.ts";
 
 const timersPerTurn = 5_000;
+/** A timer unpacks its job, which cannot be packed again before the next turn. */
+const unpackedBytesPerTurn = 4 * 1024 * 1024;
 
 /** Emits entries for everything that is due. Returns true if work is left for the next turn. */
 export function expire(turn: Turn): boolean {
   let looked = 0;
   const slice: Slice = { looks: 10 * limits.sliceTasksMax, ends: limits.sliceTasksMax };
+  const { packing } = turn.state;
+  const unpackedMax = packing.unpackedBytes + unpackedBytesPerTurn;
   for (; looked < timersPerTurn && slice.looks > 0 && slice.ends > 0; looked++) {
+    if (packing.unpackedBytes > unpackedMax) break;
     const timer = takeTimer(turn.state.timers, turn.time);
     if (!timer) break;
     fire(turn, timer, slice);
@@ -133,8 +139,9 @@ function restartsAfterLoss({ state, time, wall }: Turn, timer: QueuedTimer | Hel
 
 /** Ends the waits that are over by the wall clock but not by cluster time. Returns true if more are left. */
 function endWaitsByWall(turn: Turn): boolean {
-  const { jobs, wallTimers } = turn.state;
-  for (let left = timersPerTurn; left > 0; left--) {
+  const { jobs, wallTimers, packing } = turn.state;
+  const unpackedMax = packing.unpackedBytes + unpackedBytesPerTurn;
+  for (let left = timersPerTurn; left > 0 && packing.unpackedBytes <= unpackedMax; left--) {
     const timer = timerIn(wallTimers, 0);
     if (timer?.kind === "step") {
       if (timer.at > turn.wall || !endWaitsAtWall(turn, timer)) return false;
@@ -148,10 +155,11 @@ function endWaitsByWall(turn: Turn): boolean {
     // Usually both clocks agree, and the timer in cluster time does the work.
     if (job && early > limits.clockSkewMs) {
       if (turn.wall - timer.at + early > turn.wallGainMax) return false;
-      if (isPacked(job) && mustStayDelayed(turn, job)) return false;
-      if (task === undefined || isPacked(job))
-        emit(turn, { kind: "delayEnded", v: 1, job: job.number });
-      else emit(turn, { kind: "woken", v: 1, job: job.number, ...wholeIfGang(job, task, 1) });
+      if (task !== undefined) {
+        const range = wholeIfGang(jobNumbered(turn.state, job.number), task, 1);
+        emit(turn, { kind: "woken", v: 1, job: job.number, ...range });
+      } else if (isPacked(job) && mustStayDelayed(turn, job)) return false;
+      else emit(turn, { kind: "delayEnded", v: 1, job: job.number });
     }
     takeTimer(wallTimers, turn.wall);
   }
@@ -162,7 +170,7 @@ function endWaitsByWall(turn: Turn): boolean {
 function endTimeOf(job: ScannedJob, task: number | undefined, wall: number): number {
   if (job.ended !== "" || isStopping(job)) return 0;
   if (task === undefined) return delayEndWall(job) === wall ? job.wakeTime : 0;
-  if (isPacked(job) || job.backoffWalls?.get(task) !== wall) return 0;
+  if (job.backoffWalls?.get(task) !== wall) return 0;
   return sinceOf(job, task);
 }
 
@@ -172,11 +180,11 @@ function endTimeOf(job: ScannedJob, task: number | undefined, wall: number): num
  */
 function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
   const { timers } = turn.state;
-  const job = turn.state.jobs.peek(timer.job);
-  if (job && isPacked(job)) {
-    if (!isDormant(job)) addTimer(timers, { ...timer, at: recheckTime(turn, job) });
-    return;
-  }
+  const row = turn.state.jobs.peek(timer.job);
+  if (row && isPacked(row) && row.startedWall > 0) return;
+  if (row && isPacked(row) && row.phase !== "ready")
+    return addTimer(timers, { ...timer, at: recheckTime(turn, row) });
+  const job = turn.state.jobs.get(timer.job);
   const part = job && partOf(job, timer.first);
   if (!job || !part || job.ended !== "" || job.stopping !== null) return;
   const over = timer.first + timer.count;

@@ -55,26 +55,30 @@ export interface StepTimer {
 }
 
 /**
- * Each waiting job has two timers, so the usual ones are not objects: `2 * job` stands for the end of a job's delay,
- * and `2 * job + 1` for a deadline of its first task.
+ * Each waiting job has up to three timers, so those of a job's first task are not objects. They are stored as
+ * `4 * job` plus their place in this list.
  */
+const compactKinds: readonly Timer["kind"][] = ["wake", "step", "backoff", "queued"];
 type Stored = Timer | number;
 
 export interface Timers {
   readonly heap: Stored[];
   /** When each timer in `heap` is due. */
   readonly times: number[];
+  /** How many of them are objects. */
+  objects: number;
 }
 
 export function createTimers(): Timers {
-  return { heap: [], times: [] };
+  return { heap: [], times: [], objects: 0 };
 }
 
-export function clearTimers({ heap, times }: Timers): void {
-  heap.length = times.length = 0;
+export function clearTimers(timers: Timers): void {
+  timers.heap.length = timers.times.length = timers.objects = 0;
 }
 
-export function addTimer({ heap, times }: Timers, timer: Timer): void {
+export function addTimer(timers: Timers, timer: Timer): void {
+  const { heap, times } = timers;
   let i = heap.length;
   while (i > 0) {
     const parent = (i - 1) >> 1;
@@ -84,13 +88,17 @@ export function addTimer({ heap, times }: Timers, timer: Timer): void {
     times[i] = above;
     i = parent;
   }
-  heap[i] = storedOf(timer);
+  const stored = storedOf(timer);
+  if (stored === timer) timers.objects++;
+  heap[i] = stored;
   times[i] = timer.at;
 }
 
 function storedOf(timer: Timer): Stored {
-  if (timer.kind === "wake") return 2 * timer.job;
-  return timer.kind === "step" && timer.task === 0 ? 2 * timer.job + 1 : timer;
+  if (!("job" in timer) || timer.kind === "held") return timer;
+  if ("task" in timer && timer.task > 0) return timer;
+  if (timer.kind === "queued" && (timer.first > 0 || timer.count !== 1)) return timer;
+  return 4 * timer.job + compactKinds.indexOf(timer.kind);
 }
 
 export function nextTimerAt({ times }: Timers): number {
@@ -101,14 +109,17 @@ export function nextTimerAt({ times }: Timers): number {
 export function timerIn({ heap, times }: Timers, place: number): Timer | undefined {
   const stored = heap[place];
   if (typeof stored !== "number") return stored;
-  const [at, job] = [times[place] ?? 0, Math.floor(stored / 2)];
-  return stored % 2 === 0 ? { at, kind: "wake", job } : { at, kind: "step", job, task: 0 };
+  const [at, job] = [times[place] ?? 0, Math.floor(stored / 4)];
+  const kind = compactKinds[stored % 4];
+  if (kind === "step" || kind === "backoff") return { at, kind, job, task: 0 };
+  return kind === "queued" ? { at, kind, job, first: 0, count: 1 } : { at, kind: "wake", job };
 }
 
 /** Takes the earliest timer due at `time`, or undefined. */
 export function takeTimer(timers: Timers, time: number): Timer | undefined {
   if (nextTimerAt(timers) > time) return undefined;
   const first = timerIn(timers, 0);
+  if (first === timers.heap[0]) timers.objects--;
   const [last = 0, at = 0] = [timers.heap.pop(), timers.times.pop()];
   if (timers.heap.length > 0) sink(timers, last, at);
   return first;

@@ -35,7 +35,12 @@ export class ByteWriter {
 
   /** Appends what another writer holds, without an intermediate copy. */
   append(other: ByteWriter): void {
-    this.bytes(other.#bytes.subarray(0, other.length));
+    this.bytes(other.view());
+  }
+
+  /** Returns the bytes written, which are valid until the next write. */
+  view(): Uint8Array {
+    return this.#bytes.subarray(0, this.length);
   }
 
   /** Returns a copy of the bytes written. */

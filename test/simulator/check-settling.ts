@@ -23,7 +23,7 @@ export function recountSettling(state: State): Settling {
   const unsettled = withThoseAbove(jobs.filter(isBusy));
   const outstanding = new Set([...unsettled, ...withThoseAbove(failed)]);
   sameJobs(
-    [...state.outstanding.values()].flatMap((below) => [...below]),
+    [...state.outstanding.values()].flatMap((below) => [...below].map((number) => ({ number }))),
     jobs.filter((job) => above(job) !== "" && outstanding.has(job.number)),
     "outstanding",
   );
@@ -108,8 +108,8 @@ function keyOf({ spec }: Job): string | undefined {
   return spec.concurrency?.key;
 }
 
-function sameJobs(kept: Iterable<Job>, counted: readonly Job[], what: string): void {
-  const text = (jobs: Iterable<Job>) =>
+function sameJobs(kept: Iterable<{ number: number }>, counted: readonly Job[], what: string): void {
+  const text = (jobs: typeof kept) =>
     Array.from(jobs, ({ number }) => number)
       .sort((a, b) => a - b)
       .join();

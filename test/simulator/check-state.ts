@@ -48,6 +48,10 @@ import { isParked } from "../../src/core/parking/parking.ts";
 export { digestOf } from "../../src/core/digest.ts";
 
 export function assertState(state: State): void {
+  state.jobs.read(recount, state);
+}
+
+function recount(state: State): void {
   const counted: Counted = {
     onWorkers: new Map(),
     keys: new Map(),
@@ -159,7 +163,8 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
   holds((job.ended !== "") === over, `job ${job.number}: ended "${job.ended}", ${unended} are not`);
   holds(state.finished.has(job.number) === over, `job ${job.number} in finished`);
   const isUnderway = !over && !isDormant(job) && (job.open || job.tasks.run !== null);
-  holds(state.underway.has(job) === isUnderway, `job ${job.number} in underway`);
+  const isListed = isUnderway && !state.jobs.isPacked(job.number);
+  holds(state.underway.has(job) === isListed, `job ${job.number} in underway`);
   // The status and the lists look only there for these.
   const hasBegun = job.startedWall !== 0 || (counts[taskState.backoff] ?? 0) > 0;
   holds(

@@ -6,7 +6,8 @@ import type { StepRecord } from "../../protocol/model/steps.ts";
 import { regroup } from "../classes.ts";
 import { workerOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
-import { frontOf, jobsIn } from "../job-line.ts";
+import { peekFront, scanLine } from "../job-line.ts";
+import { isPacked } from "../packing/scanned.ts";
 import { pinsToVersions } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type StepsAdded } from "../steps/steps.ts";
@@ -96,11 +97,12 @@ export function pin(state: State, job: Job, rank = 0): void {
  * deploys. This moves the ready ones when their task's oldest live version has changed.
  */
 export function regroupPinned(state: State, before: State["definitions"]): void {
-  const pinned: Job[] = [];
+  const pinned: number[] = [];
   for (const own of state.classes.values()) {
-    const task = frontOf(own)?.spec.task ?? "";
+    const task = peekFront(own)?.kind.spec.task ?? "";
     if (before.get(task)?.oldestLiveRank === state.definitions.get(task)?.oldestLiveRank) continue;
-    for (const job of jobsIn(own)) if (job.versionRank !== undefined) pinned.push(job);
+    for (const job of scanLine(own))
+      if (isPacked(job) ? job.isPinned : job.versionRank !== undefined) pinned.push(job.number);
   }
-  for (const job of pinned) regroup(state, job);
+  state.jobs.update(Float64Array.from(pinned).sort(), (job) => regroup(state, job));
 }

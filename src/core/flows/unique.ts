@@ -3,10 +3,10 @@
 import type { JobSpec } from "../../protocol/model.ts";
 import { outboxName } from "../../protocol/model/cluster.ts";
 import { appOfJob } from "../apps/scope.ts";
-import { setMember } from "../lean.ts";
+import { jobNumbered } from "../invariants.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { refuse, type Refusal } from "../refusal.ts";
-import type { Job, JobSettings, State } from "../state.ts";
+import type { Job, JobSettings, ScannedJob, State } from "../state.ts";
 
 /** 0.11.0 knows only the scope "submitter", and "task" for named jobs. */
 const allScopesLevel = 12;
@@ -76,14 +76,14 @@ export function stoppingNamesakesOf(state: State, spec: JobSettings): Job[] {
 }
 
 export function unfinishedNamesakesOf(state: State, spec: JobSettings): Job[] {
-  const withName = [...(state.unique.get(spec.unique ?? "") ?? [])];
+  const withName = state.unique.all(spec.unique ?? "").map((one) => jobNumbered(state, one));
   return withName.filter((job) => areNamesakes(spec, job.spec));
 }
 
-export function addUnique(state: State, job: Job): void {
-  setMember(state.unique, job.spec.unique ?? "", job, true);
+export function addUnique(state: State, job: ScannedJob): void {
+  state.unique.add(job.spec.unique ?? "", job.number);
 }
 
 export function dropUnique(state: State, job: Job): void {
-  setMember(state.unique, job.spec.unique ?? "", job, false);
+  state.unique.delete(job.spec.unique ?? "", job.number);
 }

@@ -6,7 +6,7 @@
 // would not start any other.
 
 import { jobPhases, taskState, type JobPhase, type PhaseCounts } from "../../protocol/model.ts";
-import { isDormant, stateOf } from "../columns.ts";
+import { stateOf } from "../columns.ts";
 import { isHeld } from "../flows/held.ts";
 import { isChild, isPacked } from "../packing/scanned.ts";
 import type { Job, JobSettings, Kind, Kinds, ScannedJob, State, Tally } from "../state.ts";
@@ -86,7 +86,7 @@ export function phaseOfTask(job: ScannedJob, task: number): JobPhase | undefined
 
 /** Of several tasks, the one that is furthest along decides. */
 function placeOf(job: ScannedJob): number {
-  if (isPacked(job)) return isDormant(job) ? suspended : delayed;
+  if (isPacked(job)) return jobPhases.indexOf(job.phase);
   const { counts } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) > 0) return running;
   if ((counts[taskState.ready] ?? 0) > 0) return ready;
@@ -101,7 +101,7 @@ function placeOf(job: ScannedJob): number {
 
 /** Whether its waiting tasks wait for more than a time. Time passes without an entry, so it must not decide a phase. */
 function isBlocked(job: ScannedJob): boolean {
-  if (isPacked(job)) return false;
+  if (isPacked(job)) return job.phase === "blocked";
   if (job.pairedWith.length > 0) return true;
   if (hasUpstream(job)) return !job.hasUpstreamEnded || job.delayMs === 0;
   // A gang waits for its members, a child for its inputs, and an undo for the key of a job above it.

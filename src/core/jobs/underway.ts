@@ -1,12 +1,11 @@
 // Keeps the set of the jobs that are under way. Millions of other jobs may only wait, and whatever runs periodically
-// must not visit those. A job that begins to wait is marked for packing here.
+// must not visit those. A job that may begin to wait is marked for packing here.
 
-import { isDormant } from "../columns.ts";
 import type { Job, State } from "../state.ts";
 
-/** Call this when a job is added, closes, gets its run columns, becomes dormant or wakes, or ends. */
-export function noteUnderway({ underway, jobs, time }: State, job: Job): void {
-  if (job.ended === "" && (isDormant(job) || job.wakeTime > time)) jobs.markDue(job.number);
+/** Call this when a job is added or unpacked, closes, gets its run columns, becomes dormant or wakes, or ends. */
+export function noteUnderway({ underway, jobs }: State, job: Job): void {
+  if (job.ended === "") jobs.markDue(job.number);
   if (job.ended === "" && (job.open || (job.tasks.run !== null && !job.tasks.shared)))
     underway.add(job);
   else underway.delete(job);

@@ -2,11 +2,11 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { armTimers } from "../arm-timers.ts";
-import { classFor } from "../classes.ts";
 import type { Effect } from "../effect.ts";
-import { jobsIn } from "../job-line.ts";
+import { present } from "../invariants.ts";
+import { scanLine } from "../job-line.ts";
 import { closeJob, openJob } from "../open-jobs.ts";
-import type { Job, State } from "../state.ts";
+import type { ScannedJob, State } from "../state.ts";
 import type { Trouble } from "../troubles/trouble.ts";
 import { holdsBack } from "./exposure.ts";
 import type { Loss, LossNarrowed } from "./loss.ts";
@@ -63,13 +63,21 @@ function replace(state: State, batch: number, changed: (loss: Loss) => Loss): vo
 /** Visits all ready jobs once, so that placement never sees one that is held back. */
 function setLosses(state: State, known: readonly Loss[]): void {
   const { losses } = state;
-  const isChanged = (job: Job) =>
+  const isChanged = (job: ScannedJob) =>
     known.some((loss) => holdsBack(loss, job)) !==
     losses.known.some((loss) => holdsBack(loss, job));
-  const jobs = [...state.classes.values()].flatMap((own) => [...jobsIn(own)].filter(isChanged));
-  for (const job of jobs) closeJob(state, classFor(state, job), job);
+  const changed = [...state.classes.values()].map((own) => {
+    const numbers: number[] = [];
+    for (const job of scanLine(own)) if (isChanged(job)) numbers.push(job.number);
+    return { own, numbers };
+  });
+  const visit = (change: typeof openJob) => {
+    for (const { own, numbers } of changed)
+      for (const number of numbers) change(state, own, present(state.jobs.peek(number), "a job"));
+  };
+  visit(closeJob);
   losses.known = known;
-  for (const job of jobs) openJob(state, classFor(state, job), job);
+  visit(openJob);
   losses.needsReview = true;
 }
 

@@ -1,7 +1,8 @@
 // Finds a job's number by a string, such as its id. A `Map` would keep a million strings in the heap, although the
 // packed jobs have them too. This hash table stores only each key's hash, and asks the job for the key itself.
 //
-// It uses linear probing. It cannot be iterated, so the order of its slots never affects a decision.
+// It uses linear probing. It cannot be iterated, so the order of its slots never affects a decision. An index is filled
+// either by `set`, with one job for each key, or by `add`, with any number.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { allocate } from "../arrays.ts";
@@ -12,8 +13,8 @@ const loadMax = 0.75;
 export class JobIndex {
   readonly seed: number;
   #hashes = new Int32Array(slotsMin);
-  /** No job has the number 0, so it marks a free slot. */
-  #numbers = new Float64Array(slotsMin);
+  /** No job has the number 0, so it marks a free slot. The numbers take four bytes each for as long as they fit. */
+  #numbers: Uint32Array | Float64Array = new Uint32Array(slotsMin);
   #size = 0;
   readonly #keyOf: (number: JobNumber) => string | undefined;
 
@@ -42,7 +43,31 @@ export class JobIndex {
 
   /** Like `set`, with the hash of the key from `seed`. */
   setByHash(hash: number, number: JobNumber): void {
-    const slot = this.#slotOf(hash, number);
+    this.#fill(this.#slotOf(hash, number), hash, number);
+  }
+
+  /** Adds a job beside the others that have the key. */
+  add(key: string, number: JobNumber): void {
+    const [hash, mask] = [hashOf(key, this.seed), this.#numbers.length - 1];
+    let slot = hash & mask;
+    while (this.#numbers[slot] !== 0) slot = (slot + 1) & mask;
+    this.#fill(slot, hash, number);
+  }
+
+  /** The jobs that have the key, oldest first. */
+  all(key: string): JobNumber[] {
+    const [hash, mask] = [hashOf(key, this.seed), this.#numbers.length - 1];
+    const found: JobNumber[] = [];
+    for (let slot = hash & mask; this.#numbers[slot] !== 0; slot = (slot + 1) & mask) {
+      const number = this.#numbers[slot] ?? 0;
+      if (this.#hashes[slot] === hash && this.#keyOf(number) === key) found.push(number);
+    }
+    return found.sort((a, b) => a - b);
+  }
+
+  #fill(slot: number, hash: number, number: JobNumber): void {
+    if (number > 0xffff_ffff && this.#numbers instanceof Uint32Array)
+      this.#numbers = Float64Array.from(this.#numbers);
     if (this.#numbers[slot] === 0) this.#size++;
     this.#hashes[slot] = hash;
     this.#numbers[slot] = number;
@@ -87,7 +112,9 @@ export class JobIndex {
   }
 
   #resize(slots: number): void {
-    const [hashes, numbers] = [allocate(Int32Array, slots), allocate(Float64Array, slots)];
+    const hashes = allocate(Int32Array, slots);
+    const isNarrow = this.#numbers instanceof Uint32Array;
+    const numbers = isNarrow ? allocate(Uint32Array, slots) : allocate(Float64Array, slots);
     for (let from = 0; from < this.#numbers.length; from++) {
       const number = this.#numbers[from] ?? 0;
       if (number === 0) continue;

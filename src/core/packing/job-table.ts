@@ -1,15 +1,15 @@
 // The jobs of the state, by number. A job is either an object or a packed row of bytes (A13), and this table is the
-// only way to reach either. rows.ts defines the rows, and pack.ts decides when a job becomes one.
+// only way to reach either. row-page.ts stores the rows, and pack.ts decides when a job becomes one.
 //
-// - `get` returns an object, so most code never meets a row. It stays the job's only object until the next repack,
-//   which happens only between batches.
-// - A page lists the jobs of a range of numbers in order. Neither a page nor a row's bytes ever change, so a scan
-//   may look up other jobs as it goes.
-// - Unpacking cuts the row out of its run. No run therefore contains a row of a job that has changed or was deleted.
+// - `get` returns an object, so most code never meets a row. It stays the job's only object until the job is packed,
+//   which happens only between batches. Whatever outlasts a batch must therefore refer to a waiting job by its number.
+// - `peek` and `scan` unpack nothing. Use them to visit many jobs, because a backlog does not fit in memory as objects.
+// - A row is valid only until its job is unpacked.
 
 import type { JobNumber } from "../../protocol/ids.ts";
+import type { JobPhase } from "../../protocol/model.ts";
 
-/** Unpacking one job makes its page due for a repack, which copies the rows of all the others. */
+/** Packing one job rewrites the rows of all the others in its page. */
 export const jobsPerPage = 128;
 
 interface Numbered {
@@ -21,50 +21,51 @@ interface Row<Job> extends Numbered {
   toJob(): Job;
 }
 
-/** The adjacent rows of one page. `number` is that of the first job. */
-export interface Run<Packed> extends Numbered {
-  readonly rows: Uint8Array;
-  /** Whether the rows are read on demand instead of being held in memory. */
-  readonly isExternal: boolean;
-  /** What it may contain. A scan skips a run that has nothing for it, without reading the rows. */
-  readonly mayHave: PackedChoice;
-  jobs(choice?: PackedChoice): Packed[];
+/** The packed jobs of one page. */
+export interface PageRows<Job, Packed> {
+  readonly size: number;
+  has(number: JobNumber): boolean;
   find(number: JobNumber): Packed | undefined;
-  /** The runs before and after one of its jobs, as far as they exist. */
-  around(number: JobNumber): [before: Run<Packed>[], after: Run<Packed>[]];
+  /** In the order of their numbers. */
+  jobs(phases?: readonly JobPhase[]): Packed[];
+  /** Removes the job's row, and returns the job as an object. */
+  unpack(number: JobNumber): Job;
+  /** Packs those objects of the same page that are `wanted` and allow it. */
+  repack(wanted: (job: Job) => boolean): void;
 }
 
-export type Page<Job, Packed> = readonly (Job | Run<Packed>)[];
-
-export function isRun<Packed>(item: Numbered | Run<Packed>): item is Run<Packed> {
-  return "rows" in item;
-}
-
-export interface PackedChoice {
-  readonly delayed: boolean;
-  readonly suspended: boolean;
+interface Page<Job, Packed> {
+  objects: number;
+  rows: PageRows<Job, Packed> | undefined;
 }
 
 export interface ScanOrder {
   readonly newestFirst?: boolean;
   /** The scan begins after this number. */
   readonly beyond?: JobNumber | undefined;
-  /** The packed jobs to include. By default, all are. */
-  readonly packed?: PackedChoice;
+  /** The phases of the packed jobs to include. By default, all are. A page without any such job is not read. */
+  readonly packed?: readonly JobPhase[];
 }
 
 export function isBeyond({ number }: Numbered, { newestFirst, beyond }: ScanOrder): boolean {
   return beyond === undefined || (newestFirst ? number < beyond : number > beyond);
 }
 
+export function pageOf(number: JobNumber): number {
+  return Math.floor(number / jobsPerPage);
+}
+
 /** The types are parameters only because state.ts, which defines them, imports this file. */
 export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
   readonly #objects = new Map<JobNumber, Job>();
-  /** Jobs are added in the order of their numbers, so the pages are in that order too. */
+  /** Pages are added in the order of their numbers. */
   readonly #pages = new Map<number, Page<Job, Packed>>();
   readonly #duePages = new Set<number>();
   #packedCount = 0;
+  #packedPages = 0;
   #isReading = false;
+  /** The copies of packed jobs during a `read`. Each job has only one, because callers compare jobs by identity. */
+  readonly #copies = new Map<JobNumber, Job>();
 
   get size(): number {
     return this.#objects.size + this.#packedCount;
@@ -74,6 +75,10 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
     return this.#packedCount;
   }
 
+  get packedPages(): number {
+    return this.#packedPages;
+  }
+
   /** Unpacks the job if it is packed. During `read`, it returns a copy instead. */
   get(number: JobNumber): Job | undefined {
     return this.#objects.get(number) ?? this.#unpack(number);
@@ -81,11 +86,15 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
 
   /** Returns the job as it is stored. */
   peek(number: JobNumber): Job | Packed | undefined {
-    return this.#objects.get(number) ?? this.#runAt(number)?.find(number);
+    return this.#objects.get(number) ?? this.#rowsOf(number)?.find(number);
   }
 
   has(number: JobNumber): boolean {
-    return this.peek(number) !== undefined;
+    return this.#objects.has(number) || this.isPacked(number);
+  }
+
+  isPacked(number: JobNumber): boolean {
+    return this.#rowsOf(number)?.has(number) ?? false;
   }
 
   /** Calls a function that changes nothing, and keeps its look-ups from unpacking jobs. */
@@ -96,22 +105,45 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
       return look(...args);
     } finally {
       this.#isReading = wasReading;
+      if (!wasReading && this.#copies.size > 0) this.#copies.clear();
     }
   }
 
-  /** The job's number must be the highest so far. */
+  /**
+   * Changes any number of jobs, given in ascending order, in bounded memory. A job that was packed is packed again as
+   * soon as its page is done. That is safe within a batch, because nobody else has seen its object.
+   */
+  update(numbers: Iterable<JobNumber>, change: (job: Job) => void): void {
+    const unpacked = new Set<JobNumber>();
+    let [key, rows]: [number, PageRows<Job, Packed> | undefined] = [-1, undefined];
+    const repack = () => {
+      if (unpacked.size > 0) rows?.repack(({ number }) => unpacked.has(number));
+      unpacked.clear();
+    };
+    for (const number of numbers) {
+      if (pageOf(number) !== key) {
+        repack();
+        [key, rows] = [pageOf(number), this.#rowsOf(number)];
+      }
+      if (rows?.has(number)) unpacked.add(number);
+      const job = this.get(number);
+      if (job) change(job);
+    }
+    repack();
+  }
+
+  /** No later page may have a job yet. */
   add(job: Job): void {
     this.#objects.set(job.number, job);
-    this.#append(job);
+    this.#pageAt(pageOf(job.number)).objects++;
   }
 
   delete(number: JobNumber): void {
-    const job = this.get(number);
-    if (!job) return;
+    if (!this.get(number)) return;
     this.#objects.delete(number);
     const key = pageOf(number);
-    const page = this.#page(key);
-    if (page.length > 1) return void this.#pages.set(key, page.toSpliced(page.indexOf(job), 1));
+    const page = this.#pageAt(key);
+    if (--page.objects > 0 || page.rows) return;
     this.#pages.delete(key);
     this.#duePages.delete(key);
   }
@@ -124,114 +156,97 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
     for (const [key, page] of newestFirst ? [...this.#pages].reverse() : this.#pages) {
       if (beyond !== undefined && (newestFirst ? key > pageOf(beyond) : key < pageOf(beyond)))
         continue;
-      const jobs: (Job | Packed)[] = [];
-      for (const item of page) {
-        if (!isRun(item)) jobs.push(item);
-        else jobs.push(...item.jobs(packed));
+      const { rows } = page;
+      const jobs: (Job | Packed)[] = rows?.jobs(packed) ?? [];
+      if (page.objects > 0) {
+        const isMixed = jobs.length > 0;
+        jobs.push(...this.objectsIn(key));
+        if (isMixed) jobs.sort((a, b) => a.number - b.number);
       }
-      for (const job of newestFirst ? jobs.reverse() : jobs) if (isBeyond(job, order)) yield job;
+      for (const job of newestFirst ? jobs.reverse() : jobs) {
+        // The caller may have unpacked, packed or deleted it meanwhile.
+        const now = rows === page.rows && rows?.has(job.number) ? job : this.peek(job.number);
+        if (now && isBeyond(now, order)) yield now;
+      }
     }
   }
 
   /** The jobs that are not packed. Use it to find jobs with a property that `mayPack` rules out. */
   *unpacked(): Generator<Job> {
-    for (const item of this.items()) if (!isRun(item)) yield item;
+    for (const key of this.#pages.keys()) yield* this.objectsIn(key);
   }
 
-  /** All jobs, with a copy of each packed one. A million copies take seconds, so a master's loop uses `scan`. */
+  /** All jobs, with a copy of each packed one. That reads all inputs from disk, so a master's loop uses `scan`. */
   *values(): Generator<Job> {
-    for (const item of this.items()) {
-      if (isRun(item)) for (const job of item.jobs()) yield job.toJob();
-      else yield item;
-    }
+    for (const job of this.scan()) yield "toJob" in job ? job.toJob() : job;
   }
 
   *keys(): Generator<JobNumber> {
     for (const { number } of this.scan()) yield number;
   }
 
-  *items(): Generator<Job | Run<Packed>> {
-    for (const page of this.#pages.values()) for (const item of page) yield item;
-  }
-
-  /** Like `items`, with the adjacent runs of each page in one list. */
-  *grouped(): Generator<Job | Run<Packed>[]> {
-    for (const page of this.#pages.values()) {
-      const groups: (Job | Run<Packed>[])[] = [];
-      for (const item of page) {
-        const last = groups.at(-1);
-        if (!isRun(item)) groups.push(item);
-        else if (Array.isArray(last)) last.push(item);
-        else groups.push([item]);
-      }
-      yield* groups;
-    }
-  }
-
   // ── packing ────────────────────────────────────────────────────────────────────────────
 
-  /** The pages that may have a job to pack or unused bytes, in the order in which they became due. */
-  get duePages(): ReadonlySet<number> {
+  /** The pages that may have a job to pack, in the order in which they became due. */
+  get duePages(): Set<number> {
     return this.#duePages;
   }
 
   markDue(number: JobNumber): void {
-    this.#duePages.add(pageOf(number));
+    if (this.#objects.has(number)) this.#duePages.add(pageOf(number));
   }
 
-  /** Like `add`, for rows from a snapshot. */
-  addRun(run: Run<Packed>, count: number): void {
-    this.#packedCount += count;
-    // Each loaded run has a buffer of its own until the page is repacked.
-    if (this.#append(run).length > 1) this.markDue(run.number);
-  }
-
-  /** `pack` returns the same jobs in the same order, with rows in place of some of the objects. */
-  repack(key: number, pack: (page: Page<Job, Packed>) => Page<Job, Packed>): void {
-    const before = this.#page(key);
-    const after = pack(before);
-    this.#pages.set(key, after);
-    this.#duePages.delete(key);
-    const kept = new Set(after);
-    for (const item of before) {
-      if (isRun(item) || kept.has(item)) continue;
-      this.#objects.delete(item.number);
-      this.#packedCount++;
+  objectsIn(key: number): Job[] {
+    const count = this.#pages.get(key)?.objects ?? 0;
+    const jobs: Job[] = [];
+    for (let number = key * jobsPerPage; jobs.length < count; number++) {
+      const job = this.#objects.get(number);
+      if (job) jobs.push(job);
     }
+    return jobs;
+  }
+
+  rowsIn(key: number): PageRows<Job, Packed> | undefined {
+    return this.#pages.get(key)?.rows;
+  }
+
+  /** `rows` has all of the page's packed jobs, and takes the place of the objects in `replaced`. */
+  setRows(key: number, rows: PageRows<Job, Packed>, replaced: readonly Job[] = []): void {
+    const page = this.#pageAt(key);
+    this.#packedCount += rows.size - (page.rows?.size ?? 0);
+    if (!page.rows) this.#packedPages++;
+    page.rows = rows;
+    page.objects -= replaced.length;
+    for (const { number } of replaced) this.#objects.delete(number);
   }
 
   #unpack(number: JobNumber): Job | undefined {
-    const run = this.#runAt(number);
-    const job = run?.find(number)?.toJob();
-    if (!run || !job || this.#isReading) return job;
-    const key = pageOf(number);
-    const page = this.#page(key);
-    const [before, after] = run.around(number);
-    this.#pages.set(key, page.toSpliced(page.indexOf(run), 1, ...before, job, ...after));
-    this.#objects.set(number, job);
+    const rows = this.#rowsOf(number);
+    if (!rows?.has(number)) return undefined;
+    if (this.#isReading) return this.#copyOf(rows, number);
+    const job = rows.unpack(number);
+    this.add(job);
+    this.markDue(number);
     this.#packedCount--;
-    this.#duePages.add(key);
+    if (rows.size > 0) return job;
+    this.#pageAt(pageOf(number)).rows = undefined;
+    this.#packedPages--;
     return job;
   }
 
-  #runAt(number: JobNumber): Run<Packed> | undefined {
-    if (this.#packedCount === 0) return undefined;
-    const item = this.#page(pageOf(number)).findLast((one) => one.number <= number);
-    return item && isRun(item) ? item : undefined;
+  #copyOf(rows: PageRows<Job, Packed>, number: JobNumber): Job | undefined {
+    const copy = this.#copies.get(number) ?? rows.find(number)?.toJob();
+    if (copy) this.#copies.set(number, copy);
+    return copy;
   }
 
-  #append(item: Job | Run<Packed>): Page<Job, Packed> {
-    const key = pageOf(item.number);
-    const page = this.#page(key).concat([item]);
-    this.#pages.set(key, page);
+  #rowsOf(number: JobNumber): PageRows<Job, Packed> | undefined {
+    return this.#packedCount === 0 ? undefined : this.rowsIn(pageOf(number));
+  }
+
+  #pageAt(key: number): Page<Job, Packed> {
+    let page = this.#pages.get(key);
+    if (!page) this.#pages.set(key, (page = { objects: 0, rows: undefined }));
     return page;
   }
-
-  #page(key: number): Page<Job, Packed> {
-    return this.#pages.get(key) ?? [];
-  }
-}
-
-function pageOf(number: JobNumber): number {
-  return Math.floor(number / jobsPerPage);
 }

@@ -2,18 +2,18 @@ import { encode } from "@msgpack/msgpack";
 import { describe, expect, test } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { JobSpec } from "../../protocol/model.ts";
+import type { JobPhase, JobSpec } from "../../protocol/model.ts";
 import { lines, masterWithRoom, plainSpec } from "../cluster.fixture.ts";
 import { createDigestMemory, digest, digestOf, renewDigestMemory } from "../digest.ts";
 import { attempts } from "../flows/flows.fixture.ts";
-import { bytesOfState, memoryUse, shareOf } from "../footprint.ts";
+import { bytesOfState, footprintOf, memoryUse, shareOf } from "../footprint.ts";
 import { jobOfCaller } from "../ids/caller-ids.ts";
 import { openTurn } from "../machine.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { State } from "../state.ts";
 import { StepCluster } from "../steps/steps.fixture.ts";
 import { expire } from "../timeouts.ts";
-import { isRun, jobsPerPage, type PackedChoice } from "./job-table.ts";
+import { jobsPerPage } from "./job-table.ts";
 import { packPages, packWaiting } from "./pack.ts";
 
 const day = 86_400_000;
@@ -110,7 +110,7 @@ describe("a packed job", () => {
       for (const cluster of [plain, packed]) change(cluster);
       expect(packed.entries).toEqual(plain.entries);
       expect(digest(packed.state, memory)).toBe(digestOf(plain.state));
-      expect(packed.state.footprint).toEqual(plain.state.footprint);
+      expect(packed.state.footprint).toEqual(footprintOf(packed.state));
     }
   });
 
@@ -127,15 +127,11 @@ describe("a packed job", () => {
     const cluster = new WaitingCluster();
     const first = cluster.submit({ spec: { delayMs: day } });
     cluster.submit({ spec: { delayMs: day, after: [{ job: first.id, mode: "all" }] } });
-    cluster.submit({ spec: { delayMs: day, unique: "u" } });
-    cluster.submit({ spec: { delayMs: day, retryOf: first.id } });
-    cluster.submit({ spec: { delayMs: day, labels: { long: "x".repeat(5_000) } } });
+    cluster.submit({ spec: { delayMs: day, labels: { long: "x".repeat(9_000) } } });
     cluster.submit({ spec: { delayMs: day + 0.5 } });
-    cluster.enqueue("large", { delayMs: day }, `"${"x".repeat(5_000)}"`);
     cluster.submit({ spec: { delayMs: day }, tasks: 2 });
     cluster.submit({ spec: { delayMs: day }, open: true });
-    cluster.invoked(cluster.submit(), "child", { delayMs: day });
-    cluster.submit();
+    cluster.child(cluster.submit(), { tasks: 2 });
     cluster.packAll();
     expect(cluster.state.jobs.packedCount).toBe(0);
   });
@@ -149,7 +145,7 @@ describe("a snapshot with packed jobs", () => {
     for (const cluster of [plain, packed]) cluster.state = reloaded(cluster.state);
     expect(digest(packed.state, createDigestMemory())).toBe(digestOf(plain.state));
     expect(packed.state.jobs.packedCount).toBe(7);
-    for (const name of ["timers", "wallTimers", "footprint", "queues", "kinds"] as const)
+    for (const name of ["timers", "wallTimers", "queues", "kinds"] as const)
       expect(packed.state[name]).toEqual(plain.state[name]);
     assertState(packed.state);
     expect(packed.state.jobs.read(() => jobOfCaller(packed.state, "noop", "é")?.number)).toBe(2);
@@ -157,18 +153,26 @@ describe("a snapshot with packed jobs", () => {
     expect(packed.entries).toEqual(plain.entries);
   });
 
-  test("stores packed jobs as objects below feature level 8", () => {
-    const [plain, packed] = [new WaitingCluster(), new WaitingCluster()];
-    for (const cluster of [plain, packed]) {
-      cluster.state.featureLevel = 7;
-      cluster.enqueue("a", { delayMs: day });
-      cluster.suspended("b");
-    }
-    packed.packAll();
-    expect(packed.state.jobs.packedCount).toBe(2);
-    expect(bytesOfState(packed.state)).toBe(bytesOfState(plain.state));
-    expect(encodeState(packed.state)).toEqual(encodeState(plain.state));
-    expect(encodeState(packed.state)).toMatchObject({ version: 7 });
+  test.each([
+    [7, 0],
+    [11, 2],
+    [12, 4],
+  ])("of feature level %i has only the %i rows that its masters can read", (level, rows) => {
+    const cluster = new WaitingCluster();
+    cluster.state.featureLevel = level;
+    cluster.enqueue("a", { delayMs: day });
+    cluster.suspended("b", {}, `"${"x".repeat(1_000)}"`);
+    cluster.lose(1);
+    cluster.enqueue("ready");
+    cluster.submit({ spec: { delayMs: day, unique: "u" } });
+    cluster.packAll();
+    const loaded = reloaded(cluster.state);
+    expect([cluster.state.jobs.packedCount, loaded.jobs.packedCount]).toEqual([rows, rows]);
+    expect([...loaded.jobs.values()]).toEqual([...cluster.state.jobs.values()]);
+    expect(loaded.packing.bytes).toBe(cluster.state.packing.bytes);
+    // An old row begins with its job's number, and a new one with 0.
+    const [first] = (encodeState(loaded) as { jobs: unknown[] }).jobs;
+    expect(first instanceof Uint8Array ? first[0] : undefined).toBe({ 11: 1, 12: 0 }[level]);
   });
 
   test("has nothing of a job that was deleted, even before its page is repacked", () => {
@@ -193,11 +197,11 @@ test("a scan can leave out the delayed or the suspended rows", () => {
   cluster.suspended("suspended");
   const { state } = cluster;
   packPages(state, Infinity, () => true);
-  const scan = (packed: PackedChoice) =>
+  const scan = (...packed: JobPhase[]) =>
     [...state.jobs.scan({ packed })].map(({ number }) => number);
-  expect(scan({ delayed: true, suspended: false })).toEqual([delayed]);
-  expect(scan({ delayed: false, suspended: true })).toEqual([delayed + 1]);
-  expect(scan({ delayed: false, suspended: false })).toEqual([]);
+  expect(scan("delayed")).toEqual([delayed]);
+  expect(scan("suspended")).toEqual([delayed + 1]);
+  expect(scan()).toEqual([]);
   expect(state.jobs.packedCount).toBe(2);
 });
 
@@ -232,7 +236,7 @@ describe("the memory limit", () => {
   ])("holds when all %s jobs are due at once by %s, and they all run", (phase, clock, shareMax) => {
     const cluster = new WaitingCluster();
     const { state } = cluster;
-    const jobs = 2_500;
+    const jobs = 5_000;
     for (let n = 0; n < jobs; n++) order(cluster, phase, n);
     cluster.lose(1);
     const asObjects = bytesOfState(state);
@@ -326,11 +330,9 @@ describe("a backlog", () => {
     // The bytes of a job that was unpacked must not stay behind when it is packed again.
     for (let number = 1; number <= jobs; number += 2) cluster.job(number);
     packPages(cluster.state, Infinity, () => true);
-    const { jobs: table, timers, wallTimers } = cluster.state;
-    const sizes = [...table.items()].map((item) =>
-      isRun(item) ? item.rows.buffer.byteLength : NaN,
-    );
-    expect(sizes.reduce((sum, bytes) => sum + bytes) / jobs).toBeLessThanOrEqual(bytesMax);
+    const { packing, timers, wallTimers } = cluster.state;
+    expect(cluster.state.jobs.packedCount).toBe(jobs);
+    expect(packing.spill.heldBytes / jobs).toBeLessThanOrEqual(bytesMax);
     expect([...timers.heap, ...wallTimers.heap].filter((one) => typeof one !== "number")).toEqual(
       [],
     );

@@ -1,30 +1,35 @@
-// Defines and reads the bytes of a packed job, which write-row.ts writes. Snapshots of version 8 contain them as they
-// are, so the layout needs a new snapshot version to change.
+// Defines and reads the bytes of a packed job, which write-row.ts writes. Snapshots contain them, so the layout needs
+// a new feature level to change.
 //
-// A row has five sections, so that a scan decodes only the fields that it reads:
+// A row has these sections, so that a scan decodes only the fields that it reads:
 //
-//   head       number, kind, dormancy (0 if delayed, or else the attempt + 1), failures, the sizes of the other sections
-//   deadlines  the cluster time and the wall-clock time of each. They repeat parts of `rest`, to arm timers cheaply.
-//   texts      id, caller's id, labels, rare fields as JSON
-//   rest       the `numberNames`, the steps of a suspended job, the input's checksum, and since version 9 `restrictionsOf`
-//   input      the bytes of the input line
+//   prefix     0, the `traits` and the phase, the ticket, the job's part of `State.bytes`, the address of the body or 0.
+//              Snapshots below level 12 have no prefix, and only delayed and suspended jobs.
+//   head       number, kind, dormancy (the attempt + 1 if it is suspended, or else 0), failures, the sizes of the rest
+//   deadlines  the cluster time and the wall-clock time of each. They repeat other fields, to arm timers cheaply.
+//   texts      id, caller's id, labels, rare fields as JSON, and the key of its class if that is split off
+//   rest       the `numberNames`, the steps of a suspended job, the input's checksum, and since level 9 `restrictionsOf`
+//   body       the input line. If the other sections cannot hold all of the job, the JSON of `encodeWaiting` comes first.
 //
-// All but the input are varints. A string is its length and its UTF-16 code units, which preserves lone surrogates (J9).
+// A long body is stored apart from its page, so that a scan does not read it and packing does not copy it. Snapshots
+// have all bodies in their rows. All but the input are varints. A string is its length and its UTF-16 code units,
+// which preserves lone surrogates (J9).
 
-import { ByteReader, ByteWriter } from "../../protocol/varint.ts";
+import { jobPhases, type JobPhase } from "../../protocol/model.ts";
 import type { WaitType } from "../../protocol/model/steps.ts";
+import { ByteReader, type ByteWriter } from "../../protocol/varint.ts";
 import { oneTask, dormantColumns } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { decodeRow, makeDormant, restrict } from "../jobs/job-snapshot.ts";
-import { kindNumbered } from "../jobs/kind-table.ts";
+import { hasJob } from "../job-line.ts";
+import { decodeRow, decodeWaiting, makeDormant, restrict } from "../jobs/job-snapshot.ts";
+import { keysOf, kindNumbered } from "../jobs/kind-table.ts";
 import { noLabels, withRare } from "../jobs/kinds.ts";
 import type { RareFields } from "../jobs/rare-fields.ts";
-import { keepLines, stringBytesMax } from "../parts.ts";
+import { keepLines } from "../parts.ts";
 import type { Deadline, Job, PackedJob, State } from "../state.ts";
 import { nothing, type OpenWait, type TaskSteps } from "../steps/steps.ts";
 import { recomputeSums } from "../sums.ts";
 import { mixHash } from "./job-index.ts";
-import type { PackedChoice, Run } from "./job-table.ts";
 
 /** A load reads the first four, so they come first. */
 // oxfmt-ignore
@@ -33,161 +38,140 @@ export const numberNames = [
   "startedWall", "attempts", "attemptsLost",
 ] as const satisfies (keyof Job)[];
 
-const textNames = ["id", "callerId", "labels", "rare"] as const;
+const textNames = ["id", "callerId", "labels", "rare", "splitKey"] as const;
 type TextName = (typeof textNames)[number];
 
 /** Stands for the wall-clock time of a deadline that has none. */
 export const noWall = -1;
 
-type Kinds = Pick<State, "kinds">;
+/** The bits above those of the phase. */
+export const traits = { whole: 16, child: 32, pinned: 64, split: 128, unique: 256 } as const;
+const phaseBits = 15;
 
-/** Returns the same rows each time, from a place outside the state such as a snapshot's file. */
-export type ReadRows = () => Uint8Array;
+/** A longer body is stored apart from its page. */
+export const inlineBytesMax = 256;
 
-/** A range of the rows that `read` returns. */
-interface ExternalRows {
-  readonly read: ReadRows;
-  readonly start: number;
-  readonly end?: number;
+export interface Prefix {
+  readonly traits: number;
+  readonly ticket: number;
+  readonly bytes: number;
+  readonly address: number;
 }
 
-const anyRows: PackedChoice = { delayed: true, suspended: true };
-
-export class RowRun implements Run<PackedJob> {
-  readonly number: number;
-  readonly #source: Uint8Array | ExternalRows;
-  readonly #state: Kinds;
-  mayHave: PackedChoice;
-
-  constructor(state: Kinds, source: Uint8Array | ExternalRows, mayHave = anyRows) {
-    this.mayHave = mayHave;
-    this.#source = source;
-    this.#state = state;
-    this.number = new ByteReader(this.rows).varint();
-  }
-
-  get rows(): Uint8Array {
-    const source = this.#source;
-    return source instanceof Uint8Array ? source : source.read().subarray(source.start, source.end);
-  }
-
-  get isExternal(): boolean {
-    return !(this.#source instanceof Uint8Array);
-  }
-
-  jobs(choice?: PackedChoice): PackedJob[] {
-    if (
-      choice &&
-      !(choice.delayed && this.mayHave.delayed) &&
-      !(choice.suspended && this.mayHave.suspended)
-    )
-      return [];
-    const { rows } = this;
-    const jobs: Row[] = [];
-    for (const reader = new ByteReader(rows); reader.left > 0;)
-      jobs.push(new Row(this.#state, rows, reader));
-    const suspended = jobs.filter((job) => job.isSuspended).length;
-    this.mayHave = { delayed: suspended < jobs.length, suspended: suspended > 0 };
-    return choice
-      ? jobs.filter((job) => (job.isSuspended ? choice.suspended : choice.delayed))
-      : jobs;
-  }
-
-  find(number: number): PackedJob | undefined {
-    const { rows } = this;
-    const reader = seek(rows, number);
-    const job = reader.left > 0 ? new Row(this.#state, rows, reader) : undefined;
-    return job?.number === number ? job : undefined;
-  }
-
-  around(number: number): [RowRun[], RowRun[]] {
-    const { rows } = this;
-    const reader = seek(rows, number);
-    const before = this.#part(0, reader.offset);
-    skipRow(reader);
-    return [before, this.#part(reader.offset, rows.length)];
-  }
-
-  #part(start: number, end: number): RowRun[] {
-    if (start === end) return [];
-    const source = this.#source;
-    const part =
-      source instanceof Uint8Array
-        ? source.subarray(start, end)
-        : { read: source.read, start: source.start + start, end: source.start + end };
-    return [new RowRun(this.#state, part, this.mayHave)];
-  }
+export function writePrefix(out: ByteWriter, prefix: Prefix): void {
+  out.byte(0);
+  out.varint(prefix.traits);
+  out.varint(prefix.ticket);
+  out.varint(prefix.bytes);
+  out.varint(prefix.address);
 }
 
-/** Returns the rows of adjacent runs as those of one run. */
-export function joinRows(runs: readonly Run<PackedJob>[]): Uint8Array {
-  const [first] = runs;
-  if (first && runs.length === 1) return first.rows;
-  const joined = new ByteWriter();
-  for (const { rows } of runs) joined.bytes(rows);
-  return joined.done();
+export function rowsIn(state: State, rows: Uint8Array): Row[] {
+  const all: Row[] = [];
+  for (const reader = new ByteReader(rows); reader.left > 0;)
+    all.push(new Row(state, rows, reader));
+  return all;
 }
 
-/** Returns a reader at the first row that has this number or a higher one, or else at the end. */
-function seek(rows: Uint8Array, number: number): ByteReader {
-  const reader = new ByteReader(rows);
-  while (reader.left > 0) {
-    const start = reader.offset;
-    if (skipRow(reader) < number) continue;
-    reader.offset = start;
-    break;
-  }
-  return reader;
-}
-
-/** Returns the job's number. */
-function skipRow(reader: ByteReader): number {
+/** Skips a row that has a prefix, and returns its job's number. */
+export function skipRow(reader: ByteReader): number {
+  reader.skip(4);
+  const isApart = reader.varint() > 0;
   const number = reader.varint();
   reader.skip(3);
-  const bytes = reader.varint() + reader.varint() + reader.varint() + reader.varint();
-  reader.offset += bytes;
+  const bytes = reader.varint() + reader.varint() + reader.varint();
+  const bodyBytes = reader.varint();
+  reader.offset += isApart ? bytes : bytes + bodyBytes;
   return number;
 }
 
 /** Constants are getters too, because a scan creates one instance per job. */
-class Row implements PackedJob {
+export class Row implements PackedJob {
   readonly number: number;
-  readonly #state: Kinds;
+  readonly ticket: number = 0;
+  /** The job's part of `State.bytes`, or 0 if the row has no prefix. */
+  readonly bytes: number = 0;
+  readonly bodyBytes: number;
+  readonly #state: State;
   readonly #rows: Uint8Array;
+  readonly #traits: number;
+  readonly #address: number = 0;
   readonly #kind: number;
   readonly #dormancy: number;
   readonly #failures: number;
+  readonly #start: number;
+  readonly #headAt: number;
   readonly #deadlinesAt: number;
   readonly #textsAt: number;
   readonly #restAt: number;
-  readonly #inputAt: number;
-  readonly #end: number;
+  readonly #bodyAt: number;
+  #copy: Job | undefined;
 
   /** Moves the reader to the next row. */
-  constructor(state: Kinds, rows: Uint8Array, reader: ByteReader) {
-    this.number = reader.varint();
+  constructor(state: State, rows: Uint8Array, reader: ByteReader) {
     this.#state = state;
     this.#rows = rows;
+    this.#start = reader.offset;
+    let given: number | undefined;
+    // No job has the number 0.
+    if (rows[reader.offset] === 0) {
+      reader.offset++;
+      given = reader.varint();
+      this.ticket = reader.varint();
+      this.bytes = reader.varint();
+      this.#address = reader.varint();
+    }
+    this.#headAt = reader.offset;
+    this.number = reader.varint();
     this.#kind = reader.varint();
     this.#dormancy = reader.varint();
     this.#failures = reader.varint();
+    this.#traits = given ?? jobPhases.indexOf(this.#dormancy > 0 ? "suspended" : "delayed");
     const deadlinesBytes = reader.varint();
     const textsBytes = reader.varint();
     const restBytes = reader.varint();
-    const inputBytes = reader.varint();
+    this.bodyBytes = reader.varint();
     this.#deadlinesAt = reader.offset;
     this.#textsAt = this.#deadlinesAt + deadlinesBytes;
     this.#restAt = this.#textsAt + textsBytes;
-    this.#inputAt = this.#restAt + restBytes;
-    reader.offset = this.#end = this.#inputAt + inputBytes;
+    this.#bodyAt = this.#restAt + restBytes;
+    reader.offset = this.#end;
   }
 
   get kind() {
     return kindNumbered(this.#state, this.#kind);
   }
 
-  get isSuspended() {
-    return this.#dormancy > 0;
+  get phase(): JobPhase {
+    return present(jobPhases[this.#traits & phaseBits], "the phase of a row");
+  }
+
+  get isChild() {
+    return this.#has(traits.child);
+  }
+
+  get isPinned() {
+    return this.#has(traits.pinned);
+  }
+
+  get hasUnique() {
+    return this.#has(traits.unique);
+  }
+
+  get classKey() {
+    return this.#keys().classKey;
+  }
+
+  get parentKey() {
+    return this.#keys().parentKey;
+  }
+
+  /** Parents are set apart all at once. Their rows would have to be rewritten, so only their line says so. */
+  get apartKey() {
+    if (this.#has(traits.split)) return this.#text("splitKey");
+    if (this.phase !== "ready") return null;
+    const own = this.#state.classes.get(this.parentKey);
+    return own && hasJob(own, this.number) ? own.key : null;
   }
 
   get spec() {
@@ -199,11 +183,21 @@ class Row implements PackedJob {
   }
 
   get tasks() {
-    return this.#dormancy > 0 ? dormantColumns(this.#dormancy - 1, this.#failures) : oneTask(false);
+    if (this.#dormancy > 0) return dormantColumns(this.#dormancy - 1, this.#failures);
+    return this.#whole()?.tasks ?? oneTask(this.phase === "ready");
   }
 
   get steps() {
+    if (this.#has(traits.whole)) return this.#whole()?.steps;
     return this.#dormancy > 0 ? readSteps(this.#atNumber(numberNames.length)) : undefined;
+  }
+
+  get ignoresWall() {
+    return this.#whole()?.ignoresWall;
+  }
+
+  get backoffWalls() {
+    return this.#whole()?.backoffWalls;
   }
 
   get deadlines() {
@@ -247,6 +241,10 @@ class Row implements PackedJob {
     return this.#integer("wakeTime");
   }
 
+  get startedWall() {
+    return this.#integer("startedWall");
+  }
+
   get hashA() {
     return this.#integer("hashA");
   }
@@ -275,14 +273,6 @@ class Row implements PackedJob {
     return null;
   }
 
-  get labelsLength() {
-    return this.#atText("labels").varint() || noLabels.length;
-  }
-
-  get longInput() {
-    return this.#end - this.#inputAt > stringBytesMax ? this.#input() : null;
-  }
-
   hashOf(name: "id" | "callerId", seed: number): number | undefined {
     const reader = this.#atText(name);
     const length = reader.varint();
@@ -303,28 +293,88 @@ class Row implements PackedJob {
   toJob(): Job {
     const reader = this.#atNumber(0);
     const numbers = numberNames.map(() => reader.zigzag());
-    const steps = this.#dormancy > 0 && readSteps(reader);
-    const { createdTime: time, createdWall: wall, delayMs } = this;
-    // oxfmt-ignore
-    const job = decodeRow(this.#state, [
-      this.number, this.id, this.#kind, this.labels, delayMs, this.#rare(), time, wall, false,
-      reader.zigzag(), "", this.callerId,
-    ]);
-    Object.assign(present(job.parts[0], "the part of a row"), keepLines(job, this.#input(), 1));
+    const body = new ByteReader(this.#body());
+    const job = this.#has(traits.whole)
+      ? decodeWaiting(this.#state, readText(body))
+      : this.#simpleJob(reader);
+    const part = present(job.parts[0], "the part of a row");
+    Object.assign(part, keepLines(job, body.bytes(body.left), 1));
     const writable: Record<(typeof numberNames)[number], number> = job;
     for (const [i, name] of numberNames.entries()) writable[name] = numbers[i] ?? 0;
-    if (steps) {
-      makeDormant(job, this.#dormancy - 1, this.#failures);
-      job.steps = steps;
-    }
-    const next = () => (reader.offset < this.#inputAt ? reader.zigzag() : 0);
-    restrict(job, next(), next());
+    job.ticket = this.ticket;
+    job.apartKey = this.apartKey;
     recomputeSums(job);
     return job;
   }
 
-  #input(): Uint8Array {
-    return this.#rows.subarray(this.#inputAt, this.#end);
+  /** Appends the row as it is. */
+  copyTo(out: ByteWriter): void {
+    out.bytes(this.#rows.subarray(this.#start, this.#end));
+  }
+
+  /** Appends the row with its body, as a snapshot has it. */
+  storeTo(out: ByteWriter, hasPrefix: boolean): void {
+    if (hasPrefix) this.#writePrefix(out, this.bytes, 0);
+    out.bytes(this.#rows.subarray(this.#headAt, this.#bodyAt));
+    out.bytes(this.#body());
+  }
+
+  /** The reverse of `storeTo`. With `keep`, a long body stays where it is. */
+  spillTo(out: ByteWriter, bytes: number, keep?: (start: number, length: number) => number): void {
+    const address =
+      this.bodyBytes <= inlineBytesMax
+        ? 0
+        : (keep?.(this.#bodyAt, this.bodyBytes) ??
+          this.#state.packing.spill.put(this.#body(), this.number));
+    this.#writePrefix(out, bytes, address);
+    out.bytes(this.#rows.subarray(this.#headAt, address === 0 ? this.#end : this.#bodyAt));
+  }
+
+  freeBody(): void {
+    if (this.#address > 0) this.#state.packing.spill.free(this.#address, this.bodyBytes);
+  }
+
+  #writePrefix(out: ByteWriter, bytes: number, address: number): void {
+    writePrefix(out, { traits: this.#traits, ticket: this.ticket, bytes, address });
+  }
+
+  /** The reader is past the numbers. */
+  #simpleJob(reader: ByteReader): Job {
+    const steps = this.#dormancy > 0 && readSteps(reader);
+    const { createdTime: time, createdWall: wall, delayMs } = this;
+    // oxfmt-ignore
+    const job = decodeRow(this.#state, [
+      this.number, this.id, this.#kind, this.labels, delayMs, this.#rare(), time, wall, this.phase === "ready",
+      reader.zigzag(), "", this.callerId,
+    ]);
+    if (steps) {
+      makeDormant(job, this.#dormancy - 1, this.#failures);
+      job.steps = steps;
+    }
+    const next = () => (reader.offset < this.#bodyAt ? reader.zigzag() : 0);
+    restrict(job, next(), next());
+    return job;
+  }
+
+  #whole(): Job | undefined {
+    return this.#has(traits.whole) ? (this.#copy ??= this.toJob()) : undefined;
+  }
+
+  #keys() {
+    return this.isChild ? keysOf(this.kind, this.spec) : this.kind.keys;
+  }
+
+  #has(trait: number): boolean {
+    return (this.#traits & trait) !== 0;
+  }
+
+  get #end(): number {
+    return this.#address > 0 ? this.#bodyAt : this.#bodyAt + this.bodyBytes;
+  }
+
+  #body(): Uint8Array {
+    if (this.#address === 0) return this.#rows.subarray(this.#bodyAt, this.#end);
+    return this.#state.packing.spill.get(this.#address, this.bodyBytes, this.number);
   }
 
   #hasAt(at: number, text: string): boolean {

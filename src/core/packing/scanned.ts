@@ -13,7 +13,7 @@ export function wholeJob(job: ScannedJob): Job {
 }
 
 export function isChild(job: ScannedJob): boolean {
-  return !isPacked(job) && job.spec.childOf !== undefined;
+  return isPacked(job) ? job.isChild : job.spec.childOf !== undefined;
 }
 
 export function isStopping(job: ScannedJob): boolean {

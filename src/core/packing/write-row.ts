@@ -1,17 +1,24 @@
 // Writes a job as a row of bytes, in the layout that rows.ts defines.
 
+import { jobPhases } from "../../protocol/model.ts";
 import { ByteWriter } from "../../protocol/varint.ts";
-import { isDormant } from "../columns.ts";
+import { bytesOfColumns, bytesOfJob, bytesOfPart, bytesPerLaterRetries } from "../columns.ts";
+import { bytesPerUse, isDormant, sinceOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { restrictionsOf } from "../jobs/job-snapshot.ts";
+import { encodeWaiting, restrictionsOf } from "../jobs/job-snapshot.ts";
 import { noLabels, rareOf } from "../jobs/kinds.ts";
-import type { Job } from "../state.ts";
-import { stepsOf, type TaskSteps } from "../steps/steps.ts";
+import { phaseOf } from "../jobs/phases.ts";
+import { bytesOfRetries } from "../retries/records.ts";
+import type { Job, Part } from "../state.ts";
+import { bytesOfSteps, stepsOf, type TaskSteps } from "../steps/steps.ts";
 import { delayEndWall } from "../wall-waits.ts";
-import { noWall, numberNames } from "./rows.ts";
+import { inlineBytesMax, noWall, numberNames, traits, writePrefix } from "./rows.ts";
+import type { Spill } from "./spill.ts";
 
-/** A longer row would make its page expensive to repack. */
-const rowBytesMax = 4_096;
+/** A longer row, apart from its body, would make its page expensive to read and to rewrite. */
+const rowBytesMax = 8_192;
+/** A text is read back as the arguments of one call. */
+const jsonCharsMax = 32_768;
 
 class SectionWriter extends ByteWriter {
   /** Whether everything that was written can be read back. */
@@ -41,37 +48,61 @@ class SectionWriter extends ByteWriter {
 const deadlines = new SectionWriter();
 const texts = new SectionWriter();
 const rest = new SectionWriter();
-const input = new SectionWriter();
-const sections = [deadlines, texts, rest, input];
+const body = new SectionWriter();
+const sections = [deadlines, texts, rest, body];
 
-/** Appends the row of a job that `mayPack` accepts. Returns false, and appends nothing, if the job does not fit in one. */
-export function writeRow(out: ByteWriter, job: Job): boolean {
+/** Appends the row of a job that `mayPack` accepts. Returns false, and stores nothing, if the job does not fit in one. */
+export function writeRow(out: ByteWriter, job: Job, spill: Spill): boolean {
   const part = present(job.parts[0], "the part of a waiting job");
-  const line = present(part.bytes, "the input of a waiting job");
-  if (line.length > rowBytesMax) return false;
-  const rare = job.spec === job.kind.spec ? null : rareOf(job.spec);
+  const own = traitsOf(job);
+  const json = own & traits.whole ? encodeWaiting(job) : "";
   for (const section of sections) section.reset();
   writeDeadlines(job);
-  texts.text(job.id);
-  texts.text(job.callerId);
-  texts.text(job.labels === noLabels ? "" : job.labels);
-  texts.text(rare ? JSON.stringify(rare) : "");
+  writeTexts(job);
+  if (own & traits.split) texts.text(job.apartKey ?? "");
   for (const name of numberNames) rest.integer(job[name]);
-  if (isDormant(job)) writeSteps(present(stepsOf(job, 0), "the steps of a dormant job"));
-  rest.integer(part.sum);
-  for (const one of restrictionsOf(job)) rest.integer(one);
-  if (typeof line !== "string") input.bytes(line);
-  else for (let i = 0; i < line.length; i++) input.byte(line.charCodeAt(i));
-  const bytes = texts.length + rest.length + input.length;
-  if (!rest.isExact || !deadlines.isExact || bytes > rowBytesMax) return false;
-  const { run } = job.tasks;
+  if (json === "") writeRest(job, part);
+  const bytes = deadlines.length + texts.length + rest.length;
+  if (!rest.isExact || !deadlines.isExact || bytes > rowBytesMax || json.length > jsonCharsMax)
+    return false;
+  writeBody(json, part);
+  const address = body.length > inlineBytesMax ? spill.put(body.view(), job.number) : 0;
+  writePrefix(out, { traits: own, ticket: job.ticket, bytes: bytesOfWaiting(job), address });
+  const run = isDormant(job) ? job.tasks.run : null;
   out.varint(job.number);
   out.varint(job.kind.number);
   out.varint(run ? (run.attempt[0] ?? 0) + 1 : 0);
   out.varint(run?.failures[0] ?? 0);
   for (const section of sections) out.varint(section.length);
-  for (const section of sections) out.append(section);
+  for (const section of sections) if (section !== body || address === 0) out.append(section);
   return true;
+}
+
+/** The part of `State.bytes` that belongs to a job that `mayPack` accepts. */
+export function bytesOfWaiting(job: Job): number {
+  const steps = stepsOf(job, 0);
+  return (
+    bytesOfJob(job) +
+    bytesOfColumns(job) +
+    bytesOfPart(present(job.parts[0], "the part of a waiting job")) +
+    job.payloads.size * bytesPerUse +
+    (steps ? bytesOfSteps(steps) : 0) +
+    bytesOfRetries(job.retries) +
+    (job.laterRetries?.size ?? 0) * bytesPerLaterRetries
+  );
+}
+
+function traitsOf(job: Job): number {
+  const { spec, apartKey } = job;
+  const hasPast = !isDormant(job) && (job.tasks.run !== null || job.steps !== undefined);
+  let all = jobPhases.indexOf(present(phaseOf(job), "the phase of a waiting job"));
+  if (hasPast || (job.retries ?? job.laterRetries ?? job.backoffWalls ?? job.ignoresWall))
+    all |= traits.whole;
+  if (spec.childOf) all |= traits.child;
+  if (job.versionRank !== undefined) all |= traits.pinned;
+  if (apartKey !== null && apartKey !== job.parentKey) all |= traits.split;
+  if (spec.unique !== undefined) all |= traits.unique;
+  return all;
 }
 
 function writeDeadlines(job: Job): void {
@@ -79,11 +110,35 @@ function writeDeadlines(job: Job): void {
     deadlines.integer(time);
     deadlines.integer(wall);
   };
+  const phase = phaseOf(job);
+  if (phase === "retrying") return write(sinceOf(job, 0), job.backoffWalls?.get(0));
+  if (phase === "delayed" || phase === "blocked") return write(job.wakeTime, delayEndWall(job));
   const steps = stepsOf(job, 0);
-  if (!steps) return write(job.wakeTime, delayEndWall(job));
+  if (!steps) return;
   if (steps.confirmBy > 0) write(steps.confirmBy);
   for (const { type, time, wall, byWall } of steps.waits)
     if (type !== "child") write(time, byWall ? wall : noWall);
+}
+
+function writeTexts(job: Job): void {
+  const rare = job.spec === job.kind.spec ? null : rareOf(job.spec);
+  texts.text(job.id);
+  texts.text(job.callerId);
+  texts.text(job.labels === noLabels ? "" : job.labels);
+  texts.text(rare ? JSON.stringify(rare) : "");
+}
+
+function writeRest(job: Job, part: Part): void {
+  if (isDormant(job)) writeSteps(present(stepsOf(job, 0), "the steps of a dormant job"));
+  rest.integer(part.sum);
+  for (const one of restrictionsOf(job)) rest.integer(one);
+}
+
+function writeBody(json: string, { bytes }: Part): void {
+  const line = present(bytes, "the input of a waiting job");
+  if (json !== "") body.text(json);
+  if (typeof line !== "string") body.bytes(line);
+  else for (let i = 0; i < line.length; i++) body.byte(line.charCodeAt(i));
 }
 
 function writeSteps(steps: TaskSteps): void {

@@ -69,7 +69,7 @@ function waiterIn(state: State, wanted: OrderedKey, start: Job): Job | undefined
     reached.set(line, job.number);
     for (const behind of lastToFirst(line)) {
       if (behind.number <= job.number) break;
-      waiters.add(behind);
+      waiters.add(jobNumbered(state, behind.number));
     }
   }
   return undefined;

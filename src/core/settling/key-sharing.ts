@@ -3,11 +3,11 @@
 // Such plain jobs have no place in the key's line, so the holder waits for their attempts but never for their end.
 // That could deadlock: a plain job may be suspended until a child ends that is younger than the holder.
 
-import type { Job, KeyUse, State } from "../state.ts";
+import type { Job, KeyUse, ScannedJob, State } from "../state.ts";
 import { sumKey } from "../sums.ts";
 
 /** How many more attempts of this job its key allows. */
-export function roomUnderKey(state: State, job: Job, use: KeyUse): number {
+export function roomUnderKey(state: State, job: ScannedJob, use: KeyUse): number {
   // An ordered key limits jobs instead of attempts, so that a parent and its child can both run under it.
   if (job.spec.concurrency?.hold)
     return use.isExclusive || use.active === 0 ? Number.MAX_SAFE_INTEGER : 0;
@@ -15,7 +15,7 @@ export function roomUnderKey(state: State, job: Job, use: KeyUse): number {
 }
 
 /** Returns the holder that a plain job must wait for: one that is older, or has started. */
-export function holderAheadOf(state: State, { spec, number }: Job): Job | undefined {
+export function holderAheadOf(state: State, { spec, number }: ScannedJob): Job | undefined {
   if (state.orderedKeys.size === 0 || !spec.concurrency || spec.concurrency.hold) return undefined;
   const { key } = spec.concurrency;
   const holder = state.orderedKeys.get(key)?.holder;

@@ -11,7 +11,7 @@
 // is stored under that holder's number and follows the same rules.
 
 import { present } from "../invariants.ts";
-import { byAge, frontOf, hasJob, insertJob, removeJob } from "../job-line.ts";
+import { frontOf, hasJob, insertJob, makeLine, removeJob } from "../job-line.ts";
 import { keyChanged } from "../open-jobs.ts";
 import type { OrderedKey, Job, JobSettings, State } from "../state.ts";
 import { endExclusiveUse } from "./key-sharing.ts";
@@ -107,11 +107,12 @@ export function releaseKey(state: State, job: Job): void {
 export function updateLine(state: State, job: Job): void {
   const name = lineNameOf(state, job);
   if (name === undefined) return;
-  const line = state.orderedKeys.get(name) ?? { blocks: [], size: 0, holder: undefined };
+  const line: OrderedKey =
+    state.orderedKeys.get(name) ?? Object.assign(makeLine(state), { holder: undefined });
   const belongs = !isSettled(state, job);
-  if (belongs === hasJob(line, job, byAge)) return;
+  if (belongs === hasJob(line, job.number)) return;
   if (belongs) {
-    insertJob(line, job, byAge);
+    insertJob(line, job.number);
     state.orderedKeys.set(name, line);
     // Only a job from a snapshot enters the line as its holder.
     if (job.holdsKey) {
@@ -121,6 +122,6 @@ export function updateLine(state: State, job: Job): void {
     return;
   }
   releaseKey(state, job);
-  removeJob(line, job, byAge);
+  removeJob(line, job.number);
   if (line.size === 0) state.orderedKeys.delete(name);
 }

@@ -6,6 +6,7 @@
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
+import { jobNumbered } from "../invariants.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { nothing, undosIn } from "../steps/steps.ts";
 import { hasPendingUndo, hasUndo, owesUndo } from "../undos/status.ts";
@@ -73,8 +74,13 @@ export function isLeftRunning({ ended, spec: { childOf } }: Job, parent: Job): b
 }
 
 /** The job's outstanding children and undos. Their order differs after a snapshot is loaded. */
-export function outstandingBelow({ outstanding }: State, { id }: Job): Iterable<Job> {
-  return outstanding.get(id) ?? nothing;
+export function outstandingBelow(state: State, { id }: Job): Iterable<Job> {
+  const numbers = state.outstanding.get(id);
+  return numbers ? jobsNumbered(state, numbers) : nothing;
+}
+
+function* jobsNumbered(state: State, numbers: Iterable<number>): Generator<Job> {
+  for (const number of numbers) yield jobNumbered(state, number);
 }
 
 /** The id of a child's parent, or of the job that an undo reverses. */

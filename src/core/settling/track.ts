@@ -3,7 +3,8 @@
 import { noteUpstream } from "../jobs/phases.ts";
 import { setMember } from "../lean.ts";
 import { jobNumbered } from "../invariants.ts";
-import type { Job, State } from "../state.ts";
+import { isPacked } from "../packing/scanned.ts";
+import type { Job, ScannedJob, State } from "../state.ts";
 import { lineOf, turnOf, updateLine } from "./ordered-keys.ts";
 import { idAbove, isOutstanding, outstandingBelow } from "./settled.ts";
 import { dropPredecessor, indexPredecessor, isPredecessor } from "./successors.ts";
@@ -36,8 +37,10 @@ export function untrack(state: State, job: Job): void {
   dropPredecessor(state, job);
 }
 
-/** Called when all jobs of a snapshot are loaded. No job that this concerns is ever packed. */
+/** Called when all jobs of a snapshot are loaded, and the packed children are linked. */
 export function deriveSettling(state: State): void {
+  for (const job of state.jobs.scan({ packed: ["blocked"] }))
+    if (isPacked(job)) updateLine(state, job.toJob());
   const jobs = [...state.jobs.unpacked()];
   // A job is younger than those above it, which depend on whether it is outstanding.
   for (const job of jobs.toReversed()) linkAbove(state, job, isOutstanding(state, job));
@@ -48,9 +51,9 @@ export function deriveSettling(state: State): void {
   for (const job of jobs) noteUpstream(state, job);
 }
 
-function linkAbove({ outstanding }: State, job: Job, isMember: boolean): void {
+export function linkAbove({ outstanding }: State, job: ScannedJob, isMember: boolean): void {
   const id = idAbove(job.spec);
-  if (id !== undefined) setMember(outstanding, id, job, isMember);
+  if (id !== undefined) setMember(outstanding, id, job.number, isMember);
 }
 
 /** Applies a change to the line of the job's key, and passes the turn on. */

@@ -378,12 +378,12 @@ function matcherOf(state: State, terms: readonly Term[], states: readonly JobSta
   return {
     fits,
     mayWait,
-    packed: { delayed: mayBePacked("delayed"), suspended: mayBePacked("suspended") },
+    packed: phases.filter(mayBePacked),
   };
 }
 
 /** All jobs in these phases are in `state.underway`. */
-const underwayPhases = new Set<JobPhase>(["running", "retrying", "held", "parked", "open"]);
+const underwayPhases = new Set<JobPhase>(["running", "held", "parked", "open"]);
 
 /** Counts the unfinished jobs that match without visiting any. Returns undefined if the filter needs more than their kinds. */
 export function phasesByKind(

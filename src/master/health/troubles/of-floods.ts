@@ -1,7 +1,7 @@
 // Finds queues that fill much faster than they empty, and who fills them. That may be meant, so it is a line of
 // the status and never a trouble (X13). It visits thousands of jobs, so only a request may call it.
 
-import type { Job, Queue, State } from "../../../core/state.ts";
+import type { Queue, ScannedJob, State } from "../../../core/state.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";
@@ -52,7 +52,7 @@ function floodOf(state: State, queue: Queue, wall: number): Problem | undefined 
 
 /** The jobs that came lately, are ready and have never started. `unseen` counts those beyond `looksMax`. */
 function newestReady(state: State, queue: Queue, wall: number) {
-  const waiting: Job[] = [];
+  const waiting: ScannedJob[] = [];
   let [looks, unseen] = [looksMax, 0];
   for (const own of state.classesOf.get(queue) ?? []) {
     // The children of a flow are one piece of work. A job with a delay is meant to wait, and is in no class yet.
@@ -71,8 +71,8 @@ function newestReady(state: State, queue: Queue, wall: number) {
   return { waiting, unseen };
 }
 
-function busiest(jobs: readonly Job[]): [by: string, count: number] {
+function busiest(jobs: readonly ScannedJob[]): [by: string, count: number] {
   const counts = new Map<string, number>();
-  for (const { spec } of jobs) counts.set(spec.by, (counts.get(spec.by) ?? 0) + 1);
+  for (const { kind } of jobs) counts.set(kind.spec.by, (counts.get(kind.spec.by) ?? 0) + 1);
   return [...counts].reduce((a, b) => (b[1] > a[1] ? b : a));
 }

@@ -34,37 +34,6 @@ test.each([
   await expect(loadSnapshot(file)).rejects.toThrow("its header records other");
 });
 
-test("a state whose packed jobs stay in the file holds only those that were touched, and writes the same snapshot", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "skein-snapshot-"));
-  onTestFinished(() => rmSync(dir, { recursive: true }));
-  const cluster = new StepCluster();
-  // The rows span several chunks of the file.
-  for (let n = 0; n < 20 * jobsPerPage; n++) cluster.submit({ spec: { delayMs: 86_400_000 } });
-  const { state } = cluster;
-  const repack = (one: State) => packPages(one, Infinity, () => true);
-  repack(state);
-  const header = { ...state, digest: digestOf(state) };
-  const { file } = await writeSnapshot(dir, { ...header, bytes: snapshotChunks(state) });
-  await using snapshot = await openSnapshot(file);
-  const loaded = decodeOpen(snapshot, { rowsInFile: true });
-  const inMemory = () =>
-    [...loaded.jobs.items()].flatMap((item) => {
-      if (!isRun(item)) return [item.number];
-      return item.isExternal ? [] : item.jobs().map(({ number }) => number);
-    });
-  expect(inMemory()).toEqual([]);
-
-  const touched = [1, 127, 128, 130, 140, 141, 2_000, 20 * jobsPerPage];
-  for (const number of touched) expect(loaded.jobs.get(number)?.number).toBe(number);
-  repack(loaded);
-  expect(inMemory()).toEqual(touched);
-  expect(digestOf(loaded)).toBe(header.digest);
-  const [written, original] = [loaded, await loadSnapshot(file)].map((one) =>
-    Buffer.concat([...snapshotChunks(one)]).toString("hex"),
-  );
-  expect(written === original).toBe(true);
-});
-
 test("a snapshot of a newer feature level says that this master is too old", async () => {
   const dir = mkdtempSync(join(tmpdir(), "skein-snapshot-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));

@@ -2,7 +2,6 @@
 // A running master writes and reads them in chunks, because the whole file would be another copy of the state.
 
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
-import type { ReadRows } from "../../../core/packing/rows.ts";
 import { decodeState, encodeJobs, encodeState, encodeWithoutJobs } from "../../../core/snapshot.ts";
 import type { Plain } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
@@ -54,35 +53,20 @@ export async function loadLatest(dir: string, wanted: SnapshotFilter): Promise<S
   return snapshot && decodeOpen(snapshot);
 }
 
-/** Like `decodeSnapshot`. With `rowsInFile`, the packed jobs are not copied, and the file must stay open for them. */
-export function decodeOpen(snapshot: OpenSnapshot, { rowsInFile = false } = {}): State {
+/** Like `decodeSnapshot`. */
+export function decodeOpen(snapshot: OpenSnapshot): State {
   const reader = new ChunkReader(snapshot.chunks());
   const fields: Record<string, Plain> = {};
   // The casts trust the snapshot, whose hash was verified.
   for (let left = reader.beginMap(); left > 0; left--) {
     const name = reader.read() as string;
     if (name === "jobs" && left === 1) {
-      const jobs = rowsInFile ? withRowsInFile(reader, snapshot) : reader.items();
-      return verified(decodeState(fields, jobs as Iterable<Plain | ReadRows>), snapshot);
+      return verified(decodeState(fields, { jobs: reader.items() as Iterable<Plain> }), snapshot);
     }
     fields[name] = reader.read() as Plain;
     if (name === "featureLevel") checkReadable(Number(fields[name]));
   }
   return verified(decodeState(fields), snapshot);
-}
-
-/** Yields the items of `jobs`, with a function that reads each run of packed jobs in place of its bytes. */
-function* withRowsInFile(reader: ChunkReader, snapshot: OpenSnapshot): Generator {
-  // Unpacking a job reads its run several times, and its neighbors often follow.
-  let last: { readonly offset: number; readonly rows: Uint8Array } | undefined;
-  const readerOf = (offset: number, length: number): ReadRows => {
-    return () => {
-      if (last?.offset !== offset) last = { offset, rows: snapshot.read(offset, length) };
-      return last.rows;
-    };
-  };
-  for (const item of reader.items())
-    yield item instanceof Uint8Array ? readerOf(reader.offset - item.length, item.length) : item;
 }
 
 function verified(state: State, snapshot: Pick<Snapshot, "digest" | "index">): State {

@@ -69,7 +69,7 @@ serveCalls<SnapshotCalls, string>(handlers, {
 
 async function load(file: string): Promise<void> {
   source = await openSnapshot(file);
-  state = decodeOpen(source, { rowsInFile: true });
+  state = decodeOpen(source);
 }
 
 async function close(): Promise<void> {

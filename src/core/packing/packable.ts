@@ -1,0 +1,68 @@
+// Says which jobs can be packed: those with one task that only waits, and whose object no index of the state holds.
+
+import { taskState } from "../../protocol/model.ts";
+import { isDormant, isLean } from "../columns.ts";
+import { isSimple } from "../jobs/job-snapshot.ts";
+import { phaseOf } from "../jobs/phases.ts";
+import { spillsBacklog, storesRows } from "../masters/old-rules.ts";
+import type { Job, State } from "../state.ts";
+import { stepsOf } from "../steps/steps.ts";
+
+type OptionalName = {
+  [Name in keyof Job]-?: undefined extends Job[Name] ? Name : never;
+}[keyof Job];
+
+/** The optional fields that a row can hold. */
+type PackedName =
+  | "steps"
+  | "versionRank"
+  | "hasOnce"
+  | "ignoresWall"
+  | "backoffWalls"
+  | "laterRetries"
+  | "retries";
+
+// A new optional field of `Job` fails to compile here, so that somebody decides whether its jobs can be packed.
+// oxfmt-ignore
+const residentNames = Object.keys({
+  retriedBy: 0, idReusedBy: 0, gang: 0, saves: 0, waivesUndos: 0, suspects: 0, outgrown: 0, raisedMemory: 0,
+  cached: 0, hasUpstreamEnded: 0, overtakenBy: 0, holdsKey: 0, failingSince: 0, lateCancel: 0, closedBySilence: 0,
+  parking: 0,
+} satisfies Record<Exclude<OptionalName, PackedName>, 0>) as OptionalName[];
+
+export function mayPack(state: State, job: Job): boolean {
+  if (!hasOneIdleTask(job) || isReferenced(state, job) || !hasOneSortOfTimer(job)) return false;
+  return spillsBacklog(state) || (storesRows(state) && fitsOldRow(job));
+}
+
+function hasOneIdleTask(job: Job): boolean {
+  const { tasks, parts } = job;
+  if (job.ended !== "" || job.open || job.stopping !== null || !isLean(job)) return false;
+  if (tasks.count !== 1 || (tasks.state[0] ?? 0) >= taskState.assigned) return false;
+  return parts.length === 1 && parts[0]?.createdTime === job.createdTime;
+}
+
+/** Whether an index holds its object, or a scan looks for it only among the unpacked jobs. */
+function isReferenced(state: State, job: Job): boolean {
+  const { after, undoOf, serves } = job.spec;
+  if (after.length > 0 || (undoOf ?? serves ?? job.data ?? job.flow)) return true;
+  if (job.waitsFor.size + job.pairedWith.length + job.dependents.size + job.deaths.size > 0)
+    return true;
+  if (job.payloads !== job.kind.payloads || stepsOf(job, 0)?.undo) return true;
+  return residentNames.some((name) => job[name] !== undefined) || state.parking.due.has(job);
+}
+
+/** The phase of a row says what its deadlines are for. */
+function hasOneSortOfTimer(job: Job): boolean {
+  const phase = phaseOf(job);
+  if ((phase === "blocked") !== (job.spec.concurrency?.hold === true)) return false;
+  if (phase === "suspended") return isDormant(job);
+  return phase === "ready" || (stepsOf(job, 0)?.waits.length ?? 0) === 0;
+}
+
+/** Whether masters below level 12 can load its row: it is delayed or suspended, and related to no other job. */
+export function fitsOldRow(job: Job): boolean {
+  if (!isSimple(job) || job.tasks.state[0] === taskState.ready) return false;
+  const { unique, childOf, retryOf, concurrency } = job.spec;
+  return !concurrency?.hold && (unique ?? childOf ?? retryOf ?? job.retries ?? null) === null;
+}
