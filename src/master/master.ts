@@ -14,8 +14,9 @@ import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
 import { databaseOf } from "../journal/postgres/database.ts";
 import { delay } from "../lib/abort.ts";
+import { processMemory } from "../lib/capacity.ts";
 import { systemClock } from "../lib/clock.ts";
-import { bytesUnpacked } from "../core/footprint.ts";
+import { bytesUnpacked, roomIn } from "../core/footprint.ts";
 import { checkLevelCap, levelsWith, lowestLevelCap } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
@@ -64,6 +65,8 @@ import { keepKnownMasters, knownMasters } from "./storage/disk/known-masters.ts"
 import { isReadOnly, OwnFolder, type OwnFolderOptions } from "./storage/disk/own-folder.ts";
 import { EarlyTrims } from "./storage/disk/early-trims.ts";
 import { EngineWarnings, UsageWatch, type LoadedParts } from "./storage/disk/usage-watch.ts";
+import { freeBytesIn } from "./storage/free-space.ts";
+import type { SpillOptions } from "./storage/spill/disk-spill.ts";
 import { tryBucket } from "./wiring/blob-store.ts";
 import { shareSizes } from "./wiring/checkpoint-wiring.ts";
 import { publishAddresses } from "./wiring/database-wiring.ts";
@@ -255,7 +258,6 @@ async function createMaster(
   opening: AsyncDisposableStack,
 ): Promise<Master> {
   const { log } = options;
-  const { journal, archive, history, payloads, snapshots, downloads } = stores;
   const usage = watchUsage(options, stores, halt);
   opening.defer(() => usage.stop());
   const identity: Master["identity"] = {
@@ -290,9 +292,9 @@ async function createMaster(
     lostAfterMs: options.lostAfterMs,
     scalingTimes: options.scalingTimes,
     loadState() {
-      const snapshot = (indexMax: number) => snapshots.load(indexMax);
-      const { incarnation } = identity;
-      const wanted = { journal, archive, history, payloads, downloads, log, snapshot, incarnation };
+      const spill = liveSpill(options, dir);
+      const snapshot = (indexMax: number) => stores.snapshots.load(indexMax, spill);
+      const wanted = { ...stores, log, snapshot, spill, incarnation: identity.incarnation };
       return onceEngineAnswers(() => loadState(wanted), options);
     },
     halt: (why) => master.losses.beforeHalt(why, () => halt(why)),
@@ -302,13 +304,19 @@ async function createMaster(
   croner();
   usage.onRoom(() => master.loop.poke());
   superviseParts(master, opening);
-  usage.include(loadedParts(master));
+  usage.include(loadedParts(master, dir));
   await master.database?.room.watch();
   return master;
 }
 
-function loadedParts({ database, loop, snapshots, log }: Master): LoadedParts {
+/** Jobs that run soon after they arrive need not pass through the disk, so some of the room is for objects. */
+function liveSpill({ memoryBytes }: MasterOptions, { own }: DataDir): SpillOptions {
+  return { dir: own, objectBytesMax: roomIn(processMemory(memoryBytes).bytes) / 8 };
+}
+
+function loadedParts({ database, loop, snapshots, log }: Master, dir: DataDir): LoadedParts {
   return {
+    diskFree: () => freeBytesIn(dir.own),
     database: database?.room,
     earlyTrims: new EarlyTrims({ snapshots, leads: () => loop.leads, clock: systemClock, log }),
     stateBytes: () => loop.peek(({ bytes }) => bytes),

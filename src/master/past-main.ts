@@ -8,6 +8,7 @@ import { countSpan } from "./health/incidents/tally.ts";
 import { Moments } from "./past/moments.ts";
 import type { PastQuery, QuestionName, Questions, Replied } from "./past/questions.ts";
 import { explainWait } from "./past/waited.ts";
+import { SpillFailure } from "./storage/spill/spill-failure.ts";
 
 type Answers = {
   readonly [Name in QuestionName]: (
@@ -37,6 +38,7 @@ async function reply<Name extends QuestionName>(asked: PastQuery<Name>): Promise
     await moments.refresh(asked.present);
     return { answer: await answers[asked.name](moments, asked.input) };
   } catch (error) {
+    if (error instanceof SpillFailure) moments = undefined;
     if (error instanceof SkeinError) return { problem: toProblem(error) };
     const message = `Failed to read the history: ${asError(error).message}`;
     return { problem: toProblem(new SkeinError("internal", message)) };

@@ -7,8 +7,11 @@ import { join } from "node:path";
 import { openJournal } from "skein/journal";
 import { expect, onTestFinished, test } from "vitest";
 import { ExactDecoder } from "../../src/lib/msgpack.ts";
-import { decodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
-import { listSnapshots, readSnapshot } from "../../src/master/storage/snapshots/snapshots.ts";
+import {
+  decodeSnapshot,
+  readSnapshot,
+} from "../../src/master/storage/snapshots/snapshots.fixture.ts";
+import { listSnapshots } from "../../src/master/storage/snapshots/snapshots.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { unpackData, type Release } from "./releases.ts";
 import { expectAppToContinue } from "./stored-apps.ts";

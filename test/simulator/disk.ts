@@ -8,11 +8,8 @@ import {
   type DigestCheck,
 } from "../../src/master/deciding/state-machine/replay.ts";
 import type { Refolded } from "../../src/master/masters/leading/disputes.ts";
-import {
-  decodeSnapshot,
-  decodeWhole,
-  encodeSnapshot,
-} from "../../src/master/storage/snapshots/snapshot-state.ts";
+import { decodeWhole, encodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
+import { decodeSnapshot } from "../../src/master/storage/snapshots/snapshots.fixture.ts";
 import { exempt } from "../exemptions.ts";
 import { SimArchive } from "./archive.ts";
 import { digestOf } from "./check-state.ts";

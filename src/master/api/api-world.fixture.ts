@@ -139,7 +139,7 @@ export class ApiWorld {
     // No snapshots are kept, and a history only for tests that look back.
     const history = keepsHistory
       ? await historyIn(folder, journal, clock)
-      : { add() {}, begins() {}, async write() {} };
+      : { add() {}, begins() {}, async write() {}, queuedBytes: 0 };
     const snapshots = { serve() {}, appended() {} };
     const stores = { journal, archive, payloads, logStore: logs, history, snapshots, objects: {} };
     const wall = () => clock.wall();

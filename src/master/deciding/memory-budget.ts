@@ -5,12 +5,14 @@ import { fitsTwice, type MasterMemory } from "../../core/footprint.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Archive } from "../storage/archive/archive.ts";
+import type { History } from "../storage/history/history.ts";
 import type { Loop } from "./loop/loop.ts";
 
 export interface MemoryBudgetOptions {
   readonly own: MasterMemory;
   readonly loop: Pick<Loop, "peek" | "poke" | "inboxBytes">;
   readonly archive: Pick<Archive, "queuedBytes">;
+  readonly history: Pick<History, "queuedBytes" | "trouble">;
   readonly clock: Clock;
 }
 
@@ -55,10 +57,12 @@ export class MemoryBudget {
     return [this.own, ...this.#standbys.values()];
   }
 
-  /** Whether new work must wait for the journal and the archive to catch up. */
+  /** Whether new work must wait for the journal, the archive and the history to catch up. */
   isCongested(): boolean {
-    const { loop, archive } = this.#options;
-    return loop.inboxBytes + archive.queuedBytes >= this.#bufferBytesMax;
+    const { loop, archive, history } = this.#options;
+    // No guarantee depends on the history, so a failing one must not hold up work.
+    const forHistory = history.trouble ? 0 : history.queuedBytes;
+    return loop.inboxBytes + archive.queuedBytes + forHistory >= this.#bufferBytesMax;
   }
 
   /** Results cannot be refused, so no task starts while they pile up. The loop is woken to ask again. */

@@ -7,12 +7,14 @@
 
 import type { Effect } from "../../core/effect.ts";
 import type { Entry } from "../../core/entry.ts";
+import { bytesOfState } from "../../core/footprint.ts";
 import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
 import { count, sizeText } from "../../protocol/text.ts";
 import { DigestWitness, foldBatch } from "../deciding/state-machine/replay.ts";
+import { closeState, objectBytesDefault } from "../storage/spill/disk-spill.ts";
 import { outOfReach, type Sources } from "./out-of-reach.ts";
 import type { Start } from "./starts.ts";
 
@@ -39,7 +41,7 @@ export interface Machine {
 
 /** Applying this many batches is probably faster than loading a snapshot. */
 const nearBatches = 2_000;
-/** While a snapshot is decoded, its bytes and the state are both in memory. */
+/** The least memory per byte of a snapshot, up to the size from which waiting jobs stay on disk. */
 const loadFactor = 2;
 /** After this share of a question's time, a rebuild pauses, so that the master does not end the process. */
 const pauseShare = 0.75;
@@ -97,21 +99,27 @@ export class Rebuilder {
     // An older start would need the same batches, and more.
     if (!start || !leads(start.index)) throw await outOfReach(this.#sources, index);
     // The old state must be gone before the new one needs the memory.
+    if (this.#held) closeState(this.#held.state);
     this.#held = undefined;
     return this.#load(start);
   }
 
   async #load(start: Start): Promise<RebuiltState | undefined> {
     const { files, starts } = this.#sources;
-    this.#checkMemory(start.size * loadFactor);
-    const state = await starts.load(start);
+    this.#checkMemory(Math.min(start.size, objectBytesDefault) * loadFactor);
+    // The size of the file does not tell how much of it is waiting jobs.
+    const before = process.memoryUsage.rss();
+    const state = await starts.load(start, () =>
+      this.#checkMemory(process.memoryUsage.rss() - before),
+    );
     if (!state) return undefined;
-    this.#checkMemory(state.bytes);
+    this.#checkMemory(bytesOfState(state));
     const own = await files.batch(start.index);
     if (!own || own.wall === state.wall) {
       return { state, witness: new DigestWitness(), hash: own?.hash };
     }
     // The snapshot is left over from batches that were rolled back.
+    closeState(state);
     starts.leaveOut(start);
     return undefined;
   }
@@ -154,7 +162,7 @@ export class Rebuilder {
       const before = visitor?.entry && ((entry: Entry) => visitor.entry?.(state, entry, batch));
       foldBatch(state, batch, witness.check, seen, before);
       held.hash = batch.hash;
-      this.#checkMemory(state.bytes);
+      this.#checkMemory(bytesOfState(state));
     }
     return true;
   }

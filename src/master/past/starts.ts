@@ -1,13 +1,16 @@
 // The states from which a moment can be rebuilt: the empty one, the kept snapshots, and the master's two newest
 // snapshots. One that turns out to be damaged, foreign or deleted is left out until the next question.
 
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { gunzipSync } from "node:zlib";
-import { createState, type State } from "../../core/state.ts";
+import type { State } from "../../core/state.ts";
+import { isNoSpace } from "../../lib/files/no-space.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { checkRoom } from "../storage/free-space.ts";
 import { listKept } from "../storage/history/kept-snapshots.ts";
-import { decodeSnapshot } from "../storage/snapshots/snapshot-state.ts";
-import { listSnapshots, parseSnapshot, readSnapshot } from "../storage/snapshots/snapshots.ts";
+import { decodeOpen } from "../storage/snapshots/snapshot-state.ts";
+import { listSnapshots, openSnapshot, openZipped } from "../storage/snapshots/snapshots.ts";
+import { closeState, emptyState } from "../storage/spill/disk-spill.ts";
+import { diskError } from "../storage/store-error.ts";
 import type { PastOwner } from "./questions.ts";
 
 export interface Start {
@@ -17,6 +20,10 @@ export interface Start {
   /** The size of the encoded state. */
   readonly size: number;
 }
+
+/** A smaller snapshot may use the disk's reserve, because a full disk is a reason to look at the past. */
+const uncheckedBytesMax = 16 * 2 ** 20;
+const chunksPerCheck = 64;
 
 const empty: Start = { kind: "empty", file: "", index: 0, size: 0 };
 
@@ -50,13 +57,21 @@ export class ReplayBases {
     return (this.#all = usable.sort((a, b) => a.index - b.index));
   }
 
-  /** Undefined if the file does not hold the state that its name promises. It is then left out. */
-  async load(start: Start): Promise<State | undefined> {
-    const { journalId } = this.#owner;
-    if (start.kind === "empty") return createState(journalId);
-    const read = start.kind === "kept" ? readKept(start) : readSnapshot(start.file);
-    const state = await read.then(decodeSnapshot).catch(() => undefined);
-    if (state?.journalId === journalId && state.index === start.index) return state;
+  /**
+   * Undefined if the file does not hold the state that its name promises. It is then left out.
+   * `checkMemory` is called as the state grows, and may refuse it with `too_large`.
+   */
+  async load(start: Start, checkMemory: () => void): Promise<State | undefined> {
+    const { dir, journalId } = this.#owner;
+    if (start.kind === "empty") return emptyState(journalId, { dir });
+    if (start.kind === "kept" && start.size > uncheckedBytesMax)
+      await checkRoom(dir, start.size, "that state");
+    const state = await decode(start, dir, checkMemory).catch((error: unknown) => {
+      if (error instanceof SkeinError && error.code === "too_large") throw error;
+      if (isNoSpace(error)) throw diskError(error, "That state cannot be unpacked");
+    });
+    if (state && state.journalId === journalId && state.index === start.index) return state;
+    if (state) closeState(state);
     this.leaveOut(start);
     return undefined;
   }
@@ -68,8 +83,14 @@ export class ReplayBases {
   }
 }
 
-async function readKept({ file, size }: Start) {
-  // One chunk that has room for everything saves a copy of the whole state.
-  const limits = { chunkSize: size + 64, maxOutputLength: size };
-  return parseSnapshot(file, gunzipSync(await readFile(file), limits));
+async function decode({ kind, file }: Start, dir: string, checkMemory: () => void): Promise<State> {
+  await using snapshot = await (kind === "kept" ? openZipped(file, dir) : openSnapshot(file));
+  function* chunks() {
+    let count = 0;
+    for (const chunk of snapshot.chunks()) {
+      if (++count % chunksPerCheck === 0) checkMemory();
+      yield chunk;
+    }
+  }
+  return decodeOpen({ ...snapshot, chunks }, { dir });
 }

@@ -5,6 +5,12 @@ import { limits } from "../../protocol/limits.ts";
 import { sizeText } from "../../protocol/text.ts";
 import { StoreError } from "./store-error.ts";
 
+export async function freeBytesIn(dir: string): Promise<number> {
+  const { blocks, bavail, bsize } = await statfs(dir);
+  // Some file systems do not report their size.
+  return blocks === 0 ? Infinity : bavail * bsize;
+}
+
 /** Throws unless the folder's disk can take these bytes and still has its reserve. */
 export async function checkRoom(
   dir: string,
@@ -12,13 +18,12 @@ export async function checkRoom(
   what = "the cluster checkpoint",
   reserveBytes: number = limits.diskReserveBytes,
 ): Promise<void> {
-  const { blocks, bavail, bsize } = await statfs(dir);
+  const freeBytes = await freeBytesIn(dir);
   const needed = Math.ceil(bytes) + reserveBytes;
-  // Some file systems do not report their size.
-  if (blocks === 0 || needed <= bavail * bsize) return;
+  if (needed <= freeBytes) return;
   throw new StoreError("full", {
     what: `The disk containing ${dir} is too small for ${what}`,
-    why: `it needs ${sizeText(needed)}, but only ${sizeText(bavail * bsize)} is free`,
+    why: `it needs ${sizeText(needed)}, but only ${sizeText(freeBytes)} is free`,
     todo: "Free up space there, or give this master a larger disk",
   });
 }

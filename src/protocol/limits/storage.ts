@@ -164,12 +164,13 @@ export const storageLimits = {
    */
   historyBytesMax: 2_000 * mib,
   /**
-   * Journal growth between snapshots. A master replays about this much at startup.
+   * Journal growth between snapshots. A master replays about this much at startup. After a large snapshot, it is up
+   * to half of that snapshot's size.
    * @reached A snapshot is taken, and the journal is trimmed.
    */
   snapshotBytes: 64 * mib,
   /**
-   * Number of batches between snapshots. A master replays about this many at startup.
+   * Number of batches between snapshots. A master replays about this many at startup, or more after a large snapshot.
    * @reached A snapshot is taken, and the journal is trimmed.
    */
   snapshotBatches: 20_000,

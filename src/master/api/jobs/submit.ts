@@ -21,7 +21,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { fullDatabase } from "../../health/troubles/of-database.ts";
-import { stopsWork } from "../../storage/disk/usage-watch.ts";
+import { shortageText, stopsWork } from "../../storage/disk/usage-watch.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { confirmLead, dependsOnState } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
@@ -329,6 +329,12 @@ export function checkReserve(master: Master): void {
 function noRoom({ usage, database }: Master): SkeinError {
   const full = fullDatabase(database?.room);
   if (full) return new SkeinError("journal_full", full.text, { hint: full.todo, retryAfter: 10 });
+  const { shortage } = usage();
+  if (shortage) {
+    const message = `The master's disk is too full for more jobs: ${shortageText(shortage)}.`;
+    const hint = "Free up space on that disk or enlarge it, add workers, or cancel jobs.";
+    return new SkeinError("journal_full", message, { hint, retryAfter: 10 });
+  }
   const percent = Math.floor(usage().share * 100);
   return new SkeinError("journal_full", `The journal or its disk is ${percent} % full.`, {
     retryAfter: 10,

@@ -2,7 +2,7 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { wholeJob } from "../../../core/packing/scanned.ts";
-import type { Job, State } from "../../../core/state.ts";
+import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import { isEndState, jobStates } from "../../../protocol/model.ts";
@@ -51,14 +51,19 @@ export function jobsThen(
   const { terms, states } = splitStates(all, jobStates);
   const sign = query.sort === "created" ? 1 : -1;
   const fits = testOfTerms(terms);
-  const fitting = [...state.jobs.scan()]
-    .filter((job) => states.includes(jobStateOf(job)) && fits(job))
-    .sort((a, b) => (a.number - b.number) * sign);
-  const page = pageOf(fitting, listing, {
-    isAfter: ({ number }, place) => (number - Number(place)) * sign > 0,
-    placeOf: ({ number }) => String(number),
-    view: (job) => currentView(state, wholeJob(job)),
-  });
+  const isAfter = ({ number }: ScannedJob, place: string) => (number - Number(place)) * sign > 0;
+  const { place, limit } = listing;
+  // One job beyond the page tells that there is another page. The others are only counted.
+  const first: ScannedJob[] = [];
+  let total = 0;
+  for (const job of state.jobs.scan({ newestFirst: sign < 0 })) {
+    if (!states.includes(jobStateOf(job)) || !fits(job)) continue;
+    total++;
+    if (first.length <= limit && (place === undefined || isAfter(job, place))) first.push(job);
+  }
+  const view = (job: ScannedJob) => currentView(state, wholeJob(job));
+  const placeOf = ({ number }: ScannedJob) => String(number);
+  const page = { ...pageOf(first, listing, { isAfter, placeOf, view }), total };
   const isAnyRetired = state.jobs.size < state.nextJob - 1;
   return isAnyRetired && states.some(isEndState) ? { ...page, partial: leftOut } : page;
 }

@@ -20,6 +20,7 @@ import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { State } from "../../../core/state.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { asError } from "../../../lib/as-error.ts";
+import { SpillFailure } from "../../storage/spill/spill-failure.ts";
 import {
   StateMachine,
   type LoadedState,
@@ -32,6 +33,9 @@ import { LeaderTurns } from "./leader-turns.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
 import { StorageCheck } from "./storage-check.ts";
 
+/** A disk that loses waiting jobs this often is broken, and another rebuild would not help. */
+const diskFailures = { max: 3, withinMs: 3_600_000 };
+
 export class Loop {
   readonly journalWatch: JournalWatch;
   readonly #machine: StateMachine;
@@ -41,6 +45,7 @@ export class Loop {
   #halted = false;
   #rebuilding = false;
   #rebuildBeganAt = 0;
+  #diskFailedAt: readonly number[] = [];
   #holdsRequests = true;
   /** The discarded state may include a batch that was lost, so its index must not be reported. */
   #durableBeforeRebuild = 0;
@@ -67,6 +72,7 @@ export class Loop {
       needsCommit: () => this.journalWatch.needsCommit,
       paused: () => this.#halted || this.#rebuilding,
       rebuild: (why) => this.#rebuild(why),
+      recover: (failure) => this.#recover(failure),
       halt: (why) => this.#halt(why),
     });
     const { clock, log } = ports;
@@ -221,7 +227,12 @@ export class Loop {
   /** Reads the state at once. Except while a batch is being performed, it may not be durable yet. */
   peek<T>(look: (state: State) => T): T {
     const { state } = this.#machine;
-    return state.jobs.read(look, state);
+    try {
+      return state.jobs.read(look, state);
+    } catch (error) {
+      if (error instanceof SpillFailure) this.#ports.defer(() => this.#readFailed(state, error));
+      throw error;
+    }
   }
 
   /** Schedules a turn, because something outside the state changed (a timer, a worker). */
@@ -266,7 +277,7 @@ export class Loop {
     try {
       effects = this.#machine.fold(batch);
     } catch (error) {
-      return this.#halt(asError(error));
+      return error instanceof SpillFailure ? this.#recover(error) : this.#halt(asError(error));
     }
     const { index, wall, encoded: bytes } = batch;
     this.journalWatch.reached(index);
@@ -335,6 +346,20 @@ export class Loop {
   }
 
   // ── failing ────────────────────────────────────────────────────────────────────────────
+
+  #readFailed(state: State, failure: SpillFailure): void {
+    if (state !== this.#state || this.#rebuilding || this.#halted) return;
+    if (this.leads) this.#turns.damaged(failure);
+    else this.#recover(failure);
+  }
+
+  #recover(failure: SpillFailure): void {
+    const now = this.#ports.clock.now();
+    const recent = this.#diskFailedAt.filter((at) => now - at < diskFailures.withinMs);
+    this.#diskFailedAt = [...recent, now];
+    if (this.#diskFailedAt.length >= diskFailures.max) this.#halt(failure);
+    else this.#rebuild(failure.message);
+  }
 
   /** Discards the state and has it rebuilt. */
   #rebuild(why: string): void {

@@ -14,7 +14,8 @@ import { listKept } from "../../storage/history/kept-snapshots.ts";
 import { startMaster } from "../../master.ts";
 import type { RunningMaster } from "../../running-master.ts";
 import { SnapshotKeeper } from "../../storage/snapshots/snapshot-keeper.ts";
-import { listSnapshots, readSnapshot, recentSnapshots } from "../../storage/snapshots/snapshots.ts";
+import { readSnapshot } from "../../storage/snapshots/snapshots.fixture.ts";
+import { listSnapshots, recentSnapshots } from "../../storage/snapshots/snapshots.ts";
 
 let root: string;
 let source: RunningMaster;

@@ -21,6 +21,7 @@ import { listSegments } from "../../storage/history/history-folder.ts";
 import { install } from "../../storage/install.ts";
 import { peerFilePaths, type PeerAccess, type PeerGet } from "../../masters/peers/peer-http.ts";
 import { historyOf, PeerDownload } from "./peer-download.ts";
+import { closeState } from "../../storage/spill/disk-spill.ts";
 import { decodeOpen } from "../../storage/snapshots/snapshot-state.ts";
 import { latestUsableFile, openSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
 
@@ -36,7 +37,8 @@ export interface CatchUpOptions extends PeerAccess {
 }
 
 /** What a download of one file needs. */
-type FetchOptions = Pick<CatchUpOptions, "journal" | "token" | "dialer"> & Pick<PeerGet, "signal">;
+type FetchOptions = Pick<CatchUpOptions, "dir" | "journal" | "token" | "dialer"> &
+  Pick<PeerGet, "signal">;
 
 export interface CaughtUp {
   /** Whether anything had to be copied. */
@@ -147,7 +149,7 @@ async function takeSnapshot(
 
 /** Downloads and verifies a snapshot from which the journal continues. */
 export async function fetchSnapshot(
-  { journal, token, dialer, signal }: FetchOptions,
+  { dir, journal, token, dialer, signal }: FetchOptions,
   download: PeerDownload,
   address: string,
   trimmed: number,
@@ -166,7 +168,7 @@ export async function fetchSnapshot(
       `its snapshot is at ${snapshot.index}, but the journal begins after ${trimmed}`,
     );
   }
-  decodeOpen(snapshot); // throws if it is damaged
+  closeState(decodeOpen(snapshot, { dir })); // throws if it is damaged
   return { file, index: snapshot.index };
 }
 

@@ -12,6 +12,7 @@ import type { Archive } from "../../storage/archive/archive.ts";
 import type { Downloads } from "../../storage/checkpoints/downloads.ts";
 import { feedArchive } from "../feed.ts";
 import type { History } from "../../storage/history/history.ts";
+import { closeState, emptyState, type SpillOptions } from "../../storage/spill/disk-spill.ts";
 import { DigestWitness, foldBatch, type Difference } from "../state-machine/replay.ts";
 import type { LoadedState } from "../state-machine/state-machine.ts";
 
@@ -24,6 +25,8 @@ export interface LoadStateOptions {
   readonly log: Log;
   /** The newest usable snapshot up to an index, if there is one. */
   readonly snapshot: (indexMax: number) => Promise<State | undefined>;
+  /** Where the waiting jobs go if there is no snapshot. Without it, they stay in memory. */
+  readonly spill?: SpillOptions;
   /** On PostgreSQL, these fill the folder from a cluster checkpoint. */
   readonly downloads?: Pick<Downloads, "restore" | "skipAhead" | "followHistory"> | undefined;
   /** This master's incarnation. A wrong last digest halts it only if it is alone or wrote that digest (L10). */
@@ -35,8 +38,24 @@ export function loadState(options: LoadStateOptions): Promise<LoadedState> {
 }
 
 async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<LoadedState> {
+  const { journal, spill } = options;
+  const state =
+    (await startingState(options, trimmed)) ??
+    (spill ? emptyState(journal.journalId, spill) : createState(journal.journalId));
+  try {
+    return await replayOnto(state, options, trimmed);
+  } catch (error) {
+    closeState(state);
+    throw error;
+  }
+}
+
+async function replayOnto(
+  state: State,
+  options: LoadStateOptions,
+  trimmed: number,
+): Promise<LoadedState> {
   const { journal, archive, history, payloads, downloads, log } = options;
-  const state = (await startingState(options, trimmed)) ?? createState(journal.journalId);
   if (state.index < trimmed) {
     throw new JournalHalt("trimmed", {
       what: `the journal begins at batch ${trimmed + 1}, but the newest usable snapshot is at ${state.index}`,
@@ -65,7 +84,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
     checkHead(head.index, "archive is at", archive.added);
     if (hash === zeroHash && head.index === state.index) hash = head.hash;
     if (head.index <= state.index) break;
-    for (const batch of await readInStep(journal, archive, state.index)) {
+    for (const batch of await readInStep(options, state.index)) {
       hash = batch.hash;
       if (batch.index > history.added) history.add(batch.index, batch.wall, batch.encoded);
       foldBatch(state, batch, witness.check, (effects) => {
@@ -99,28 +118,34 @@ async function startingState(
   // Prefer a snapshot no later than the archive's end, so that the archive gets every missing batch.
   const own = await snapshot(archive.added);
   if ((own?.index ?? 0) >= trimmed) return own;
+  if (own) closeState(own);
   await downloads?.restore();
   // With cluster checkpoints the archive never skips, or the next one would make its gap permanent (O13).
   return snapshot(downloads ? archive.added : Infinity);
 }
 
-/** The journal is read faster than the archive is written, and the difference would pile up in memory. */
-const archiveLeadBytesMax = 16 * 1024 * 1024;
-/** A slow archive may slow a master down, but a stuck one must not stop it. */
-const archiveWaitMs = 1_000;
+/** The journal is read faster than the archive and the history are written, and the difference would pile up in memory. */
+const leadBytesMax = 16 * 1024 * 1024;
+/** A slow disk may slow a master down, but a stuck one must not stop it. */
+const waitMs = 1_000;
 
-/** Reads the batches after `index`, and gives the archive time to catch up with the earlier ones. */
+type Writer = Pick<Archive, "queuedBytes" | "trouble">;
+
+/** Reads the batches after `index`, and gives the archive and the history time to catch up with the earlier ones. */
 export async function readInStep(
-  journal: Pick<Journal, "readAfter">,
-  archive: Pick<Archive, "queuedBytes" | "trouble">,
+  {
+    journal,
+    archive,
+    history,
+  }: { journal: Pick<Journal, "readAfter">; archive: Writer; history: Writer },
   index: number,
 ): Promise<readonly StoredBatch[]> {
   const batches = await journal.readAfter(index);
   const bytes = batches.reduce((sum, { encoded }) => sum + encoded.length, 0);
   // The wait is in proportion to the read, so a standby at the head of a quiet journal is not delayed.
-  const until = performance.now() + (archiveWaitMs * bytes) / readBytesDefault;
-  while (archive.queuedBytes > archiveLeadBytesMax && !archive.trouble && performance.now() < until)
-    await delay(10);
+  const until = performance.now() + (waitMs * bytes) / readBytesDefault;
+  const isBehind = ({ queuedBytes, trouble }: Writer) => queuedBytes > leadBytesMax && !trouble;
+  while ((isBehind(archive) || isBehind(history)) && performance.now() < until) await delay(10);
   return batches;
 }
 

@@ -33,8 +33,8 @@ interface Part {
   readonly file: string;
 }
 
-/** A master copies its entire archive before it responds. A proxy may hide its interim responses. */
-const archiveBeginMs = 30 * 60_000;
+/** A master copies its entire archive, or verifies its snapshot, before it responds. A proxy may hide its interim responses. */
+const preparedBeginMs = 30 * 60_000;
 
 export class PeerDownload {
   readonly #dir: string;
@@ -57,7 +57,8 @@ export class PeerDownload {
     const before = get.resume ? this.#partials.get(path) : undefined;
     const have = before ? (await stat(before.file)).size : 0;
     const range = have > 0 ? { start: have } : undefined;
-    const beginMs = path === peerFilePaths.archive ? archiveBeginMs : undefined;
+    const isPrepared = path === peerFilePaths.archive || path === peerFilePaths.snapshot;
+    const beginMs = isPrepared ? preparedBeginMs : undefined;
     const answer = await getFromPeer(address, path, { beginMs, ...get, range }).catch(
       gone(address),
     );

@@ -13,20 +13,21 @@
 import { existsSync } from "node:fs";
 import { mkdir, readdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { createState, type State } from "../../../core/state.ts";
+import type { State } from "../../../core/state.ts";
 import { headOf } from "../../../journal/chain.ts";
 import { JournalHalt } from "../../../journal/halt.ts";
 import type { EncodedBatch, Head, Journal, StoredBatch } from "../../../journal/journal.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import type { Agreed } from "../../storage/archive/archive.ts";
+import { agreedOn } from "../../storage/archive/agreed.ts";
 import { openArchive, type ArchiveFile } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { addLossEvidence } from "../../storage/disk/loss-evidence.ts";
 import { isKeptName, listKept } from "../../storage/history/kept-snapshots.ts";
 import { recoverInstall } from "../../storage/install.ts";
 import { loadLatest } from "../../storage/snapshots/snapshot-state.ts";
 import { listSnapshots } from "../../storage/snapshots/snapshots.ts";
+import { closeState, emptyState } from "../../storage/spill/disk-spill.ts";
 import { OwnHistory } from "./own-history.ts";
 import { DigestWitness, foldBatch } from "../state-machine/replay.ts";
 
@@ -86,6 +87,7 @@ async function goBack(
     await moveAside(dir, aside, (name) => name.startsWith("archive.db"));
   }
   const archive = await openAgain(options, state);
+  if (state) closeState(state);
   const isLater = (name: string) => Number(/\d+/.exec(name)?.[0] ?? 0) > common;
   await moveAside(join(dir, "snapshots"), join(aside, "snapshots"), isLater);
   const isKeptLater = (name: string) => isKeptName(name) && isLater(name);
@@ -105,13 +107,6 @@ async function openAgain(
   const { journalId } = journal;
   if (!existsSync(path)) return undefined;
   return openArchive({ path, journalId, ...(state && { takeBack: agreedOn(state) }) });
-}
-
-export function agreedOn({ index, wall, nextJob, jobs }: State): Agreed {
-  const known = Array.from(jobs.scan(), ({ number, tasks, ended }) => {
-    return { number, tasks: tasks.count, hasEnded: ended !== "" };
-  });
-  return { index, wall, nextJob, jobs: known };
 }
 
 // ── restoring lost batches ───────────────────────────────────────────────────────────────
@@ -189,8 +184,9 @@ async function stateAt(
 ): Promise<State | undefined> {
   const { journalId } = journal;
   const wanted = { journalId, indexMax: index };
-  const state = (await loadLatest(join(dir, "snapshots"), wanted)) ?? createState(journalId);
-  if (state.index < (await journal.trimmed())) return undefined;
+  const state =
+    (await loadLatest(join(dir, "snapshots"), wanted, { dir })) ?? emptyState(journalId, { dir });
+  if (state.index < (await journal.trimmed())) return void closeState(state);
   const { check } = new DigestWitness();
   while (state.index < index) {
     for (const batch of await journal.readAfter(state.index)) {

@@ -190,7 +190,7 @@ function findWatched(master: Master, state: State, time: number) {
 
 function ofOwnProcess(master: Master, { index }: State): Problem[] {
   const { identity, loop, folder, archive, journal, metrics, troubles } = master;
-  const { share, ownShare } = master.usage();
+  const { share, ownShare, shortage } = master.usage();
   return ofSelf({
     id: identity.id,
     leads: loop.leads,
@@ -203,6 +203,7 @@ function ofOwnProcess(master: Master, { index }: State): Problem[] {
     warnings: journal.warnings ?? [],
     unknownCommits: loop.journalWatch.unknownCommits,
     share: ownShare ?? share,
+    shortage,
     space: troubles.disk.space,
     slowAppends: metrics.slowAppends.spell,
     lag: metrics.slowLoop.spell,

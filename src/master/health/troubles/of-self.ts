@@ -8,7 +8,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, sizeText } from "../../../protocol/text.ts";
 import type { OwnCode } from "../../installation.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
-import { archiveShare } from "../../storage/disk/usage-watch.ts";
+import { archiveShare, shortageText, type Shortage } from "../../storage/disk/usage-watch.ts";
 import type { SlowSpell } from "../metrics/latency-watch.ts";
 import type { Space } from "./disk-space.ts";
 import { asTrouble, bad, patient, warn, type Problem } from "./problem.ts";
@@ -28,6 +28,7 @@ export interface SelfFacts {
   readonly unknownCommits?: string | undefined;
   /** How full the journal, its disk or the archive's queue is, from 0 to 1. */
   readonly share: number;
+  readonly shortage?: Shortage | undefined;
   readonly space: Space | undefined;
   readonly slowAppends: SlowSpell | undefined;
   readonly lag: SlowSpell | undefined;
@@ -71,7 +72,8 @@ function ofSnapshots({ id, snapshotTrouble }: SelfFacts): Problem[] {
   return [asTrouble(bad(text, null, link), { name: "SnapshotFailing", about: id })];
 }
 
-function ofDisk({ id, leads, share, space, archive }: SelfFacts): Problem[] {
+function ofDisk({ id, leads, share, space, archive, shortage }: SelfFacts): Problem[] {
+  if (shortage && share <= limits.refuseSubmitsAt) return [ofShortage(id, shortage)];
   const hasNoReserve = space !== undefined && space.freeBytes < limits.diskReserveBytes;
   if (share <= pastLimits.diskFullShare && !hasNoReserve) return [];
   const diskShare = space ? space.usedBytes / (space.usedBytes + space.freeBytes) : 0;
@@ -95,6 +97,19 @@ function ofDisk({ id, leads, share, space, archive }: SelfFacts): Problem[] {
   if (isShared && !leads) return [problem];
   const facts = { isJournal: !isDisk, refusesSubmits: share >= limits.refuseSubmitsAt };
   return [asTrouble(problem, { name: "DiskFull", about: id, facts, text, size: share })];
+}
+
+function ofShortage(id: string, shortage: Shortage): Problem {
+  const text = `The disk of ${id} is too full for more jobs: ${shortageText(shortage)}.`;
+  const problem = bad(`${text} Submits are rejected. Free up space.`, null, link);
+  const facts = { isJournal: false, refusesSubmits: true };
+  return asTrouble(problem, {
+    name: "DiskFull",
+    about: id,
+    facts,
+    text,
+    size: limits.refuseSubmitsAt,
+  });
 }
 
 function consequence(share: number): string {

@@ -2,18 +2,21 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count } from "../../../protocol/text.ts";
+import { count, sizeText } from "../../../protocol/text.ts";
 import type { Size } from "./recorder.ts";
 
 export type ReplayLimits = Readonly<
-  Record<"replayTasksMax" | "replayJobsMax" | "replayMs", number>
+  Record<"replayTasksMax" | "replayJobsMax" | "replayMs", number> & { stateBytesMax?: number }
 >;
 
 /** The history is read once and replayed twice. This share of what one pass managed leaves time for all three. */
 const safeShare = 0.25;
 
 /** Estimates that cover the load, the states of the replays, and their garbage. */
-const bytesPer = { task: 800, job: 8_000 };
+const bytesPer = { task: 800, job: 8_000, stateByte: 4 };
+
+/** For a state up to this size, the limits on jobs and tasks suffice. */
+const smallStateBytes = 2 ** 20;
 
 /** The limits on a machine with this much free memory. */
 export function limitsFor(freeBytes: number): ReplayLimits {
@@ -22,6 +25,7 @@ export function limitsFor(freeBytes: number): ReplayLimits {
     replayTasksMax: Math.min(pastLimits.replayTasksMax, Math.floor(bytes / bytesPer.task)),
     replayJobsMax: Math.min(pastLimits.replayJobsMax, Math.floor(bytes / bytesPer.job)),
     replayMs: pastLimits.replayMs,
+    stateBytesMax: Math.max(smallStateBytes, Math.floor(bytes / bytesPer.stateByte)),
   };
 }
 
@@ -34,6 +38,14 @@ export class Budget {
     this.#limits = limits;
     this.#now = now;
     this.#began = now();
+  }
+
+  /** A replay holds its waiting jobs in memory, with their inputs. */
+  checkState(bytes: number): void {
+    const { stateBytesMax = Infinity } = this.#limits;
+    if (bytes <= stateBytesMax) return;
+    const message = `The jobs at the beginning of the time range take ${sizeText(bytes)}, and this master can replay ${sizeText(stateBytesMax)}.`;
+    throw tooLarge(message, 0, 0);
   }
 
   /** Up to `fitWall`, the span was small enough. */

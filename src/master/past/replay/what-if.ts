@@ -83,6 +83,7 @@ async function readSpan(history: History, from: When, to: When, budget: Budget):
   let fitWall = 0;
   const until = await history.walk(from, to, {
     begin({ state, time, wall }) {
+      budget.checkState(state.bytes);
       const since = { time, wall };
       const recorder = new Recorder(state, since, (size) => budget.checkSize(size, wall, fitWall));
       begun = { recorder, snapshot: encodeSnapshot(state), since };

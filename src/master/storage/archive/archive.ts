@@ -485,20 +485,6 @@ export interface ArchiveUsage {
   readonly fileBytes: number;
 }
 
-/** The cluster's state at the last batch on which an archive and its journal agree. */
-export interface Agreed {
-  readonly index: number;
-  readonly wall: number;
-  /** The number that the next job will get. */
-  readonly nextJob: number;
-  /** Jobs in the state, with how many tasks each has. */
-  readonly jobs: readonly {
-    readonly number: number;
-    readonly tasks: number;
-    readonly hasEnded: boolean;
-  }[];
-}
-
 /** Indexes first … last. */
 export interface IndexRange {
   readonly first: number;

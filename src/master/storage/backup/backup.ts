@@ -126,7 +126,8 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
   for (const name of await takeHistory(options, join(work, "history"), from, added)) {
     files.set(`history/${name}`, join(work, "history", name));
   }
-  const { state, last } = await foldAll({ snapshot, history: join(work, "history"), journalId });
+  using folded = await foldAll({ dir: work, snapshot, history: join(work, "history"), journalId });
+  const { state, last } = folded;
   onStep("payloads");
   const before = files.size;
   const { missing, leftOut } = await takePayloads(options, state, files);

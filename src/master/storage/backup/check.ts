@@ -26,12 +26,13 @@ export async function checkBackupFile(file: string): Promise<Gap[]> {
   try {
     await unpack(file, folder, (name) => name === "snapshot.skein" || name.startsWith("history/"));
     const snapshot = join(folder, "snapshot.skein");
-    const { state } = await foldAll({
+    using folded = await foldAll({
+      dir: folder,
       snapshot: existsSync(snapshot) ? snapshot : undefined,
       history: join(folder, "history"),
       journalId,
     });
-    return gapsOf(state, (hash) => names.has(`payloads/${hash}`));
+    return gapsOf(folded.state, (hash) => names.has(`payloads/${hash}`));
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

@@ -1,6 +1,6 @@
 // Computes a backup's final state by applying its history to its snapshot.
 
-import { createState, type State } from "../../../core/state.ts";
+import type { State } from "../../../core/state.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import { checkNext, headOf } from "../../../journal/chain.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
@@ -11,14 +11,18 @@ import { listSegments } from "../history/history-folder.ts";
 import { readSegment } from "../history/segment.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { loadSnapshot } from "../snapshots/snapshot-state.ts";
+import { closeState, emptyState } from "../spill/disk-spill.ts";
 
-export interface Folded {
+/** Disposal closes the state. */
+export interface Folded extends Disposable {
   readonly state: State;
   /** The last batch that the state includes. */
   readonly last: StoredBatch;
 }
 
 export interface FoldOptions {
+  /** A folder for the scratch files of waiting jobs. */
+  readonly dir: string;
   readonly snapshot: string | undefined;
   readonly history: string;
   readonly journalId: string;
@@ -26,11 +30,27 @@ export interface FoldOptions {
   readonly archive?: Archive;
 }
 
+const queuedBytesMax = 16 * 1024 * 1024;
+
 /** Also verifies each batch's checksum, index, hash chain and digests. */
 export async function foldAll(options: FoldOptions): Promise<Folded> {
-  const { journalId, archive } = options;
+  const { dir, journalId, snapshot } = options;
   const state =
-    options.snapshot === undefined ? createState(journalId) : await loadSnapshot(options.snapshot);
+    snapshot === undefined ? emptyState(journalId, { dir }) : await loadSnapshot(snapshot, { dir });
+  try {
+    return {
+      state,
+      last: await foldOnto(state, options),
+      [Symbol.dispose]: () => closeState(state),
+    };
+  } catch (error) {
+    closeState(state);
+    throw error;
+  }
+}
+
+async function foldOnto(state: State, options: FoldOptions): Promise<StoredBatch> {
+  const { journalId, archive } = options;
   if (state.journalId !== journalId)
     throw unusable(`its snapshot belongs to journal ${state.journalId}`);
   const witness = new DigestWitness();
@@ -43,12 +63,13 @@ export async function foldAll(options: FoldOptions): Promise<Folded> {
       feedArchive(state, { index: batch.index, wall: batch.wall, effects }, archive);
     });
     last = batch;
+    if (archive && archive.queuedBytes > queuedBytesMax) await archive.flush();
   }
   if (witness.last) {
     const { index, own, recorded } = witness.last;
     throw unusable(`the state before batch ${index} has digest ${own}, not ${recorded}`);
   }
-  if (last?.index === state.index) return { state, last };
+  if (last?.index === state.index) return last;
   throw unusable(
     `its state is at batch ${state.index}, but its history ends at ${last?.index ?? 0}`,
   );

@@ -11,7 +11,7 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { tokenStatus } from "../../../core/tokens/token-table.ts";
 import { createDigestMemory, digest } from "../../../core/digest.ts";
-import { decodeState, encodeState } from "../../../core/snapshot.ts";
+import { decodeState, encodeJobs, encodeWithoutJobs } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { encodeBatch, newBatchId, newJournalId } from "../../../journal/batch.ts";
 import { JournalHalt } from "../../../journal/halt.ts";
@@ -33,6 +33,7 @@ import { install } from "../install.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import { loadLatest, snapshotChunks } from "../snapshots/snapshot-state.ts";
 import { writeSnapshot } from "../snapshots/snapshots.ts";
+import { closeState, withDiskSpill } from "../spill/disk-spill.ts";
 import type { BackupEnd } from "./backup.ts";
 import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
@@ -115,12 +116,14 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
   let gaps: Gap[];
   let owners: string[];
   try {
-    const { state, last } = await foldAll({
+    using folded = await foldAll({
+      dir: own,
       snapshot: existsSync(snapshot) ? snapshot : undefined,
       history: join(parts, "history"),
       journalId: from.journalId,
       archive,
     });
+    const { state, last } = folded;
     await archive.flush();
     if (last.index !== from.index || archive.added !== from.index) throw incomplete(from, last);
     onStep("payloads");
@@ -135,7 +138,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     ).length;
     const unreported = troubleOfRestore(state, Math.floor(systemClock.wall()));
     addLoss(state, unreported, { unreported });
-    await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
+    await keepSnapshot(renamed(state, journalId, own), join(own, "snapshots"));
     await beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
   } finally {
     await archive[Symbol.asyncDispose]();
@@ -190,17 +193,21 @@ function incomplete({ index }: BackupEnd, last: StoredBatch): SkeinError {
  * Copies the state under a new journal id, with no leader and no masters. It drops all tokens, or those that
  * ended after the backup would work again. The key is not in a backup, and the new journal is in SQLite.
  */
-function renamed(state: State, journalId: string): State {
+function renamed(state: State, journalId: string, dir: string): State {
   forgetStore(state);
-  const encoded = encodeState(state) as Record<string, never>; // An encoded state is an object.
+  const encoded = encodeWithoutJobs(state);
   const { index } = state;
   const begun = { snapshotIndex: index, trimIndex: index };
   const dropped = { leader: null, masters: [], tokens: [], pin: null, moved: null, storage: null };
   const elections = state.elections.map((election) => ({ ...election, isInherited: true }));
-  return decodeState({ ...encoded, journalId, elections, ...dropped, ...begun });
+  const fields = { ...encoded, journalId, elections, ...dropped, ...begun };
+  const jobs = encodeJobs(state).items;
+  return withDiskSpill({ dir }, (spill) => decodeState(fields, { jobs, spill }));
 }
 
+/** Closes the state. */
 async function keepSnapshot(state: State, dir: string): Promise<void> {
+  using _state = { [Symbol.dispose]: () => closeState(state) };
   const { journalId, index, term, time, wall } = state;
   const header = { journalId, index, term, time, wall };
   const sum = digest(state, createDigestMemory());
@@ -235,8 +242,10 @@ async function verified(dataDir: string, own: string): Promise<number> {
     history: { added: Infinity } as never, // The first master starts a new history.
     log: silentLog,
     incarnation: "",
-    snapshot: (indexMax) => loadLatest(join(own, "snapshots"), { journalId, indexMax }),
+    snapshot: (indexMax) =>
+      loadLatest(join(own, "snapshots"), { journalId, indexMax }, { dir: own }),
   });
+  closeState(state);
   if (doubts > 0) {
     throw new JournalHalt("corrupt", {
       what: `the digest in batch ${doubts} of the backup does not match the state`,

@@ -5,6 +5,8 @@
 //     <data>/tls.key, tls.pem       the cluster's key and certificate, from the first --listen on
 //     <data>/journal.db             the journal, unless --journal names another
 //     <data>/masters/<id>/          lock, address, archive.db, payloads, history, snapshots
+//
+// The master's folder also holds the scratch files of waiting jobs, which have no names (spill/).
 
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";

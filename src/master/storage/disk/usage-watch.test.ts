@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
+import { openMemoryJournal } from "../../../journal/memory.ts";
 import type { EngineWarning } from "../../../journal/journal.ts";
 import type { Log } from "../../../lib/log.ts";
-import { EngineWarnings } from "./usage-watch.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
+import { EngineWarnings, stopsWork, UsageWatch, type LoadedParts } from "./usage-watch.ts";
 
 test("a warning of the journal's engine is logged when it begins and when it is over, not at each look", () => {
   const lines: string[] = [];
@@ -24,3 +27,26 @@ test("a warning of the journal's engine is logged when it begins and when it is 
   warnings.tell();
   expect(lines).toEqual(["It has 1.", "journal warning cleared"]);
 });
+
+test.each([
+  ["etcd", undefined, 2],
+  ["PostgreSQL", { share: 0, isExhausted: false }, 4],
+])(
+  "on %s, new jobs leave room on the master's disk for snapshots of the backlog",
+  async (_, database, copies) => {
+    const gib = 2 ** 30;
+    const listeners = { onError: () => expect.unreachable(), onLook() {} };
+    const watch = new UsageWatch(await openMemoryJournal(), new MemoryArchive(), listeners);
+    watch.stop();
+    let freeBytes = (copies + 1) * gib;
+    const parts = { database, stateBytes: () => gib, diskFree: async () => freeBytes };
+    // The watch uses only these members of the quota, and can do without early trims.
+    watch.include(parts as unknown as LoadedParts);
+    await watch.look();
+    expect(watch.usage.share).toBeLessThan(limits.refuseSubmitsAt);
+    freeBytes = copies * gib;
+    await watch.look();
+    expect(watch.usage).toMatchObject({ share: limits.refuseSubmitsAt, shortage: { freeBytes } });
+    expect(stopsWork(watch.usage)).toBe(false);
+  },
+);

@@ -7,6 +7,7 @@ import { systemClock, type CancelTimer } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { sizeText } from "../../../protocol/text.ts";
 import type { Archive } from "../archive/archive.ts";
 import type { DatabaseQuota } from "./database-quota.ts";
 import type { EarlyTrims } from "./early-trims.ts";
@@ -15,6 +16,10 @@ import type { EarlyTrims } from "./early-trims.ts";
 const archiveQueueMax = 256 * 1024 * 1024;
 /** The most tasks assigned in one turn, which keeps turns short. */
 const dispatchPerTurn = 20_000;
+/** A trim needs two snapshots of the backlog. A cluster checkpoint also copies and compresses the archive. */
+const freePerStateByte = { snapshots: 2, withCheckpoint: 4 };
+/** New jobs can take this much of the disk between two polls. */
+const growthPerPollBytes = 256 * 1024 * 1024;
 
 /** The used share of the engine's quota or of the disk, whichever is higher, from 0 to 1. */
 export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
@@ -39,6 +44,17 @@ export interface Usage {
   readonly ownShare?: number;
   /** Accepted work has exceeded `--database-max` so far that it must stop (O19). */
   readonly isDatabaseExhausted?: boolean;
+  /** Set while new work is refused because the backlog's snapshots need the rest of this master's disk. */
+  readonly shortage?: Shortage | undefined;
+}
+
+export interface Shortage {
+  readonly freeBytes: number;
+  readonly neededBytes: number;
+}
+
+export function shortageText({ freeBytes, neededBytes }: Shortage): string {
+  return `snapshots of the waiting jobs need ${sizeText(neededBytes)}, and ${sizeText(freeBytes)} is free`;
 }
 
 /** Whether accepted work must wait too. `share` alone only rejects new work, because finishing work frees space. */
@@ -51,6 +67,8 @@ export interface LoadedParts {
   readonly database: DatabaseQuota | undefined;
   readonly earlyTrims: EarlyTrims;
   readonly stateBytes: () => number;
+  /** The free space in the master's folder, which need not be on the journal's disk. */
+  readonly diskFree: () => Promise<number>;
 }
 
 export interface UsageListeners {
@@ -82,12 +100,13 @@ export class UsageWatch {
   get usage(): Usage {
     const share = Math.max(this.#usage.share, archiveShare(this.#archive));
     const database = this.#loaded?.database;
-    const { journalBytes } = this.#usage;
-    if (!database) return { journalBytes, share };
+    const { journalBytes, shortage } = this.#usage;
+    if (!database) return { journalBytes, share, shortage };
     return {
       journalBytes,
       share: Math.max(share, database.share),
       ownShare: share,
+      shortage,
       isDatabaseExhausted: database.isExhausted,
     };
   }
@@ -125,15 +144,34 @@ export class UsageWatch {
   }
 
   async #measure(): Promise<Usage> {
-    const { database, earlyTrims, stateBytes } = this.#loaded ?? {};
+    const { database, earlyTrims } = this.#loaded ?? {};
     // The database's own measurement includes the journal, which saves a statement each second.
-    if (database) return { journalBytes: database.facts?.journalBytes ?? 0, share: 0 };
+    if (database) return this.#withShortage(database.facts?.journalBytes ?? 0, 0, 0);
     const usage = await this.#journal.usage();
     void earlyTrims?.measured(usage);
-    // A trim needs two snapshots of the backlog. Submits must not take their space, but accepted work may continue.
-    const diskFree = usage.diskFree - 2 * (stateBytes?.() ?? 0);
+    const diskFree = usage.diskFree - this.#neededBytes();
     const withSnapshots = Math.min(shareOf({ ...usage, diskFree }), limits.refuseSubmitsAt);
-    return { journalBytes: usage.bytes, share: Math.max(shareOf(usage), withSnapshots) };
+    // `shareOf` reaches the limit for submits when this much is left.
+    const spareBytes = usage.bytes * (1 / limits.refuseSubmitsAt - 1);
+    return this.#withShortage(usage.bytes, Math.max(shareOf(usage), withSnapshots), spareBytes);
+  }
+
+  /** Submits must not take the space of the snapshots, but accepted work may continue. */
+  async #withShortage(journalBytes: number, share: number, spareBytes: number): Promise<Usage> {
+    const forSnapshots = this.#neededBytes();
+    // The disk's reserve covers a small state.
+    if (!this.#loaded || forSnapshots < limits.diskReserveBytes) return { journalBytes, share };
+    // A deleted folder has a watch of its own.
+    const freeBytes = await this.#loaded.diskFree().catch(() => Infinity);
+    const neededBytes = forSnapshots + Math.max(spareBytes, growthPerPollBytes);
+    if (freeBytes >= neededBytes) return { journalBytes, share };
+    const shortage = { freeBytes, neededBytes };
+    return { journalBytes, share: Math.max(share, limits.refuseSubmitsAt), shortage };
+  }
+
+  #neededBytes(): number {
+    const { database, stateBytes } = this.#loaded ?? {};
+    return (stateBytes?.() ?? 0) * freePerStateByte[database ? "withCheckpoint" : "snapshots"];
   }
 
   stop(): void {

@@ -28,6 +28,8 @@ export interface RecentSnapshot extends Omit<KeptSnapshot, "bytes"> {
   readonly isSound: () => Promise<boolean>;
 }
 
+const sliceBytes = 512 * 1024;
+const sampleBytes = 64 * 1024 * 1024;
 const namePattern = /^snapshot-(\d{16})-(\d{1,16})-(\d{1,16})\.gz$/;
 
 export function isKeptName(name: string): boolean {
@@ -91,14 +93,16 @@ export class KeptSnapshots {
   }
 
   async *#zip({ file, size }: RecentSnapshot, bytesMax: number): AsyncIterable<Uint8Array> {
-    let bytes = 0;
-    for await (const piece of zipInSlices({ file, bytes: size })) {
+    let [read, bytes] = [0, 0];
+    for await (const piece of zipInSlices({ file, bytes: size }, sliceBytes)) {
+      read = Math.min(size, read + sliceBytes);
       this.#ending.signal.throwIfAborted();
       bytes += piece.length;
-      // A piece of the file tells too little, so the rest is compressed only to be measured.
       if (bytes <= bytesMax) yield piece;
+      // A small part of the file tells too little, so more is compressed only to be measured.
+      else if (read >= sampleBytes) break;
     }
-    this.#ratio = bytes / size;
+    this.#ratio = bytes / Math.max(1, read);
     if (bytes > bytesMax) throw new TooLarge();
   }
 

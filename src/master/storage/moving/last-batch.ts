@@ -25,9 +25,10 @@ import { loadState } from "../../deciding/recovery/load-state.ts";
 import { reconcileFolder } from "../../deciding/recovery/reconcile-folder.ts";
 import { entriesOfStorage } from "../../deciding/state-machine/loss-trouble.ts";
 import { StateMachine } from "../../deciding/state-machine/state-machine.ts";
-import { loadLatest, loadSnapshot, snapshotChunks } from "../snapshots/snapshot-state.ts";
+import { checkLoads, loadLatest, snapshotChunks } from "../snapshots/snapshot-state.ts";
 import { latestUsableFile, recentSnapshots } from "../snapshots/snapshots.ts";
 import { snapshotName, writeSnapshot } from "../snapshots/snapshots.ts";
+import { closeState } from "../spill/disk-spill.ts";
 
 export interface LastBatchOptions {
   readonly dataDir: string;
@@ -55,6 +56,7 @@ export async function prepareLastBatch(options: LastBatchOptions): Promise<Encod
   const usable = await thoseThatReach(journal, dirs);
   const [first] = usable;
   const machine = await catchUpFolder(first, journal, log);
+  using _state = { [Symbol.dispose]: () => closeState(machine.state) };
   await options.check?.(machine.state, basename(first));
   options.onLevel?.(machine.state.featureLevel);
   await elect(machine, basename(first), journal);
@@ -95,8 +97,17 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<S
     snapshots: () => recentSnapshots(snapshots, journalId),
     log,
   });
-  const snapshot = (indexMax: number) => loadLatest(snapshots, { journalId, indexMax });
-  const loaded = await loadState({ journal, archive, history, log, snapshot, incarnation: "" });
+  const spill = { dir };
+  const snapshot = (indexMax: number) => loadLatest(snapshots, { journalId, indexMax }, spill);
+  const loaded = await loadState({
+    journal,
+    archive,
+    history,
+    log,
+    snapshot,
+    spill,
+    incarnation: "",
+  });
   if (loaded.doubts > 0) {
     throw new JournalHalt("corrupt", {
       what: `master ${basename(dir)}'s state does not match the digest in batch ${loaded.doubts}`,
@@ -137,8 +148,9 @@ async function keepSnapshot(dir: string, machine: StateMachine): Promise<void> {
   const { journalId, index, term, time, wall } = machine.state;
   const header = { journalId, index, term, time, wall, digest: machine.digest() };
   const bytes = snapshotChunks(machine.state);
-  const { file } = await writeSnapshot(join(dir, "snapshots"), { ...header, bytes });
-  await loadSnapshot(file); // Throws unless it gives the same state (A4).
+  using _state = { [Symbol.dispose]: () => closeState(machine.state) };
+  const check = (file: string) => checkLoads(file, { dir });
+  await writeSnapshot(join(dir, "snapshots"), { ...header, bytes }, { check });
 }
 
 function lastBatch(machine: StateMachine, own: string, to: LastBatchOptions["to"]): EncodedBatch {

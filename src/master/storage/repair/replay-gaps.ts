@@ -2,13 +2,10 @@
 // the master that led at the time. So a copy of this master's archive is rewound to just before a gap, and gets all
 // later batches again, from whichever history has them. A gap that is older than the histories remains.
 
-import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, rename } from "node:fs/promises";
 import { join } from "node:path";
-import { pipeline } from "node:stream/promises";
 import { setImmediate as pause } from "node:timers/promises";
-import { createGunzip } from "node:zlib";
-import { createState, type State } from "../../../core/state.ts";
+import type { State } from "../../../core/state.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import { checkNext, headOf } from "../../../journal/chain.ts";
 import type { Head, Journal, StoredBatch } from "../../../journal/journal.ts";
@@ -16,17 +13,18 @@ import { asError } from "../../../lib/as-error.ts";
 import type { Log } from "../../../lib/log.ts";
 import { feedArchive } from "../../deciding/feed.ts";
 import { historyOf, PeerDownload } from "../../deciding/recovery/peer-download.ts";
-import { agreedOn } from "../../deciding/recovery/reconcile-folder.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
+import { agreedOn } from "../archive/agreed.ts";
 import type { Archive, IndexRange } from "../archive/archive.ts";
 import { openArchive, type ArchiveFile } from "../archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../history/history-folder.ts";
 import type { History } from "../history/history.ts";
 import { keptFromName, listKept } from "../history/kept-snapshots.ts";
 import { readSegment } from "../history/segment.ts";
-import { loadSnapshot } from "../snapshots/snapshot-state.ts";
-import { listSnapshots } from "../snapshots/snapshots.ts";
+import { decodeOpen, loadSnapshot } from "../snapshots/snapshot-state.ts";
+import { listSnapshots, openZipped } from "../snapshots/snapshots.ts";
+import { closeState, emptyState } from "../spill/disk-spill.ts";
 import type { PeerArchive } from "./archive-repair.ts";
 
 export interface ReplayOptions extends PeerAccess {
@@ -78,9 +76,10 @@ export async function replayGaps(
         failure ??= state; // An older snapshot may still be intact.
         continue;
       }
+      using _state = { [Symbol.dispose]: () => closeState(state) };
       const folder = await downloadSegments(route, download, options);
       const batches = batchesAfter(state, folder, history);
-      return replay(state, batches, gap.first - 1, options);
+      return await replay(state, batches, gap.first - 1, options);
     }
   }
   if (failure) throw failure;
@@ -111,17 +110,15 @@ async function listSources(
     starts.push({ index, load: () => loadKept(file, options) });
   }
   for (const { index, file } of await listSnapshots(join(dir, "snapshots"))) {
-    starts.push({ index, load: () => loadSnapshot(file) });
+    starts.push({ index, load: () => loadSnapshot(file, { dir }) });
   }
-  starts.push({ index: 0, load: async () => createState(journal.journalId) });
+  starts.push({ index: 0, load: async () => emptyState(journal.journalId, { dir }) });
   return { starts: starts.sort((a, b) => a.index - b.index), pieces };
 }
 
-/** Decompresses to disk, because the file in memory would be another copy of the state. */
-async function loadKept(file: string, { work, signal }: ReplayOptions): Promise<State> {
-  const plain = join(work, "snapshot");
-  await pipeline(createReadStream(file), createGunzip(), createWriteStream(plain), { signal });
-  return loadSnapshot(plain);
+async function loadKept(file: string, { dir, signal }: ReplayOptions): Promise<State> {
+  await using snapshot = await openZipped(file, dir, signal);
+  return decodeOpen(snapshot, { dir });
 }
 
 function rangesIn(history: History): IndexRange[] {

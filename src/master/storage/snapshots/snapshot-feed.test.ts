@@ -50,7 +50,7 @@ async function feed(history: History): Promise<{ pages: number[]; logged: string
   const read = (index: number) => world.journal.read(index);
   const journal = { readAfter, read, head: () => world.journal.head() };
   const { signal } = new AbortController();
-  await thread.call("begin", world.journal.journalId, undefined);
+  await thread.call("begin", tmpdir(), world.journal.journalId, undefined);
   await feedThread({ thread, journal, history, log, signal }, 0, batches.length);
   expect(await thread.call("digest")).toBe(digest);
   return { pages: readAfter.mock.calls.map(([index]) => index + 1), logged };

@@ -1,8 +1,7 @@
 // Decides when to take a snapshot and when to trim the journal (A4, A5). Every master takes its own
 // snapshots. Only the leader records them in the journal and requests trims.
 //
-// - A snapshot is due after the bytes or batches that limits.ts sets, or later for a large state. A trim is tried after each one.
-// - It is also due once many more jobs are packed, because replaying such a job costs ten times as much as loading its row.
+// - snapshot-pace.ts says when a snapshot is due. A trim is tried after each one.
 // - A snapshot is recorded only after it has been written, reloaded and compared.
 // - A failed snapshot is a trouble until one succeeds. It is retried on a timer, because no further batch need follow.
 // - A trim stops at the older of the two newest snapshots, so one damaged file is survivable. It never passes
@@ -18,7 +17,9 @@
 // - A snapshot waits while its copy of the state would not fit in memory, which happens only far above the state limit.
 // - On PostgreSQL the keeper requests no trims, because there they follow the cluster checkpoints (O12).
 
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { digestOf } from "../../../core/digest.ts";
 import { packedJobs } from "../../../core/footprint.ts";
 import type { State } from "../../../core/state.ts";
 import { despiteTrims } from "../../../journal/halt.ts";
@@ -41,12 +42,16 @@ import type { Loop } from "../../deciding/loop/loop.ts";
 import type { StandbyProgress } from "../../masters/peers/peer-ports.ts";
 import { feedThread, startSnapshotThread, stopSnapshotThread } from "./snapshot-feed.ts";
 import type { SnapshotThread } from "./snapshot-feed.ts";
-import { decodeOpen, encodeSnapshot } from "./snapshot-state.ts";
-import { latestUsableFile, openLatest, type SnapshotFile } from "./snapshots.ts";
+import type { SpillOptions } from "../spill/disk-spill.ts";
+import { SnapshotPace, type Backlog, type PaceOptions } from "./snapshot-pace.ts";
+import { decodeOpen, snapshotChunks } from "./snapshot-state.ts";
+import { latestUsableFile, listSnapshots, openLatest, writeSnapshotSync } from "./snapshots.ts";
+import type { SnapshotFile } from "./snapshots.ts";
+import { addVerified, forgetVerified } from "./verified-files.ts";
 import { trimLimit } from "./trim-limit.ts";
 import { shareOf } from "../disk/usage-watch.ts";
 
-export interface SnapshotKeeperOptions {
+export interface SnapshotKeeperOptions extends PaceOptions {
   readonly dir: string;
   readonly journal: Journal;
   readonly archive: Archive;
@@ -56,11 +61,6 @@ export interface SnapshotKeeperOptions {
   >;
   readonly log: Log;
   readonly clock?: Clock | undefined;
-  /** Journal bytes and batches after which a snapshot is made. */
-  readonly everyBytes?: number | undefined;
-  readonly everyBatches?: number | undefined;
-  /** The growth in packed jobs after which one is made. */
-  readonly everyPacked?: number | undefined;
   /** Copies another master's snapshot here. Used if the journal starts after all local snapshots. */
   readonly copy?: ((addresses: readonly string[]) => Promise<void>) | undefined;
 }
@@ -76,10 +76,6 @@ const nobody: OtherMasters = { live: () => [], addresses: () => [] };
 
 const noMemory = new Error("a second copy of the state would not fit in this master's memory");
 
-/** The journal holds two spans between snapshots, and they must fit into the quota of etcd. */
-const stretchMax = 4;
-/** Replaying this many new jobs takes about two seconds. */
-const packedGrowthMax = 100_000;
 /** A postponed trim or a missing snapshot is retried after this many batches. */
 const reviewBatches = 64;
 const retryBackoff = { firstMs: 5_000, maxMs: 120_000 };
@@ -90,11 +86,8 @@ export class SnapshotKeeper implements AsyncDisposable {
   #loop: Loop | undefined;
   #others = nobody;
   #hasMemory = () => true;
-  #bytes = 0;
-  #batches = 0;
-  #snapshotBytes = 0;
-  /** The lowest number of packed jobs since the last snapshot was started or loaded. */
-  #packedLeast = 0;
+  readonly #pace: SnapshotPace;
+  readonly #clock: Clock;
   #making: Promise<void> | undefined;
   /** The trim point that local snapshots allow, though standbys may not yet. 0 if no trim is pending. */
   #trimUpTo = 0;
@@ -119,7 +112,9 @@ export class SnapshotKeeper implements AsyncDisposable {
   constructor(options: SnapshotKeeperOptions) {
     this.#options = options;
     this.#dir = join(options.dir, "snapshots");
-    this.#retry = new Deadline(options.clock ?? systemClock, () => {
+    this.#pace = new SnapshotPace(options, options.journal.engine);
+    this.#clock = options.clock ?? systemClock;
+    this.#retry = new Deadline(this.#clock, () => {
       if (this.trouble === undefined || !this.#loop) return;
       this.#begin(this.#loop.durableIndex);
       if (!this.#making) this.#retryLater();
@@ -130,8 +125,13 @@ export class SnapshotKeeper implements AsyncDisposable {
    * Loads the newest usable snapshot up to `indexMax`, and logs unusable ones. Without a limit, it first
    * copies a snapshot from another master if the journal starts after all local ones.
    */
-  async load(indexMax: number): Promise<State | undefined> {
+  async load(
+    indexMax: number,
+    spill: SpillOptions = { dir: this.#options.dir },
+  ): Promise<State | undefined> {
     const { journal, log } = this.#options;
+    // A damaged file may be the reason for a rebuild.
+    if (this.#loop) forgetVerified();
     const { journalId } = journal;
     if (indexMax === Infinity) {
       await this.#start().catch((error: unknown) =>
@@ -142,9 +142,9 @@ export class SnapshotKeeper implements AsyncDisposable {
     for (const problem of problems) log.warn("snapshot is unusable", { problem: problem.message });
     if (!found) return undefined;
     await using snapshot = found.snapshot;
-    const state = decodeOpen(snapshot);
-    this.#snapshotBytes = snapshot.size;
-    this.#packedLeast = packedJobs(state);
+    const other = (await listSnapshots(this.#dir)).find(({ index }) => index !== snapshot.index);
+    const state = decodeOpen(snapshot, spill);
+    this.#pace.loaded(backlogOf(state), snapshot.size, other?.size ?? 0);
     this.newest = Math.max(this.newest, state.index);
     return state;
   }
@@ -158,28 +158,25 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   appended(durable: Durable): void {
     if (durable.index % reviewBatches === 0) this.standbysMoved();
-    this.#bytes += durable.bytes.length;
+    this.#pace.appended(durable.bytes.length);
     this.appendedBytes += durable.bytes.length;
-    this.#batches++;
     this.lastBatch = durable.bytes;
-    const { everyBytes = limits.snapshotBytes, everyBatches = limits.snapshotBatches } =
-      this.#options;
-    // A large state is costly to write, so the journal may first grow by half of the last snapshot.
-    const times = Math.min(stretchMax, Math.max(1, this.#snapshotBytes / 2 / limits.snapshotBytes));
-    const due = this.#bytes >= everyBytes * times || this.#batches >= everyBatches * times;
-    if (due || this.#hasBacklogGrown() || this.#lacksAny(durable.index)) this.#begin(durable.index);
+    if (this.#pace.isDue(this.#backlog()) || this.#lacksAny(durable.index))
+      this.#begin(durable.index);
   }
 
-  #hasBacklogGrown(): boolean {
-    const packed = this.#loop?.peek(packedJobs) ?? 0;
-    this.#packedLeast = Math.min(this.#packedLeast, packed);
-    return packed - this.#packedLeast >= (this.#options.everyPacked ?? packedGrowthMax);
+  #backlog(): Backlog {
+    return this.#loop?.peek(backlogOf) ?? { bytes: 0, packed: 0 };
   }
 
   /** Takes the snapshot that the history asks for, without waiting for another batch. */
   takeIfWanted(): void {
     const index = this.#loop?.durableIndex ?? 0;
-    if (index > this.newest && this.#options.history.wantsSnapshot) this.#begin(index);
+    if (index > this.newest && this.#isWanted()) this.#begin(index);
+  }
+
+  #isWanted(): boolean {
+    return this.#options.history.wantsSnapshot && !this.#pace.isResting(this.#clock.now());
   }
 
   /** Takes a snapshot of all that is durable now. */
@@ -218,13 +215,12 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#triedAt = index;
     if (!this.#hasMemory()) return this.#postpone();
     this.#failure = undefined;
-    this.#bytes = 0;
-    this.#batches = 0;
-    this.#packedLeast = this.#loop?.peek(packedJobs) ?? 0;
+    this.#pace.begun(this.#backlog());
     // The leader does not wait for every standby, so it may trim the batches that one is reading.
     this.#making = despiteTrims(this.#options, () => this.#make(index))
       .catch((error: unknown) => {
         this.#failure = error;
+        forgetVerified();
         const { log } = this.#options;
         if (error instanceof EngineUnavailable) {
           log.warn("snapshots are postponed", { why: error.message });
@@ -236,8 +232,9 @@ export class SnapshotKeeper implements AsyncDisposable {
       .finally(() => {
         this.#making = undefined;
         this.#retryLater();
-        // The backlog may have grown meanwhile, and no further batch need follow.
-        if (this.#loop && this.#hasBacklogGrown()) this.#begin(this.#loop.durableIndex);
+        // The backlog may have changed meanwhile, and no further batch need follow.
+        const next = this.#loop?.durableIndex ?? 0;
+        if (next > index && this.#pace.hasBacklogChanged(this.#backlog())) this.#begin(next);
       });
   }
 
@@ -272,7 +269,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (index - this.#triedAt < reviewBatches) return false;
     if (this.#failure instanceof EngineUnavailable) return true;
     const trimmed = this.#loop?.peek(({ trimIndex }) => trimIndex) ?? 0;
-    return trimmed > this.newest || this.#options.history.wantsSnapshot;
+    return trimmed > this.newest || this.#isWanted();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -283,9 +280,10 @@ export class SnapshotKeeper implements AsyncDisposable {
   }
 
   async #make(upTo: number): Promise<void> {
-    const { journal, archive, log } = this.#options;
+    const { dir, journal, archive, log } = this.#options;
     const loop = this.#loop;
     if (!loop || this.#closed) return;
+    const beganAt = this.#clock.now();
     const thread = startSnapshotThread("snapshot");
     let madeIndex = 0;
     try {
@@ -296,12 +294,13 @@ export class SnapshotKeeper implements AsyncDisposable {
         log.warn("failed to copy a snapshot", { error });
         return undefined;
       });
-      let index = await thread.call("begin", journal.journalId, from?.file);
+      let index = await thread.call("begin", dir, journal.journalId, from?.file);
       if (index < (await journal.trimmed())) index = await this.#giveMemory(thread, loop);
       await this.#fold(thread, index, upTo);
       if (this.#closed) return;
-      const { size, ...made } = await thread.call("finish", this.#dir);
-      this.#snapshotBytes = size;
+      const { size, ...made } = await thread.call("finish");
+      this.#pace.written(size, beganAt, this.#clock.now());
+      addVerified(await thread.call("verifiedFiles"));
       await archive.flush();
       madeIndex = this.newest = made.index;
       this.trouble = undefined;
@@ -319,11 +318,11 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   /** Returns the digest recorded in this batch, and the digest of the prior state rebuilt from disk (L10). */
   async refold(index: number): Promise<Refolded> {
-    const { journal } = this.#options;
+    const { dir, journal } = this.#options;
     const thread = startSnapshotThread("refold");
     await using _stop = { [Symbol.asyncDispose]: () => stopSnapshotThread(thread) };
     const from = await this.#usable(index - 1);
-    const at = await thread.call("begin", journal.journalId, from?.file);
+    const at = await thread.call("begin", dir, journal.journalId, from?.file);
     await this.#fold(thread, at, index - 1);
     this.#ending.signal.throwIfAborted();
     const own = await thread.call("digest");
@@ -334,21 +333,25 @@ export class SnapshotKeeper implements AsyncDisposable {
     return feedThread({ ...this.#options, thread, signal: this.#ending.signal }, from, upTo);
   }
 
-  /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
+  /** Passes the live state to the thread in a file, as a last resort when no snapshot reaches the journal. */
   async #giveMemory(thread: SnapshotThread, loop: Loop): Promise<number> {
     if (loop.doubts > 0)
       throw new Error("this master's state failed verification, and it has no other copy");
     this.#options.log.warn("no snapshot reaches the start of the journal; taking one from memory");
     const { signal } = this.#ending;
-    const bytes = await new Promise<Uint8Array>((resolve, reject) => {
+    const { dir, journal, history } = this.#options;
+    const file = join(this.#dir, "memory.unfinished");
+    await mkdir(this.#dir, { recursive: true });
+    await using _remove = { [Symbol.asyncDispose]: () => rm(file, { force: true }) };
+    const failure = await new Promise<Error | undefined>((resolve) => {
       // A stopped loop never runs the read.
-      signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-      loop.read(encodeSnapshot, resolve);
+      signal.addEventListener("abort", () => resolve(asError(signal.reason)), { once: true });
+      loop.read((state) => writeLive(state, file), resolve);
     });
+    if (failure) throw failure;
     // This state is newer than the batches that the history wrote when the snapshot began.
-    await this.#options.history.write();
-    thread.send("replace", [bytes], [bytes.buffer as ArrayBuffer]); // the encoder allocated it
-    return thread.call("fold", []);
+    await history.write();
+    return await thread.call("begin", dir, journal.journalId, file);
   }
 
   /** Returns the snapshot to build on. Copies another master's if the journal starts after the local one. */
@@ -398,6 +401,20 @@ export class SnapshotKeeper implements AsyncDisposable {
     const [first, last] = [durable + 1, upTo];
     log.error("trimming the journal although the history is missing batches", { first, last, why });
     return true;
+  }
+}
+
+function backlogOf(state: State): Backlog {
+  return { bytes: state.bytes, packed: packedJobs(state) };
+}
+
+/** Returns its error, because the loop may repeat a read where nobody would catch one. */
+function writeLive(state: State, file: string): Error | undefined {
+  try {
+    writeSnapshotSync(file, { ...state, digest: digestOf(state) }, snapshotChunks(state));
+    return undefined;
+  } catch (error) {
+    return asError(error);
   }
 }
 

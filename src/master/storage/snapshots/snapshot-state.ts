@@ -1,5 +1,5 @@
 // Converts between the state and a snapshot's bytes, which are the output of core/snapshot.ts as MessagePack.
-// A running master writes and reads them in chunks, because the whole file would be another copy of the state.
+// Files are written and read in chunks, because a backlog may be many times larger than the memory.
 
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
 import { decodeState, encodeJobs, encodeState, encodeWithoutJobs } from "../../../core/snapshot.ts";
@@ -8,21 +8,23 @@ import type { State } from "../../../core/state.ts";
 import { ExactDecoder, ExactEncoder } from "../../../lib/msgpack.ts";
 import { ChunkReader, ChunkWriter } from "../../../lib/msgpack-chunks.ts";
 import { checkReadable } from "../../deciding/state-machine/replay.ts";
-import { openLatest, openSnapshot, roomFor } from "./snapshots.ts";
-import type { OpenSnapshot, Snapshot, SnapshotFilter } from "./snapshots.ts";
+import {
+  closeState,
+  withDiskSpill,
+  type DiskSpill,
+  type SpillOptions,
+} from "../spill/disk-spill.ts";
+import { openLatest, openSnapshot } from "./snapshots.ts";
+import type { OpenSnapshot, SnapshotFilter, SnapshotHeader } from "./snapshots.ts";
 
+/** Holds all jobs in memory, so the caller must bound the state's size. */
 export function encodeSnapshot(state: State): Uint8Array {
-  const encoder = new ExactEncoder({ maxDepth: 64, initialBufferSize: roomFor(state.bytes) });
+  const encoder = new ExactEncoder({ maxDepth: 64, initialBufferSize: state.bytes });
   return encoder.encodeSharedRef(encodeState(state));
 }
 
 export function decodeWhole(bytes: Uint8Array): State {
   return decodeState(new ExactDecoder().decode(bytes) as Plain);
-}
-
-/** Throws when the state does not have the digest that the snapshot was made with. */
-export function decodeSnapshot(snapshot: Pick<Snapshot, "bytes" | "digest" | "index">): State {
-  return verified(decodeWhole(snapshot.bytes), snapshot);
 }
 
 /** The state must not change until the last chunk is taken. The jobs come last, so that a reader can stream them too. */
@@ -42,34 +44,61 @@ export function* snapshotChunks(state: State): Generator<Uint8Array> {
 }
 
 /** Reads, verifies and decodes a snapshot file. */
-export async function loadSnapshot(file: string): Promise<State> {
+export async function loadSnapshot(file: string, spill: SpillOptions): Promise<State> {
   await using snapshot = await openSnapshot(file);
-  return decodeOpen(snapshot);
+  return decodeOpen(snapshot, spill);
+}
+
+/** Throws unless the file gives the state that it was written from (A4). */
+export async function checkLoads(file: string, spill: SpillOptions): Promise<void> {
+  closeState(await loadSnapshot(file, spill));
 }
 
 /** Loads the newest usable snapshot in a folder, if there is one. */
-export async function loadLatest(dir: string, wanted: SnapshotFilter): Promise<State | undefined> {
+export async function loadLatest(
+  dir: string,
+  wanted: SnapshotFilter,
+  spill: SpillOptions,
+): Promise<State | undefined> {
   await using snapshot = (await openLatest(dir, wanted)).found?.snapshot;
-  return snapshot && decodeOpen(snapshot);
+  return snapshot && decodeOpen(snapshot, spill);
 }
 
-/** Like `decodeSnapshot`. */
-export function decodeOpen(snapshot: OpenSnapshot): State {
+/** Throws unless the state has the header's digest. The state keeps the file open for the bodies in it. */
+export function decodeOpen(snapshot: OpenSnapshot, options: SpillOptions): State {
+  return withDiskSpill(options, (spill) => verified(decodeChunks(snapshot, spill), snapshot));
+}
+
+function decodeChunks(snapshot: OpenSnapshot, spill: DiskSpill): State {
   const reader = new ChunkReader(snapshot.chunks());
   const fields: Record<string, Plain> = {};
   // The casts trust the snapshot, whose hash was verified.
   for (let left = reader.beginMap(); left > 0; left--) {
     const name = reader.read() as string;
-    if (name === "jobs" && left === 1) {
-      return verified(decodeState(fields, { jobs: reader.items() as Iterable<Plain> }), snapshot);
-    }
+    if (name === "jobs" && left === 1)
+      return decodeState(fields, { jobs: jobsIn(reader, spill.keepIn(snapshot.share())), spill });
     fields[name] = reader.read() as Plain;
     if (name === "featureLevel") checkReadable(Number(fields[name]));
   }
-  return verified(decodeState(fields), snapshot);
+  return decodeState(fields, { spill });
 }
 
-function verified(state: State, snapshot: Pick<Snapshot, "digest" | "index">): State {
+/** Yields the items of `jobs`. Rows come with a function that leaves a range of them in the file. */
+function* jobsIn(reader: ChunkReader, ranges: ReturnType<DiskSpill["keepIn"]>) {
+  for (const rows of reader.items()) {
+    if (!(rows instanceof Uint8Array)) {
+      yield rows as Plain;
+      continue;
+    }
+    const offset = reader.offset - rows.length;
+    const keep = (start: number, length: number) =>
+      ranges.keep(offset + start, rows.subarray(start, start + length));
+    yield { rows, keep };
+  }
+  ranges.loaded();
+}
+
+export function verified(state: State, snapshot: Pick<SnapshotHeader, "digest" | "index">): State {
   const own = digest(state, createDigestMemory());
   if (own !== snapshot.digest || state.index !== snapshot.index) {
     throw new Error(

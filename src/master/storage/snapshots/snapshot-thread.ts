@@ -1,9 +1,10 @@
 // The thread that takes snapshots, so that the leader's loop does not have to (A4). It folds the batches
 // after the last snapshot into that snapshot's state, writes the file, and verifies it by loading it.
 //
-// Packed jobs stay in the snapshot's file, and are copied from there into the next one. The thread holds only their
-// indexes and the jobs that the batches touch, so a large backlog of waiting jobs is not in memory twice.
+// The bodies of waiting jobs stay in the snapshot's file, and are copied from there into the next one. So the thread's
+// copy of the state takes little more memory than its indexes.
 
+import { join } from "node:path";
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
 import { createState, type State } from "../../../core/state.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
@@ -13,23 +14,24 @@ import { collectInSteps } from "../../../lib/garbage.ts";
 import { serveCalls } from "../../../lib/thread-calls.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { readSegment, type Segment } from "../history/segment.ts";
-import { decodeOpen, decodeWhole, snapshotChunks } from "./snapshot-state.ts";
-import { openSnapshot, writeSnapshot, type OpenSnapshot } from "./snapshots.ts";
+import { closeState, emptyState, type SpillOptions } from "../spill/disk-spill.ts";
+import { checkLoads, loadSnapshot, snapshotChunks } from "./snapshot-state.ts";
+import { writeSnapshot } from "./snapshots.ts";
+import { listVerified } from "./verified-files.ts";
 
 export interface SnapshotCalls {
-  /** Starts from a snapshot file, or from the empty state. Returns the state's index. */
-  begin(journalId: string, file: string | undefined): Promise<number>;
-  /** Replaces the state with an encoded one. */
-  replace(bytes: Uint8Array): void;
+  /** Starts from a snapshot file, or from the empty state. `dir` is the master's folder. Returns the state's index. */
+  begin(dir: string, journalId: string, file: string | undefined): Promise<number>;
   /** Applies contiguous batches. Returns the new index. */
   fold(batches: readonly StoredBatch[]): number;
   /** Applies a segment's batches up to `last`, or none of them unless their hash chain ends in that batch. */
   foldSegment(segment: Segment, last: ChainEnd): Promise<SegmentOutcome>;
   digest(): string;
-  /** Writes the snapshot into `dir` and verifies it. Only `close` may follow. */
-  finish(dir: string): Promise<{ index: number; digest: string; file: string; size: number }>;
-  /** Drops the state, and closes the file that it was loaded from. */
-  close(): Promise<void>;
+  /** Writes the snapshot and verifies it. Only `close` may follow. */
+  finish(): Promise<{ index: number; digest: string; file: string; size: number }>;
+  verifiedFiles(): ReadonlyMap<string, number>;
+  /** Drops the state, and closes its files. */
+  close(): void;
 }
 
 type ChainEnd = Pick<Head, "index" | "hash">;
@@ -43,23 +45,22 @@ type SegmentOutcome =
 const collectAboveBytes = 1024 * 1024;
 
 let state: State = createState("");
-let source: OpenSnapshot | undefined;
+let spill: SpillOptions = { dir: "" };
 
 const witness = new DigestWitness();
 
 const handlers: SnapshotCalls = {
-  async begin(journalId, file) {
-    if (file === undefined) state = createState(journalId);
-    else await load(file);
+  async begin(dir, journalId, file) {
+    close();
+    spill = { dir };
+    state = file === undefined ? emptyState(journalId, spill) : await loadSnapshot(file, spill);
     return state.index;
-  },
-  replace(bytes) {
-    state = decodeWhole(bytes);
   },
   fold,
   foldSegment,
   digest: digestOfAll,
   finish,
+  verifiedFiles: listVerified,
   close,
 };
 
@@ -67,15 +68,9 @@ serveCalls<SnapshotCalls, string>(handlers, {
   encodeError: (error) => (error instanceof Error ? (error.stack ?? error.message) : String(error)),
 });
 
-async function load(file: string): Promise<void> {
-  source = await openSnapshot(file);
-  state = decodeOpen(source);
-}
-
-async function close(): Promise<void> {
+function close(): void {
+  closeState(state);
   state = createState("");
-  await source?.[Symbol.asyncDispose]();
-  source = undefined;
 }
 
 function fold(batches: readonly StoredBatch[]): number {
@@ -111,7 +106,7 @@ async function readChain(segment: Segment, last: ChainEnd): Promise<StoredBatch[
   return batches;
 }
 
-async function finish(dir: string) {
+async function finish() {
   const { journalId, index, term, time, wall } = state;
   if (witness.last) {
     const { index: at, own: found, recorded } = witness.last;
@@ -119,11 +114,15 @@ async function finish(dir: string) {
   }
   const own = digestOfAll();
   const header = { journalId, index, term, time, wall, digest: own };
-  const written = await writeSnapshot(dir, { ...header, bytes: snapshotChunks(state) });
-  // Let go of this state first, or the process would hold three.
-  await close();
-  if (written.size > collectAboveBytes) await collectInSteps();
-  await load(written.file);
+  const isLarge = state.bytes > collectAboveBytes;
+  const check = async (file: string) => {
+    // Let go of this state first, or the process would hold three.
+    close();
+    if (isLarge) await collectInSteps();
+    await checkLoads(file, spill);
+  };
+  const draft = { ...header, bytes: snapshotChunks(state) };
+  const written = await writeSnapshot(join(spill.dir, "snapshots"), draft, { check });
   return { index, digest: own, file: written.file, size: written.size };
 }
 

@@ -9,16 +9,21 @@
 // The hash comes last, so a snapshot can be streamed to disk and a truncated file never verifies.
 //
 // - A file gets its final name only once it is complete and fsynced. Its folder is then fsynced too.
-// - `readSnapshot` only returns verified data. The newest snapshot that verifies is the one to use.
+// - `openSnapshot` only returns verified data. The newest snapshot that verifies is the one to use.
 // - Damaged files are reported and do not count toward the two snapshots that are kept.
 
-import { createHash } from "node:crypto";
-import { readSync } from "node:fs";
+import { createHash, randomUUID } from "node:crypto";
+import { appendFileSync, closeSync, createReadStream, openSync, readSync } from "node:fs";
 import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { createGunzip } from "node:zlib";
+import { pipeline } from "node:stream/promises";
+import { readAt } from "../../../lib/files/positioned.ts";
 import { renameDurably } from "../../../lib/files/whole-file.ts";
 import { diskError, StoreError } from "../store-error.ts";
 import type { RecentSnapshot } from "../history/kept-snapshots.ts";
+import type { RangeSource } from "../spill/kept-ranges.ts";
+import { noteVerified, wasVerified } from "./verified-files.ts";
 
 export interface SnapshotHeader {
   readonly journalId: string;
@@ -42,24 +47,14 @@ export interface SnapshotFile {
   readonly size: number;
 }
 
-export interface WrittenSnapshot extends SnapshotFile {
-  /** The SHA-256 of the file without its last 32 bytes, in hex. */
-  readonly hash: string;
-}
-
-export interface Snapshot extends SnapshotHeader {
-  readonly bytes: Uint8Array;
-  readonly hash: string;
-}
-
 /** A verified file. It stays readable even if it is pruned meanwhile. */
 export interface OpenSnapshot extends SnapshotHeader, AsyncDisposable {
   /** The size of the encoded state. */
   readonly size: number;
   /** Reads the encoded state. Each chunk is overwritten by the next. */
-  chunks(): Iterator<Uint8Array>;
-  /** Reads a range of the encoded state into a new buffer. */
-  read(offset: number, length: number): Uint8Array;
+  chunks(): IterableIterator<Uint8Array>;
+  /** Gives access to ranges of the encoded state. The file stays open until the result is closed too. */
+  share(): RangeSource;
 }
 
 export interface Usable<Read> {
@@ -78,22 +73,30 @@ const namePattern = /^snapshot-(\d{16})\.skein$/;
 const keepDefault = 2;
 const wrongHash = "its hash does not match its contents";
 
-/** Resolves once the snapshot is durable. Keeps the newest `keep` snapshots, two by default. */
+export interface WriteOptions {
+  /** How many snapshots are kept. The default is two. */
+  readonly keep?: number;
+  /** May reject the complete file, before it gets its name and displaces an older one. */
+  readonly check?: (file: string) => Promise<void>;
+}
+
+/** Resolves once the snapshot is durable. */
 export async function writeSnapshot(
   dir: string,
   draft: SnapshotDraft,
-  { keep = keepDefault }: { keep?: number } = {},
-): Promise<WrittenSnapshot> {
+  { keep = keepDefault, check }: WriteOptions = {},
+): Promise<SnapshotFile> {
   const name = snapshotName(draft.index);
   const unfinished = join(dir, `${name}.${process.pid}.unfinished`);
   try {
     await mkdir(dir, { recursive: true });
     const handle = await open(unfinished, "w");
-    const written = await writeAll(handle, draft);
+    const size = await writeAll(handle, draft);
+    await check?.(unfinished);
     const file = join(dir, name);
     await renameDurably(unfinished, file);
     await pruneSnapshots(dir, keep);
-    return { file, index: draft.index, ...written };
+    return { file, index: draft.index, size };
   } catch (cause) {
     // Best effort: `removeLeftovers` gets another chance at the next start.
     await rm(unfinished, { force: true }).catch(() => {});
@@ -101,10 +104,7 @@ export async function writeSnapshot(
   }
 }
 
-async function writeAll(
-  handle: FileHandle,
-  { bytes, ...header }: SnapshotDraft,
-): Promise<{ hash: string; size: number }> {
+async function writeAll(handle: FileHandle, { bytes, ...header }: SnapshotDraft): Promise<number> {
   try {
     return await writeParts(handle, prefixOf(header), bytes);
   } finally {
@@ -116,7 +116,7 @@ async function writeParts(
   handle: FileHandle,
   prefix: Uint8Array,
   bytes: SnapshotDraft["bytes"],
-): Promise<{ hash: string; size: number }> {
+): Promise<number> {
   const hasher = createHash("sha256");
   let size = 0;
   const put = async (chunk: Uint8Array) => {
@@ -130,10 +130,30 @@ async function writeParts(
       await put(chunk.subarray(at, at + sliceBytes));
     }
   }
-  const hash = hasher.digest();
-  await handle.appendFile(hash);
+  await handle.appendFile(hasher.digest());
   await handle.sync();
-  return { hash: hash.toString("hex"), size: size + hashBytes };
+  return size + hashBytes;
+}
+
+/** Writes a temporary snapshot without yielding, for a state that would otherwise change meanwhile. */
+export function writeSnapshotSync(
+  file: string,
+  header: SnapshotHeader,
+  chunks: Iterable<Uint8Array>,
+): void {
+  const fd = openSync(file, "w");
+  try {
+    const hasher = createHash("sha256");
+    for (const part of [[prefixOf(header)], chunks]) {
+      for (const chunk of part) {
+        hasher.update(chunk);
+        appendFileSync(fd, chunk);
+      }
+    }
+    appendFileSync(fd, hasher.digest());
+  } finally {
+    closeSync(fd);
+  }
 }
 
 function prefixOf(header: SnapshotHeader): Uint8Array {
@@ -145,40 +165,56 @@ function prefixOf(header: SnapshotHeader): Uint8Array {
   return Buffer.concat([prefix, json]);
 }
 
-/** Reads and verifies a snapshot. Throws StoreError: corrupt, version, gone, or failed. */
-export function readSnapshot(file: string): Promise<Snapshot> {
-  return verify(file, Infinity);
+/** Verifies a snapshot. Throws StoreError: corrupt, version, gone, or failed. */
+export async function checkSnapshot(file: string): Promise<SnapshotHeader> {
+  await using handle = await openFile(file);
+  return (await verify(handle, file)).header;
 }
 
-/** Verifies the bytes of a snapshot file that are in memory already. `file` names it in errors. */
-export function parseSnapshot(file: string, all: Buffer): Snapshot {
-  if (!all.subarray(0, magic.length).equals(magic)) throw unknownKind(file, all);
-  const hashed = all.subarray(0, -hashBytes);
-  const hash = createHash("sha256").update(hashed).digest();
-  if (!hash.equals(all.subarray(-hashBytes))) throw corrupt(file, wrongHash);
-  return { ...parse(file, hashed), hash: hash.toString("hex") };
-}
-
-/** Verifies a snapshot like `readSnapshot`, without holding the state in memory. */
-export function checkSnapshot(file: string): Promise<SnapshotHeader> {
-  return verify(file, prefixBytesMax);
-}
-
-/** Verifies a snapshot like `readSnapshot`, and keeps it open so that it can be read in chunks. */
+/** Verifies a snapshot like `checkSnapshot`, and keeps it open so that it can be read in chunks. */
 export async function openSnapshot(file: string): Promise<OpenSnapshot> {
-  const handle = await openFile(file);
+  return opened(await openFile(file), file);
+}
+
+/** Opens a compressed snapshot. Its plain copy in `dir` has no name, so that a killed process leaves nothing. */
+export async function openZipped(
+  file: string,
+  dir: string,
+  signal?: AbortSignal,
+): Promise<OpenSnapshot> {
+  const plain = join(dir, `scratch-${randomUUID()}`);
+  const handle = await open(plain, "wx+", 0o600);
   try {
-    const { bytes, ...header } = await verifyOpen(handle, file, prefixBytesMax);
-    const end = (await handle.stat()).size - hashBytes;
-    const chunks = () => chunksOf(handle, bytes.byteOffset, end);
-    const size = end - bytes.byteOffset;
-    const start = bytes.byteOffset;
-    const read = (offset: number, length: number) => rangeOf(handle, file, start + offset, length);
-    return { ...header, size, chunks, read, [Symbol.asyncDispose]: () => handle.close() };
+    await rm(plain);
+    const write = async (chunks: AsyncIterable<Uint8Array>) => {
+      for await (const chunk of chunks) await handle.appendFile(chunk);
+    };
+    await pipeline(createReadStream(file), createGunzip({ chunkSize: sliceBytes }), write, {
+      signal,
+    });
   } catch (error) {
     await handle.close();
     throw error;
   }
+  return opened(handle, file);
+}
+
+async function opened(handle: FileHandle, file: string): Promise<OpenSnapshot> {
+  const { header, start, end } = await verify(handle, file).catch(async (error: unknown) => {
+    await handle.close();
+    throw error;
+  });
+  const size = end - start;
+  let users = 1;
+  const release = async () => (--users === 0 ? handle.close() : undefined);
+  const share = (): RangeSource => {
+    users++;
+    const read = (offset: number, length: number) => rangeOf(handle, file, start + offset, length);
+    // A file that was only read loses nothing if closing it fails.
+    return { size, read, close: () => void release().catch(() => {}) };
+  };
+  const chunks = () => chunksOf(handle, start, end);
+  return { ...header, size, chunks, share, [Symbol.asyncDispose]: release };
 }
 
 function* chunksOf({ fd }: FileHandle, start: number, end: number): Generator<Uint8Array> {
@@ -192,14 +228,9 @@ function* chunksOf({ fd }: FileHandle, start: number, end: number): Generator<Ui
 }
 
 function rangeOf({ fd }: FileHandle, file: string, start: number, length: number): Uint8Array {
-  const range = Buffer.allocUnsafeSlow(length);
+  const range = new Uint8Array(length);
   if (readSync(fd, range, 0, length, start) < length) throw corrupt(file, "it was truncated");
   return range;
-}
-
-async function verify(file: string, keptMax: number): Promise<Snapshot> {
-  await using handle = await openFile(file);
-  return await verifyOpen(handle, file, keptMax);
 }
 
 function openFile(file: string): Promise<FileHandle> {
@@ -208,38 +239,31 @@ function openFile(file: string): Promise<FileHandle> {
   });
 }
 
-/** Hashes the whole file, and parses its first `keptMax` bytes. */
-async function verifyOpen(handle: FileHandle, file: string, keptMax: number): Promise<Snapshot> {
+/** Returns the header, and the range of the file that holds the state. */
+async function verify(handle: FileHandle, file: string) {
   try {
-    const { size } = await handle.stat();
+    const stats = await handle.stat();
+    const { size } = stats;
     if (size < magic.length + 4 + hashBytes) throw corrupt(file, `it has only ${size} bytes`);
-    const hashed = size - hashBytes;
-    const keptBytes = Math.min(hashed, keptMax);
-    const kept = Buffer.allocUnsafeSlow(roomFor(keptBytes)).subarray(0, keptBytes);
-    const hash = await readAndHash(handle, hashed, kept);
-    const recorded = await handle.read(Buffer.alloc(hashBytes), 0, hashBytes, hashed);
-    if (!kept.subarray(0, magic.length).equals(magic)) throw unknownKind(file, kept);
-    if (!hash.equals(recorded.buffer)) throw corrupt(file, wrongHash);
-    return { ...parse(file, kept), hash: hash.toString("hex") };
+    const end = size - hashBytes;
+    const prefix = await readAt(handle, Buffer.alloc(Math.min(end, prefixBytesMax)), 0);
+    if (!prefix.subarray(0, magic.length).equals(magic)) throw unknownKind(file, prefix);
+    if (!wasVerified(stats)) {
+      const recorded = await readAt(handle, Buffer.alloc(hashBytes), end);
+      if (!recorded.equals(await hashOf(handle, end))) throw corrupt(file, wrongHash);
+      noteVerified(stats);
+    }
+    return { ...parse(file, prefix), end };
   } catch (cause) {
     throw diskError(cause, `Snapshot ${basename(file)} cannot be read`);
   }
 }
 
-/**
- * The size to allocate for a snapshot's bytes. glibc returns a freed block of 32 MiB or more to the system,
- * but tends to keep smaller ones. The pages that are never written take no memory.
- */
-export function roomFor(bytes: number): number {
-  return bytes <= sliceBytes ? bytes : bytes + 32 * 1024 * 1024;
-}
-
-/** Hashes `length` bytes and leaves the first in `kept`. Slices keep the event loop from being blocked. */
-async function readAndHash(handle: FileHandle, length: number, kept: Buffer): Promise<Buffer> {
+/** Slices keep the event loop from being blocked. */
+async function hashOf(handle: FileHandle, length: number): Promise<Buffer> {
   const hasher = createHash("sha256");
-  const scratch = Buffer.allocUnsafeSlow(Math.min(sliceBytes, length - kept.length));
+  const slice = Buffer.allocUnsafeSlow(Math.min(sliceBytes, length));
   for (let at = 0; at < length;) {
-    const slice = at < kept.length ? kept.subarray(at, at + sliceBytes) : scratch;
     const { bytesRead } = await handle.read(slice, 0, Math.min(slice.length, length - at), at);
     if (bytesRead === 0) break; // The file was truncated, so the hash check will fail.
     hasher.update(slice.subarray(0, bytesRead));
@@ -248,15 +272,15 @@ async function readAndHash(handle: FileHandle, length: number, kept: Buffer): Pr
   return hasher.digest();
 }
 
-function parse(file: string, all: Buffer): SnapshotHeader & { bytes: Uint8Array } {
-  const length = all.readUInt32BE(magic.length);
-  const start = magic.length + 4;
-  if (length > headerBytesMax || start + length > all.length) {
+function parse(file: string, prefix: Buffer): { header: SnapshotHeader; start: number } {
+  const length = prefix.readUInt32BE(magic.length);
+  const from = magic.length + 4;
+  if (length > headerBytesMax || from + length > prefix.length) {
     throw corrupt(file, `its header claims ${length} bytes`);
   }
   // Verified by the hash: it is what `prefixOf` wrote.
-  const header = JSON.parse(all.toString("utf8", start, start + length)) as SnapshotHeader;
-  return { ...header, bytes: all.subarray(start + length) };
+  const header = JSON.parse(prefix.toString("utf8", from, from + length)) as SnapshotHeader;
+  return { header, start: from + length };
 }
 
 /** Lists snapshots newest first, without verifying them. A missing folder counts as empty. */
@@ -289,7 +313,7 @@ export async function recentSnapshots(dir: string, journalId: string): Promise<R
 async function peekHeader(file: string): Promise<SnapshotHeader> {
   await using handle = await open(file, "r");
   const { buffer, bytesRead } = await handle.read(Buffer.alloc(4_096), 0, 4_096, 0);
-  return parse(file, buffer.subarray(0, bytesRead));
+  return parse(file, buffer.subarray(0, bytesRead)).header;
 }
 
 export interface SnapshotFilter {

@@ -111,7 +111,7 @@ test("the later steps of a job are taken back, so that their numbers can be used
     add(before, jobEvent(1, named("7")), stepsEvent(1, 0, 1, "a"));
     add(before, stepsEvent(1, 0, 2, "lost"));
   }
-  const jobs = [{ number: 1, tasks: 1, hasEnded: false }];
+  const jobs = [1, 1, 0]; // Job 1 has one task, and has not ended.
   await using archive = await open({ takeBack: { index: 1, wall: 10, nextJob: 2, jobs } });
   add(archive, stepsEvent(1, 0, 2, "b"));
   expect((await archive.steps(1, 0, 0)).map(({ name }) => name)).toEqual(["a", "b"]);

@@ -11,7 +11,7 @@ import {
   sqliteCodes,
   sqliteExtendedCode,
 } from "../../../../lib/files/sqlite-code.ts";
-import type { Agreed } from "../archive.ts";
+import type { Agreed } from "../agreed.ts";
 import {
   auditColumn,
   jsonColumns,

@@ -7,7 +7,8 @@
 // have been retried. Its counts give the totals of the usual lists at once, however many kinds there are.
 
 import type { JobSpec, Labels } from "../../../../protocol/model.ts";
-import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
+import type { AgreedJob } from "../agreed.ts";
+import type { InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
 import type { JobCancelledLate, JobTakenOver, OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
 import { encodeJob, withLateCancel, withTakeover } from "../job-json.ts";
@@ -198,7 +199,7 @@ export class JobTable implements JobsKnown {
   }
 
   /** Undoes what has happened to a job's row after a batch. */
-  reopen({ number, tasks, hasEnded }: Agreed["jobs"][number], index: number): void {
+  reopen({ number, tasks, hasEnded }: AgreedJob, index: number): void {
     const row = this.#change(number);
     if (!row) return;
     this.#setRetired(row, 0);

@@ -164,7 +164,7 @@ test("taking back empties what a row has got since, and a reused number finds no
   add(jobEvent(1), input(1), jobEvent(2));
   add(outcomesEvent(1, 0, [outcome(0, "{}", 1)]), endEvent(1, "failed"), input(2), ...wholeLife(3));
   store.commit();
-  const jobs = [1, 2].map((number) => ({ number, tasks: 2 - number, hasEnded: false }));
+  const jobs = [1, 2].flatMap((number) => [number, 2 - number, 0]);
   takeBack(connection, { index: 1, wall: 10, nextJob: 3, jobs });
   restart();
   expect(store.reads.task(1, 0).outcome).toBeUndefined();
@@ -282,7 +282,7 @@ test("a queue's chart counts each job once after a take-back within a bucket", (
   store.add({ index: 1, wall: noon, events: first });
   store.add(later);
   store.commit();
-  const jobs = [{ number: 2, tasks: 1, hasEnded: false }];
+  const jobs = [2, 1, 0]; // Job 2 has one task, and has not ended.
   takeBack(connection, { index: 1, wall: noon, nextJob: 3, jobs });
   restart();
   store.add(later);

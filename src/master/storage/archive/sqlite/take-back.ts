@@ -1,7 +1,7 @@
 // Rewinds an archive to the last batch on which it agrees with its journal, or to the last one before a gap. This
 // runs while the archive is being opened.
 
-import type { Agreed } from "../archive.ts";
+import { agreedJobs, type Agreed } from "../agreed.ts";
 import { takeoverFields } from "../job-json.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { setWatermark } from "./layouts.ts";
@@ -38,7 +38,7 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   while (store.clearSlice(sliceRows));
   // A job that began in a gap has no row until it ends, but it may have inputs.
   run("DELETE FROM inputs WHERE at >= ?", inputAt(to.nextJob, 0));
-  for (const job of to.jobs) {
+  for (const job of agreedJobs(to)) {
     const { number, tasks } = job;
     store.jobs.reopen(job, to.index);
     // Later inputs may arrive again, split into different parts.
