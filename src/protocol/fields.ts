@@ -6,7 +6,7 @@ import { workerIdPattern, hashPattern, jobPrefixPattern, namePattern } from "./i
 import { lazyObject } from "./lazy-object.ts";
 import { limits } from "./limits.ts";
 
-const nameRule = "letters, digits and _ . : @ # -, at most 128";
+const nameRule = `letters, digits and _ . : @ # -, at most ${limits.nameCharsMax}`;
 export const name = z.string().regex(namePattern, nameRule);
 const checkedBy = (problemOf: typeof callerNameProblem) =>
   z.string().check(({ value, issues }) => {
@@ -26,14 +26,13 @@ export const labels = z
     (all) => Object.keys(all).length <= limits.labelsMax,
     `at most ${limits.labelsMax} labels`,
   );
+/** The user's reason for a change, shown to other users. */
+export const reason = z.string().max(limits.reasonCharsMax).optional();
 export const flag = z
   .enum(["true", "false"])
   .transform((word) => word === "true")
   .optional();
-export const milliseconds = z
-  .int()
-  .min(0)
-  .max(10 ** 12);
+export const milliseconds = z.int().min(0).max(limits.durationMaxMs);
 export const hash = z.string().regex(hashPattern, "64 lower-case hex digits");
 export const jobRef = z.string().regex(jobPrefixPattern, "a job id, or at least 4 digits of one");
 /** A task and a caller's id. The handler checks the id, so that a wrong one gets the same sentence as in an enqueue. */

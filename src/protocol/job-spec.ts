@@ -82,14 +82,14 @@ export const codeSchema = z.discriminatedUnion("kind", [
   }),
 ]);
 
-const attemptsMax = 1000;
+const { attemptsMax, callerIdCharsMax, priorityMax } = limits;
 
 export const retryFields = {
   attempts: z.int().min(1).max(attemptsMax),
   backoffMs: milliseconds,
   backoffMaxMs: milliseconds,
   backoffListMs: z.array(milliseconds).min(1).max(limits.backoffListMax).readonly().optional(),
-  finalErrors: z.array(z.string().max(128)).max(64),
+  finalErrors: z.array(z.string().max(limits.nameCharsMax)).max(limits.finalErrorsMax),
   memoryMax: z
     .int()
     .min(1)
@@ -143,7 +143,7 @@ function withBackoffMax<Given extends z.output<z.ZodObject<typeof retryShape>>>(
 
 export const concurrencySchema = z.strictObject({
   key: concurrencyKey,
-  limit: z.int().min(1).max(1_000_000),
+  limit: z.int().min(1).max(limits.concurrencyMax),
   rate: rateSchema.optional(),
   hold: z.boolean().optional(),
 });
@@ -170,7 +170,7 @@ export const jobSpecSchema = z.strictObject({
   /** The queue in which the tasks wait. */
   queue: name.default("default"),
   /** Higher priorities run first within a queue. */
-  priority: z.int().min(-1000).max(1000).default(0),
+  priority: z.int().min(-priorityMax).max(priorityMax).default(0),
   /** The amounts of one attempt, in thousandths, and the labels of its worker. */
   needs: needsSchema.default({ amounts: { cpu: 1000 }, required: {}, preferred: {} }),
   /** In milliseconds. 0 means no limit. */
@@ -220,7 +220,7 @@ export const jobSpecSchema = z.strictObject({
   /** Stores one copy of large results instead of two. */
   scratch: z.boolean().optional(),
   /** The jobs of one task with this name run one at a time. */
-  unique: z.string().min(1).max(255).optional(),
+  unique: z.string().min(1).max(callerIdCharsMax).optional(),
   /** Which jobs share the `unique` name. The default is "task". */
   uniqueScope: z.enum(uniqueScopes).optional(),
   /** What happens while an earlier job with the same `unique` name has not ended. */
@@ -232,7 +232,7 @@ export const jobSpecSchema = z.strictObject({
   /** Up to this many attempts of a function run concurrently in one process, which `needs` then describes. */
   perSlot: z.int().min(2, "at least 2; omit it for 1").max(limits.perSlotMax).optional(),
   /** The tenants of one queue and priority take turns. A child inherits the tenant of its parent. */
-  tenant: z.string().min(1).max(255).optional(),
+  tenant: z.string().min(1).max(callerIdCharsMax).optional(),
   /** The layers that a worker prepares, once, before it runs a task. */
   environment: environmentSchema.optional(),
   /** A task reuses the result of an identical task that was computed at most `ageMs` ago. */
@@ -289,7 +289,7 @@ export type Resume = z.output<typeof resumeSchema>;
 export const submitSchema = z.strictObject({
   spec: jobSpecSchema,
   /** An idempotency key. The same key and body return the same job for 24 hours. */
-  key: z.string().min(1).max(255).optional(),
+  key: z.string().min(1).max(callerIdCharsMax).optional(),
   inputs: z.array(z.unknown()).optional(),
   /** Leave the job open so that parts can be added. */
   open: z.boolean().default(false),

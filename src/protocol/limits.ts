@@ -12,6 +12,7 @@ import { flowLimits } from "./limits/flows.ts";
 import { jobLimits } from "./limits/jobs.ts";
 import { logLimits } from "./limits/logs.ts";
 import { masterLimits } from "./limits/masters.ts";
+import { optionLimits } from "./limits/options.ts";
 import { placementLimits } from "./limits/placement.ts";
 import { scalingLimits } from "./limits/scaling.ts";
 import { serviceLimits } from "./limits/services.ts";
@@ -20,6 +21,7 @@ import { triggerLimits } from "./limits/triggers.ts";
 import { workerLimits } from "./limits/workers.ts";
 
 export const limits = {
+  ...optionLimits,
   ...jobLimits,
   ...storageLimits,
   ...placementLimits,

@@ -8,7 +8,16 @@ import { probeRoute } from "./access/probe-route.ts";
 import { tokenRoutes } from "./access/token-routes.ts";
 import { enqueueRoutes, namedRetryFields } from "./routes/enqueue-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
-import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
+import {
+  jobRef,
+  listQuery,
+  milliseconds,
+  name,
+  page,
+  pageQuery,
+  reason,
+  uncountedPage,
+} from "./fields.ts";
 import { flag, workerId } from "./fields.ts";
 import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
@@ -52,8 +61,6 @@ import { resumeRoutes } from "./compute/resume-routes.ts";
 import { jobLogsSchema } from "./data/log-views.ts";
 import { bulkSchema } from "./routes/bulk-view.ts";
 
-/** The user's reason for a change, shown to other users. */
-const reason = z.string().max(200).optional();
 /** Changes all jobs that match the filter, provided that their number is as expected. */
 const bulkBody = {
   filter: z.string().min(1),
@@ -607,7 +614,7 @@ export const routes = {
     summary: "Change a queue: weight, limits, rate, retention, stall bound, pause",
     params: z.object({ queue: name }),
     body: z.strictObject({
-      weight: z.int().min(1).max(1_000_000).optional(),
+      weight: z.int().min(1).max(limits.queueWeightMax).optional(),
       runningMax: z.int().min(0).optional(),
       queuedMax: z.int().min(0).optional(),
       /** It can also be a string such as "100/1m". Null removes the rate. */
@@ -627,7 +634,7 @@ export const routes = {
         .nullable()
         .optional(),
       paused: z.boolean().optional(),
-      pausedReason: z.string().max(200).optional(),
+      pausedReason: reason,
     }),
     answer: queueSchema,
   },

@@ -28,6 +28,7 @@
 //     {"id":{"$skein":"Unsent","of":["Order","total"]},"id":7}
 
 import { hashPattern, type PayloadHash } from "../ids.ts";
+import { clientLimits } from "../limits/clients.ts";
 
 /** The fields of a File tag. A directory has the encoding "tar". */
 export interface FileRef {
@@ -181,7 +182,7 @@ export function isTooLong(error: unknown): boolean {
  * a regular expression while that is nearly full. So no walk over a value may count on catching a stack overflow: it
  * either keeps a stack of its own, or stops after a few hundred levels.
  */
-export const valueDepthMax = 10_000;
+export const { valueDepthMax } = clientLimits;
 
 export function tooDeep(): BadValue {
   return new BadValue("it is nested too deeply");

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
-import { name } from "../fields.ts";
+import { name, reason } from "../fields.ts";
 import { limits } from "../limits.ts";
 import { hookEventTypes } from "../model/hooks.ts";
 import type { Route } from "../route.ts";
@@ -17,7 +17,7 @@ const settingsSchema = z.strictObject({
   for: z.array(name).max(limits.hookTasksMax).optional(),
   /** Specify either the name of an app's task, or the `url` of a webhook. */
   task: name.optional(),
-  url: z.string().max(2_048).optional(),
+  url: z.string().max(limits.webhookUrlCharsMax).optional(),
   /** Signs the calls: "whsec_" and 24 to 64 bytes in base64. */
   secret: z.string().max(128).optional(),
 });
@@ -108,7 +108,7 @@ export const hookRoutes = {
     method: "PATCH",
     ...byOwner,
     summary: "Pause or resume a hook; occurrences during a pause are delivered when it resumes",
-    body: z.strictObject({ paused: z.boolean(), reason: z.string().max(200).optional() }),
+    body: z.strictObject({ paused: z.boolean(), reason }),
     answer: changedSchema,
   },
   removeHook: {

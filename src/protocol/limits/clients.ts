@@ -17,9 +17,15 @@ export const clientLimits = {
   /**
    * Maximum nesting depth of a JSON body, and of an enqueued job's input. Deeper nesting could overflow the stack of
    * code that traverses the value.
-   * @reached `bad_request`, or `invalid` for an enqueue. The CLI reports `bad_input`. The inputs of a run or a map are
-   * sent as lines, and may have 10,000 levels.
+   * @reached `bad_request`, or `invalid` for an enqueue.
    * @user
    */
   nestingMax: 256,
+  /**
+   * Maximum nesting depth of a result, a step's value, and the input of a run or a map. These are sent as lines,
+   * which the masters do not traverse.
+   * @reached `bad_input` for an input. The task fails with `bad_result`.
+   * @user
+   */
+  valueDepthMax: 10_000,
 } as const;

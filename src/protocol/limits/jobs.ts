@@ -372,7 +372,7 @@ export const jobLimits = {
    */
   enqueueAheadMaxMs: 1_827 * 24 * 3_600_000,
   /**
-   * Maximum length of a caller-supplied job id, which must fit in a URL.
+   * Maximum length of a job's id, tenant, `unique` name, concurrency key or idempotency key, and of a schedule's name.
    * @reached `invalid`.
    * @user
    */

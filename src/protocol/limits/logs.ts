@@ -105,6 +105,13 @@ export const logLimits = {
    */
   taskStreamsMax: 3_000,
   /**
+   * Maximum number of those streams that one standby forwards to the leader. A stream may stay open for days, so
+   * streams must leave room for other requests.
+   * @reached `overloaded`. Connect to another master.
+   * @user
+   */
+  forwardedStreamsMax: 768,
+  /**
    * Interval of the keep-alives in such a stream. They let a client notice a dead connection.
    * @reached The leader sends a `tick`. A client reconnects after 4 s without data.
    */

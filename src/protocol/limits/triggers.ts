@@ -19,6 +19,12 @@ export const triggerLimits = {
    */
   scheduleEveryMinMs: 1_000,
   /**
+   * Maximum length of a cron expression.
+   * @reached `invalid`.
+   * @user
+   */
+  cronCharsMax: 256,
+  /**
    * How late a run can start before it counts as missed, so that a failover does not skip a run.
    * @reached With `missed: "none"`, the missed run is skipped.
    * @user
@@ -93,6 +99,12 @@ export const triggerLimits = {
    * @reached Occurrences during the interval are combined into one call.
    */
   webhookQuietMs: 60_000,
+  /**
+   * Maximum length of a webhook's URL.
+   * @reached `invalid`.
+   * @user
+   */
+  webhookUrlCharsMax: 2_048,
   /**
    * Maximum number of occurrences described in one webhook call. Receivers expect small bodies.
    * @reached The rest are only counted.

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
-import { callerPath, jobRef, labels, name, taggedField } from "../fields.ts";
+import { callerPath, jobRef, labels, name, reason, taggedField } from "../fields.ts";
 import { jobSpecSchema, keySourceSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates } from "../model.ts";
@@ -211,7 +211,7 @@ export const enqueueRoutes = {
     may: may.produce,
     summary: "Cancel the job with this caller-assigned id",
     params: callerPath,
-    body: z.strictObject({ reason: z.string().max(200).optional() }).default({}),
+    body: z.strictObject({ reason }).default({}),
     answer: jobSchema,
   },
   retryNamedJob: {

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
-import { jobRef } from "../fields.ts";
+import { jobRef, reason } from "../fields.ts";
 import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { taskSchema } from "../views.ts";
@@ -44,7 +44,7 @@ export const flowRoutes = {
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
     body: z.discriminatedUnion("state", [
       z.strictObject({ state: z.literal("succeeded"), result: z.unknown().optional() }),
-      z.strictObject({ state: z.literal("failed"), reason: z.string().max(200).optional() }),
+      z.strictObject({ state: z.literal("failed"), reason }),
     ]),
     answer: taskSchema,
   },

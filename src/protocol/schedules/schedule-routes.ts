@@ -4,8 +4,9 @@ import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { exactTime } from "../data/time.ts";
-import { callerName, hash, milliseconds, name, page, pageQuery } from "../fields.ts";
+import { callerName, hash, milliseconds, name, page, pageQuery, reason } from "../fields.ts";
 import { jobSpecSchema } from "../job-spec.ts";
+import { limits } from "../limits.ts";
 import { endStates, overlaps } from "../model.ts";
 import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
@@ -30,7 +31,7 @@ const specSchema = jobSpecSchema.omit({ ...refusedFields, overlap: true });
 
 export const scheduleSettingsSchema = z.strictObject({
   /** Specify either `cron` or `everyMs`. */
-  cron: z.string().trim().min(1).max(256).optional(),
+  cron: z.string().trim().min(1).max(limits.cronCharsMax).optional(),
   /** Only for `cron`. The default is UTC. */
   timezone: z.string().max(64).optional(),
   /** The interval, which is at least a second. */
@@ -185,7 +186,7 @@ export const scheduleRoutes = {
     path,
     ...byOwner,
     summary: "Pause or resume a schedule",
-    body: z.strictObject({ paused: z.boolean(), reason: z.string().max(200).optional() }),
+    body: z.strictObject({ paused: z.boolean(), reason }),
     answer: changedSchema,
   },
   removeSchedule: {

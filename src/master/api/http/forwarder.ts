@@ -32,8 +32,6 @@ const forwardedHeader = "skein-forwarded";
 const portHeader = "skein-forwarded-port";
 /** The leader's port must keep room for its workers. */
 const openMax = 1_024;
-/** The stream of a task may stay open for days, so streams must leave room for other requests. */
-const streamsOpenMax = 768;
 const electionMs = 5_000;
 const lookMs = 20;
 /** A master that has handed over gets at least this long to finish its responses. */
@@ -118,7 +116,9 @@ export class Forwarder {
 
   async #send(response: ServerResponse, origin: string): Promise<void> {
     const { method = "GET", url: path = "", headers: given } = response.req;
-    if (this.#open >= (/\/tasks\/.+\/stream(\?|$)/.test(path) ? streamsOpenMax : openMax))
+    if (
+      this.#open >= (/\/tasks\/.+\/stream(\?|$)/.test(path) ? limits.forwardedStreamsMax : openMax)
+    )
       throw new Error(`${this.#open} other requests are already being forwarded`);
     const headers = {
       ...endToEnd(given),

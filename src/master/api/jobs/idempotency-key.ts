@@ -5,9 +5,10 @@ import type { FastifyRequest } from "fastify";
 import type { RequestKey } from "../../../core/entry.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { clientKeyPrefix, parseClientKey } from "../../../protocol/headers/own-headers.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { bearerOf, type Bearer } from "../../access/bearer.ts";
 
-const keyCharsMax = 255;
+const keyCharsMax = limits.callerIdCharsMax;
 const reserved = `A custom Idempotency-Key must not begin with "${clientKeyPrefix}".`;
 
 export interface KeySource {

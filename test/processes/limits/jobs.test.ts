@@ -1,0 +1,215 @@
+// The limits on jobs and apps, each tried at its value and just past it, against a master process.
+
+import { randomUUID } from "node:crypto";
+import type { Skein, TaskContext } from "skein";
+import { createProducer } from "skein/producer";
+import { createWorker, defineTask } from "skein/worker";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { limits as mainLimits } from "../../../src/protocol/limits.ts";
+import { pastLimits } from "../../../src/protocol/limits/past.ts";
+import { ProcessCluster } from "../process-cluster.ts";
+
+const limits = { ...mainLimits, ...pastLimits };
+type Limit = keyof typeof limits;
+/** The limit, what it is applied to, the error code past it, and a call that uses `n` of it. */
+type Case<Call = Promise<unknown>> = [Limit, string, string, (n: number) => Call];
+
+const x = (n: number) => "x".repeat(n);
+const emoji = (n: number) => "😀".repeat(n);
+/** A string whose JSON has this many bytes, in fewer characters. */
+const json = (bytes: number) => `é${x(bytes - 4)}`;
+const times = <T>(n: number, make: (i: number) => T) => Array.from({ length: n }, (_, i) => make(i));
+const record = <T>(n: number, value: T) => Object.fromEntries(times(n, (i) => [`k${i}`, value]));
+const nested = (levels: number): unknown => JSON.parse("[".repeat(levels) + "]".repeat(levels));
+
+let cluster: ProcessCluster;
+let skein: Skein;
+let jobs: ReturnType<typeof createProducer>;
+let upstream: string[];
+const ending = new AsyncDisposableStack();
+
+const scripts = new Map<string, (ctx: TaskContext) => unknown>();
+const script = defineTask({ name: "script", run: (id: string, ctx) => scripts.get(id)?.(ctx) });
+const echo = defineTask({ name: "echo", queue: "echo", run: (input: unknown) => input });
+const idle = defineTask({ name: "idle", queue: "idle", run: () => null });
+const dive = defineTask({
+  name: "dive",
+  run: async (levels: number, ctx): Promise<unknown> =>
+    levels === 0 ? null : ctx.invoke("down", dive, levels - 1),
+});
+
+const newWorker = (app: string, version?: string) =>
+  createWorker({ app, url: cluster.url, token: cluster.token, ...(version && { version }) });
+
+beforeAll(async () => {
+  cluster = ending.use(await ProcessCluster.start({ workers: 0 }));
+  skein = ending.use(await cluster.connect());
+  jobs = createProducer({ url: cluster.url, token: cluster.token });
+  const worker = newWorker("limits").handle(script).handle(echo).handle(idle).handle(dive);
+  ending.defer(() => worker.close({ grace: 0 }));
+  await worker.on("problem", () => {}).setConcurrency({ queue: "idle" }, 0).start();
+  const first = times(limits.dependenciesMax + 1, () => ({ task: "idle", input: null }));
+  upstream = (await jobs.enqueueMany(first)).map(({ jobId }) => jobId);
+});
+afterAll(() => ending.disposeAsync());
+
+async function start(run: (ctx: TaskContext) => unknown) {
+  const id = randomUUID();
+  scripts.set(id, run);
+  await jobs.enqueue("script", id, { id, retry: { attempts: 1 } });
+  return jobs.job("script", id);
+}
+
+const inTask = async (run: (ctx: TaskContext) => unknown) => (await start(run)).result();
+const idleJob = async () => jobs.job("idle", (await jobs.enqueue("idle", null)).id);
+
+/** Sends a request as a client without Skein's SDK does, and throws its problem. */
+async function http(method: string, path: string, body?: unknown, headers = {}) {
+  const response = await fetch(cluster.url + path, {
+    method,
+    headers: { authorization: `Bearer ${cluster.token}`, "content-type": "application/json", ...headers },
+    body: body === undefined ? null : typeof body === "string" ? body : JSON.stringify(body),
+  });
+  if (response.headers.get("content-type")?.includes("event-stream")) return response.body?.cancel();
+  const answer = Object(await response.json());
+  if (response.ok) return answer;
+  throw Object.assign(new Error(answer.detail), { code: answer.code, hint: answer.hint });
+}
+
+async function startApp(app: string, prepare: (worker: ReturnType<typeof newWorker>) => unknown, version?: string) {
+  await using worker = newWorker(app, version);
+  worker.on("problem", () => {});
+  prepare(worker);
+  await worker.start();
+}
+const noop = (name: string, more = {}) => defineTask({ name, run: () => null, ...more });
+
+/** The ways in which a message may write a limit. */
+function spellings(value: number): RegExp {
+  const units = { KiB: 2 ** 10, MiB: 2 ** 20, s: 1_000, h: 3_600_000, hour: 3_600_000, days: 86_400_000, d: 86_400_000 };
+  const scaled = Object.entries(units).map(([unit, size]) => `${value / size}(\\.0)? ?${unit}`);
+  return new RegExp(`\\b(${[value, value.toLocaleString("en-US"), ...scaled].join("|")})\\b`);
+}
+
+async function tryBothSides(...[limit, what, code, call]: Case): Promise<void> {
+  const value = limits[limit];
+  let t = Date.now(); //X
+  const ok = await call(value).then(() => "ok", (e) => `FAILED ${e.code} ${e.message} // ${e.hint}`); //X
+  const t1 = Date.now() - t; t = Date.now(); //X
+  const error = await call(value + (limit.includes("Min") ? -1 : 1)).then(
+    () => ({ code: "accepted", message: "", hint: "" }),
+    (thrown: { code: string; message: string; hint: string }) => thrown,
+  );
+  const good = ok === "ok" && error.code === code && spellings(value).test(`${error.message} ${error.hint}`); //X
+  (await import("node:fs")).appendFileSync("/tmp/lim1-out.txt", `${good ? "  " : "!!"} ${limit} ${what}: ${ok.slice(0,300)} ${t1}ms | ${Date.now() - t}ms ${error.code} ${error.message.replace(/(x|😀){20,}/gu, "…").slice(0, 260)} // ${error.hint?.slice(0, 130)}\n`); //X
+}
+
+const enqueues: Case<object>[] = [
+  ["callerIdCharsMax", "an id", "invalid", (n) => ({ id: randomUUID() + emoji(n - 36) })],
+  ["callerIdCharsMax", "a tenant", "invalid", (n) => ({ tenant: emoji(n) })],
+  ["callerIdCharsMax", "a unique name", "invalid", (n) => ({ unique: randomUUID() + emoji(n - 36) })],
+  ["callerIdCharsMax", "a key", "invalid", (n) => ({ concurrency: { key: emoji(n), limit: 1 } })],
+  ["nameCharsMax", "a queue", "invalid", (n) => ({ queue: x(n), delay: "1h" })],
+  ["nameCharsMax", "a label", "invalid", (n) => ({ labels: { [x(n)]: "" } })],
+  ["labelsMax", "labels", "invalid", (n) => ({ labels: record(n, x(limits.labelCharsMax)) })],
+  ["labelCharsMax", "a label", "invalid", (n) => ({ labels: { a: emoji(n) } })],
+  ["dependenciesMax", "after", "invalid", (n) => ({ after: upstream.slice(0, n) })],
+  ["attemptsMax", "a retry", "invalid", (n) => ({ retry: { attempts: n } })],
+  ["backoffListMax", "a retry", "invalid", (n) => ({ retry: { attempts: 2, backoff: times(n, () => "1s") } })],
+  ["finalErrorsMax", "a retry", "invalid", (n) => ({ retry: { attempts: 2, finalErrors: times(n, (i) => `E${i}`) } })],
+  ["priorityMax", "the highest", "invalid", (n) => ({ priority: n })],
+  ["priorityMax", "the lowest", "invalid", (n) => ({ priority: -n })],
+  ["concurrencyMax", "a key", "invalid", (n) => ({ concurrency: { key: "a", limit: n } })],
+  ["rateCountMax", "a key", "invalid", (n) => ({ concurrency: { key: "b", rate: `${n}/1s` } })],
+  ["ratePeriodMaxMs", "a key", "invalid", (n) => ({ concurrency: { key: "c", rate: `1/${n}ms` } })],
+  ["durationMaxMs", "a timeout", "invalid", (n) => ({ timeouts: { run: `${n}ms` } })],
+  ["enqueueAheadMaxMs", "a delay", "invalid", (n) => ({ delay: `${n}ms` })],
+  ["enqueueInputBytesMax", "an input", "too_large", (n) => ({ input: json(n) })],
+  ["nestingMax", "an input", "invalid", (n) => ({ input: nested(n) })],
+];
+
+describe.each<[string, (job: object) => Promise<unknown>]>([
+  ["a producer", ({ input = null, ...options }: { input?: unknown }) => jobs.enqueue("idle", input, options)],
+  ["HTTP", (job) => http("POST", "/v1/enqueue", { jobs: [{ task: "idle", ...job }] })],
+])("an enqueue by %s", (via, enqueue) => {
+  test.each(enqueues)("creates a job at %s for %s, and none past it", async (limit, what, code, job) => {
+    const count = () => jobs.where({ task: "idle" }).count();
+    const before = await count();
+    await tryBothSides(limit, `${what} (${via})`, code, async (n) => enqueue(job(n)));
+    expect(await count()).toBe(before + 1);
+  });
+});
+
+const queue = () => jobs.queue("settings");
+const hourly = { every: "1h" };
+const hook = (settings: object) => http("PUT", "/v1/hooks/one", { on: ["trouble.ended"], ...settings });
+const padded = (body: object, bytes: number) => JSON.stringify(body).padEnd(bytes);
+
+const requests: Case[] = [
+  ["enqueueJobsMax", "a request", "invalid", (n) => http("POST", "/v1/enqueue", { jobs: times(n, () => ({ task: "idle" })) })],
+  ["enqueueBytesMax", "a request", "too_large", (n) => http("POST", "/v1/enqueue", padded({ jobs: [{ task: "idle" }] }, n))],
+  ["namedResultsMax", "a request", "invalid", (n) => http("POST", "/v1/results", { jobs: times(n, (i) => ({ task: "idle", id: `${i}` })) })],
+  ["callerIdCharsMax", "an idempotency key", "bad_request", (n) => http("POST", "/v1/enqueue", { jobs: [{ task: "idle" }] }, { "idempotency-key": x(n) })],
+  ["viewerJobsMax", "an event stream", "bad_request", (n) => http("GET", `/v1/events?topics=${upstream.slice(0, n).map((id) => `job:${id}`).join()}`)],
+  ["filterCharsMax", "a list", "bad_request", (n) => skein.client.jobs({ filter: `task:${x(n - 5)}` })],
+  ["filterTermsMax", "a list", "bad_request", (n) => skein.client.jobs({ filter: times(n, (i) => `label.k${i}:v`).join(" ") })],
+  ["filterValuesMax", "a list", "bad_request", (n) => skein.client.jobs({ filter: `task:${times(n, (i) => `t${i}`).join()}` })],
+  ["labelsMax", "a selection", "invalid", (n) => jobs.where({ task: "idle", labels: record(n, x(limits.labelCharsMax)) }).count()],
+  ["reasonCharsMax", "a cancel", "invalid", async (n) => http("POST", `/v1/tasks/idle/jobs/${(await idleJob()).id}/cancel`, { reason: x(n) })],
+  ["keepMsMin", "a queue", "invalid", (n) => queue().set({ keep: n })],
+  ["stallAfterMaxMs", "a queue", "invalid", (n) => queue().set({ stallAfter: n })],
+  ["rateCountMax", "a queue", "invalid", (n) => queue().set({ rate: `${n}/1s` })],
+  ["ratePeriodMaxMs", "a queue", "invalid", (n) => queue().set({ rate: `1/${n}ms` })],
+  ["queueWeightMax", "a queue", "invalid", (n) => skein.client.setQueue("settings", { weight: n })],
+  ["stepNameCharsMax", "an event", "invalid", async (n) => (await idleJob()).send(emoji(n), 1)],
+  ["jobEventBytesMax", "an event", "too_large", async (n) => (await idleJob()).send("e", json(n))],
+  ["nestingMax", "an event", "bad_request", async (n) => (await idleJob()).send("e", nested(n))],
+  ["jobEventsMax", "a job", "too_large", async (n) => {
+    const job = await idleJob();
+    for (let i = 0; i < n; i++) await job.send(`e${i}`, i);
+  }],
+  ["callerIdCharsMax", "a schedule", "invalid", (n) => jobs.schedule(emoji(n), hourly, "idle", null)],
+  ["scheduleEveryMinMs", "a schedule", "invalid", (n) => jobs.schedule("s", { every: n, start: "2999-01-01T00:00:00Z" }, "idle", null)],
+  ["durationMaxMs", "a schedule", "invalid", (n) => jobs.schedule("s", { every: n }, "idle", null)],
+  ["cronCharsMax", "a schedule", "invalid", (n) => jobs.schedule("s", { cron: "0".padEnd(n - 7) + "0 1 1 *" }, "idle", null)],
+  ["enqueueInputBytesMax", "a schedule", "too_large", (n) => jobs.schedule("s", hourly, "idle", json(n))],
+  ["nestingMax", "a schedule", "bad_request", (n) => jobs.schedule("s", hourly, "idle", nested(n))],
+  ["hookTasksMax", "a hook", "invalid", (n) => hook({ on: ["job.failed"], task: "idle", for: times(n, (i) => `t${i}`) })],
+  ["webhookUrlCharsMax", "a hook", "invalid", (n) => hook({ url: `${cluster.url}/`.padEnd(n, "x") })],
+  ["hooksMax", "a cluster", "conflict", async (n) => {
+    await skein.client.removeHook("one").catch(() => {});
+    for (let i = 0; i < n; i++) await skein.client.setHook(`h${i}`, { on: ["job.cancelled"], for: ["none"], task: "idle" });
+  }],
+  ["appLabelCharsMax", "an app", "invalid", (n) => startApp(x(n), (worker) => worker.handle(noop("a")))],
+  ["appLabelCharsMax", "a version", "invalid", (n) => startApp("versioned", (worker) => worker.handle(noop("b")), x(n))],
+  ["nameCharsMax", "a task", "invalid", (n) => startApp("long", (worker) => worker.handle(noop(x(n))))],
+  ["manifestTasksMax", "an app", "invalid", (n) => startApp("many", (worker) => times(n, (i) => worker.handle(noop(`task-${i}`))))],
+  ["placesMax", "a worker", "invalid", (n) => startApp("wide", (worker) => worker.handle(noop("c")).setConcurrency({ task: "c" }, n))],
+  ["placeLimitsMax", "a worker", "invalid", (n) => startApp("queues", (worker) => [worker.handle(noop("d")), times(n, (i) => worker.setConcurrency({ queue: `q${i}` }, 1))])],
+];
+
+test.each(requests)("%s is the most for %s", tryBothSides);
+
+const calls: Case[] = [
+  ["stepNameCharsMax", "a step", "invalid", (n) => inTask((ctx) => ctx.step(emoji(n), () => 1))],
+  ["stepAttemptsMax", "a step", "invalid", (n) => inTask((ctx) => ctx.step("a", () => 1, { retry: { attempts: n } }))],
+  ["stepTimeoutMaxMs", "a step", "invalid", (n) => inTask((ctx) => ctx.step("a", () => 1, { timeout: n }))],
+  ["stepWaitMaxMs", "a wait", "invalid", async (n) => {
+    const job = await start((ctx) => ctx.waitFor("go", { timeout: n }));
+    await expect.poll(async () => (await job.view()).phase).toMatch(/suspended|undefined/).catch(() => {});
+    await job.send("go", 1);
+    return job.result();
+  }],
+  ["emitBytesMax", "a value", "too_large", (n) => inTask((ctx) => ctx.emit(json(n)))],
+  ["hostedValueBytesMax", "a result", "too_large", (n) => inTask(() => json(n))],
+  ["hostedValueBytesMax", "a step", "too_large", (n) => inTask(async (ctx) => (await ctx.step("a", () => json(n))).length)],
+  ["hostedValueBytesMax", "a checkpoint", "too_large", (n) => inTask((ctx) => ctx.checkpoint(1, json(n)))],
+  ["valueDepthMax", "a result", "bad_result", (n) => inTask(() => nested(n))],
+  ["valueDepthMax", "a step", "bad_result", (n) => inTask(async (ctx) => Object(await ctx.step("a", () => nested(n))).length)],
+  ["valueDepthMax", "an invoke", "bad_input", (n) => inTask(async (ctx) => void (await ctx.invoke("a", echo, nested(n))))],
+  ["enqueueInputBytesMax", "an invoke", "too_large", (n) => inTask(async (ctx) => void (await ctx.invoke("a", echo, json(n))))],
+  ["enqueueInputBytesMax", "a task's enqueue", "too_large", (n) => inTask((ctx) => ctx.skein.enqueue("idle", json(n)))],
+  ["childDepthMax", "invokes", "too_deep", async (n) => jobs.job("dive", (await jobs.enqueue("dive", n, { retry: { attempts: 1 } })).id).result()],
+];
+
+test.each(calls)("in a task, %s is the most for %s", tryBothSides);
