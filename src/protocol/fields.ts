@@ -51,7 +51,7 @@ export const page = <T extends z.ZodType>(items: T) =>
 export const uncountedPage = <T extends z.ZodType>(items: T) =>
   lazyObject(() => ({ ...page(items).shape, total: z.int().nullable() }));
 export const pageQuery = {
-  limit: z.coerce.number().int().min(1).max(1000).default(100),
+  limit: z.coerce.number().int().min(1).max(limits.pageItemsMax).default(100),
   cursor: z.string().optional(),
   /** Space-separated terms (see `filter.ts`). */
   filter: z.string().optional(),

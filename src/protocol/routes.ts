@@ -90,7 +90,7 @@ const onlyForPreviousRelease = z.boolean().optional().meta({
   description: "Has no effect. A master of 0.11.0 needs it to make the same checks.",
 });
 const recoveryFields = {
-  ids: z.array(jobRef).min(1).max(1_000).optional().meta({
+  ids: z.array(jobRef).min(1).max(limits.retryIdsMax).optional().meta({
     description: "Selects these jobs, instead of a filter.",
   }),
   recover: onlyForPreviousRelease,

@@ -104,7 +104,9 @@ describe("held tasks", () => {
     const job = cluster.submit({ tasks: 1_000_000, spec: { ...hold, timeouts } });
     cluster.wait(1_000);
     expect(heldTasksOf(job)?.tasks).toBe(1_000_000);
-    cluster.wait(limits.heldTaskMs);
+    cluster.wait(limits.heldTaskMs - 1);
+    expect(heldTasksOf(job)?.tasks).toBe(1_000_000);
+    cluster.wait(1);
     const sizes = cluster.entries.map((entry) => (entry.kind === "swept" ? entry.count : 0));
     expect(Math.max(...sizes)).toBe(limits.sliceTasksMax);
     expect([job.ended, cluster.why(job, 999_999)]).toEqual([

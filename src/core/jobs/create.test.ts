@@ -61,13 +61,21 @@ describe("an idempotency key", () => {
   it("of a user may be used again after a day", () => {
     const cluster = new Cluster();
     cluster.submit({ key: userKey("one") });
-    cluster.wait(limits.userKeyMs + 1);
+    cluster.wait(limits.userKeyMs - 1);
+    expect(cluster.trySubmit({ key: userKey("two") })).toMatchObject({ code: "key_reused" });
+    cluster.wait(2);
     expect(cluster.trySubmit({ key: userKey("two") })).toMatchObject({ isNew: true });
   });
 
   it("of a user is refused when there are too many, with the rate that is allowed", () => {
     const cluster = new Cluster();
-    Object.defineProperty(cluster.state.userKeys, "size", { value: limits.userKeysMax });
+    const pretend = (value: number) =>
+      Object.defineProperty(cluster.state.userKeys, "size", { value, configurable: true });
+    pretend(limits.userKeysMax - 1);
+    const last = { ...userKey("one"), key: "last" };
+    cluster.submit({ key: last });
+    pretend(limits.userKeysMax);
+    expect(cluster.trySubmit({ key: last })).toMatchObject({ isNew: false });
     expect(cluster.trySubmit({ key: userKey("one") })).toMatchObject({
       code: "overloaded",
       message: expect.stringContaining("11 new keys per second"),

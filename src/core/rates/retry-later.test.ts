@@ -71,7 +71,9 @@ describe("a task that is told to retry later", () => {
     const { cluster, told, letters } = start();
     const job = cluster.submit();
     told(job, { afterMs: 1e300 });
-    cluster.wait(limits.retryAfterMaxMs);
+    cluster.wait(limits.retryAfterMaxMs - 1);
+    expect(letters(job)).toBe("b");
+    cluster.wait(1);
     expect(letters(job)).toBe("a");
   });
 
@@ -112,6 +114,19 @@ describe("a paused key", () => {
     expect(letters(first, next)).toBe("br");
     cluster.wait(1);
     expect([letters(first, next), cluster.state.keyPauses.size]).toEqual(["aa", 0]);
+  });
+
+  test("delays only its own task once too many keys are paused", () => {
+    const { cluster, told, letters } = start();
+    const { keyPauses } = cluster.state;
+    for (let i = 1; i < limits.pausedKeysMax; i++)
+      keyPauses.set(`k${i}`, { until: cluster.time + 60_000, by: "" });
+    const nextOf = (key: string) => {
+      const spec = { concurrency: { key, limit: 10 } };
+      told(cluster.submit({ spec }), pause(60_000));
+      return cluster.submit({ spec });
+    };
+    expect(letters(nextOf("last"), nextOf("past"))).toBe("ra");
   });
 
   test("only grows, and outlives the jobs of its key", () => {

@@ -195,8 +195,11 @@ function checkInfo(info: Fields): void {
 
 /** A hosted worker runs the tasks of its app, and offers nothing else. */
 function checkHosted({ manifest, data }: Fields, { hosted, amounts, devices }: Fields): void {
-  if (!hostedSchema.safeParse(hosted).success)
-    throw wrong("hosted", hosted, `limits of 0 to ${limits.placesMax} by queue and by task`);
+  if (!hostedSchema.safeParse(hosted).success) {
+    throw new MessageError(
+      `a hosted worker can set a concurrency of 0 to ${limits.placesMax} for at most ${limits.placeLimitsMax} queues and as many tasks`,
+    );
+  }
   asFields(manifest, "manifest");
   if (Object.keys(asFields(amounts, "amounts")).length > 0 || (devices ?? data) !== undefined)
     throw new MessageError("a hosted worker cannot offer amounts, devices or blob storage");

@@ -6,6 +6,8 @@ import { jobSpecSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { FieldName } from "../model/job-fields.ts";
 
+declare const TextEncoder: new () => { encode(text: string): Uint8Array };
+
 export const manifestTaskSchema = jobSpecSchema
   .pick({
     queue: true,
@@ -47,10 +49,10 @@ export const manifestSchema = z.strictObject({
   tasks: z
     .array(manifestTaskSchema)
     .min(1)
-    .max(limits.manifestTasksMax)
+    .max(limits.manifestTasksMax, `an app can have at most ${limits.manifestTasksMax} tasks`)
     .refine((all) => new Set(all.map((task) => task.name)).size === all.length, "duplicate name")
     .refine(
-      (all) => JSON.stringify(all).length <= limits.manifestBytesMax,
-      `at most ${limits.manifestBytesMax} bytes`,
+      (all) => new TextEncoder().encode(JSON.stringify(all)).length <= limits.manifestBytesMax,
+      `the names and settings of an app's tasks can total at most ${limits.manifestBytesMax} bytes`,
     ),
 });

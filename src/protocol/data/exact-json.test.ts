@@ -39,7 +39,7 @@ test.each(["1e1000", "-1E+0400", "2.5e-1000"])("%s becomes neither null nor 0", 
 
 test("a value that is nested too deeply is called that", () => {
   const deep: unknown = JSON.parse("[".repeat(100_000) + "]".repeat(100_000));
-  expect(() => encodeValue(deep)).toThrow(/^it is nested too deeply$/);
+  expect(() => encodeValue(deep)).toThrow(/^it is nested deeper than 10000 levels$/);
 });
 
 function nested(levels: number, wrap: (inner: unknown) => unknown): unknown {
@@ -58,7 +58,7 @@ test.each<[string, (inner: unknown) => unknown]>([
   const json = encodeValue(capture(value));
   expect(encodeValue(decodeValue(json, () => {}))).toBe(json);
   expect(toPlain(json)).not.toContain("$skein");
-  expect(() => encodeValue(wrap(value))).toThrow(/^it is nested too deeply$/);
+  expect(() => encodeValue(wrap(value))).toThrow(/^it is nested deeper than 10000 levels$/);
 });
 
 test("the data of an error has the same limit, which also stops an endless toJSON", () => {
@@ -66,7 +66,7 @@ test("the data of an error has the same limit, which also stops an endless toJSO
   expect(encodeValue(Object.assign(new Error("no"), { data }))).toContain("BigInt");
   const endless = (): object => ({ toJSON: () => [endless()] });
   for (const value of [endless(), new Error("no", { cause: endless() })])
-    expect(() => encodeValue(capture(value))).toThrow("nested too deeply");
+    expect(() => encodeValue(capture(value))).toThrow("nested deeper than");
 });
 
 test("a view takes no value that it could not serialize", () => {

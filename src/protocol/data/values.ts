@@ -185,7 +185,7 @@ export function isTooLong(error: unknown): boolean {
 export const { valueDepthMax } = clientLimits;
 
 export function tooDeep(): BadValue {
-  return new BadValue("it is nested too deeply");
+  return new BadValue(`it is nested deeper than ${valueDepthMax} levels`);
 }
 
 /** The step to a field or an element, as a program writes it. */

@@ -1,7 +1,7 @@
 // Limits on reading from the API and on authentication.
 // ../limits.ts describes the format of the comments.
 
-import { mib } from "./units.ts";
+import { kib, mib } from "./units.ts";
 
 export const apiLimits = {
   // Lists, streams and metrics
@@ -53,6 +53,31 @@ export const apiLimits = {
    * @reached `overloaded`; retry in 1 s.
    */
   searchesMax: 64,
+  /**
+   * Maximum size of the URL and the headers of a request to a master. A URL takes up to 12 bytes per character of a
+   * filter that is not ASCII.
+   * @reached `bad_request`.
+   * @user
+   */
+  requestHeadBytesMax: 16 * kib,
+  /**
+   * Maximum body size of a request that carries no inputs, results, events or files.
+   * @reached `too_large`.
+   * @user
+   */
+  requestBodyBytesMax: 64 * kib,
+  /**
+   * Maximum `limit` of a list.
+   * @reached `bad_request`. Follow the cursor to the next page.
+   * @user
+   */
+  pageItemsMax: 1_000,
+  /**
+   * Maximum number of job ids in one request for a retry.
+   * @reached `invalid`. Select the jobs with a filter.
+   * @user
+   */
+  retryIdsMax: 1_000,
   /**
    * Maximum length of a list filter. It must fit in a URL, and is evaluated for every row.
    * @reached `bad_request`. Use a shorter filter.

@@ -15,16 +15,16 @@ export const clientLimits = {
    */
   mastersKnownMax: 16,
   /**
-   * Maximum nesting depth of a JSON body, and of an enqueued job's input. Deeper nesting could overflow the stack of
-   * code that traverses the value.
+   * Maximum nesting depth of an event, of the input of an enqueue or a schedule, and of any other JSON in a request.
+   * Deeper nesting could overflow the stack of code that traverses the value.
    * @reached `bad_request`, or `invalid` for an enqueue.
    * @user
    */
   nestingMax: 256,
   /**
-   * Maximum nesting depth of a result, a step's value, and the input of a run or a map. These are sent as lines,
-   * which the masters do not traverse.
-   * @reached `bad_input` for an input. The task fails with `bad_result`.
+   * Maximum nesting depth of a result, a step's value, and the input of a run, a map or an invoke. The masters do not
+   * traverse these.
+   * @reached `bad_input` for an input, and `bad_result` for a script's result. A named job's result or a step's value cannot be read.
    * @user
    */
   valueDepthMax: 10_000,

@@ -7,8 +7,9 @@ export const flowLimits = {
   // Children and steps
 
   /**
-   * Maximum number of children per task. They stay in the masters' memory until the parent task finishes.
-   * @reached `too_large`; use `map`, which creates one job with many tasks.
+   * Maximum number of children per task. They stay in the masters' memory until the parent task finishes. The
+   * child of an invoke counts only until its result is recorded.
+   * @reached `too_large`. Use `ctx.invokeAll` or `map`, which create one job with many tasks.
    * @user
    */
   childrenMax: 10_000,
@@ -19,11 +20,10 @@ export const flowLimits = {
    */
   childDepthMax: 16,
   /**
-   * Maximum number of sleeping parents of one kind per worker. Each one keeps its process.
-   * @reached The worker gets no more parents with the same task name, queue, priority and needs. Other tasks are
-   * unaffected. The same applies while sleeping parents need a quarter of the worker's memory, or a sixth of the
-   * processes that its limit on open files allows. On a hosted worker, the limit is per place. Jobs that borrow the
-   * places of waiting tasks exceed a worker's slot limit by at most this many.
+   * Maximum number of similar tasks that wait for their children on one worker, or in one place of a hosted worker.
+   * Tasks are similar if they have the same name, queue, priority and needs. Each keeps its process, so the limit is
+   * lower once they take a quarter of the worker's memory, or a sixth of the processes that it can open.
+   * @reached The worker starts no more such tasks until one has finished. Other tasks are unaffected.
    * @user
    */
   asleepMax: 32,
@@ -42,13 +42,14 @@ export const flowLimits = {
   heldTaskMs: 7 * 86_400_000,
   /**
    * Maximum number of steps, waits and invokes per task. Every attempt reads all of them. An undo has no such limit.
-   * @reached The job is parked with `too_large` before a further call begins. Each `skein job release` allows as many again.
+   * @reached The job is parked with `too_large` before a further call begins. Each `skein job release` raises the job's limit by this number.
    * @user
    */
   stepsMax: 20_000,
   /**
-   * Takes the place of `stepsMax` below feature level 12, also for an undo. A master of 0.11.0 records no more.
-   * @reached The job is retried without using an attempt, and continues once the level has risen.
+   * Maximum number of steps, waits and invokes per task or undo until an upgrade from 0.11.0 is complete, which raises
+   * the feature level to 12.
+   * @reached The job waits without using an attempt, and continues after the upgrade.
    * @user
    */
   cappedStepsMax: 1_000,
@@ -85,13 +86,13 @@ export const flowLimits = {
   /**
    * Maximum total size of a task's inline values, errors and events. Of a value that is stored separately, only the
    * reference counts, which has about 100 bytes. An undo has no such limit.
-   * @reached The job is parked with `too_large` before a further call begins. Each `skein job release` allows as much again.
+   * @reached The job is parked with `too_large` before a further call begins. Each `skein job release` raises the job's limit by this size.
    * @user
    */
   stepBytesMax: 16 * mib,
   /**
-   * Takes the place of `stepBytesMax` below feature level 12, also for an undo.
-   * @reached The job is retried without using an attempt, and continues once the level has risen.
+   * Maximum total size of the inline values, errors and events of a task or an undo until that upgrade is complete.
+   * @reached The job waits without using an attempt, and continues after the upgrade.
    * @user
    */
   cappedStepBytesMax: 4 * mib,
@@ -101,14 +102,14 @@ export const flowLimits = {
    */
   stepInlineBytesMax: 3 * mib,
   /**
-   * Maximum size of the recorded answers to one task's enqueues, which is enough for about 15,000 jobs. It counts toward
-   * `stepBytesMax`.
-   * @reached A repeat of any further enqueue is recognized only while its job is retained.
+   * Maximum size of a task's record of the jobs that it has enqueued, which is enough for about 15,000 jobs. It counts
+   * toward `stepBytesMax`.
+   * @reached If the task is retried, it finds a further job only while that job is retained, and otherwise enqueues it again.
    * @user
    */
   enqueueReceiptBytesMax: 512 * kib,
   /**
-   * Number of calls of `enqueue` and `enqueueMany` outside steps that an attempt keeps for the history of a workflow.
+   * Maximum number of calls of `enqueue` and `enqueueMany` outside steps that one attempt of a workflow records.
    * @reached A further call is still deduplicated, but a replay that changes its input creates another job.
    * @user
    */
@@ -120,14 +121,14 @@ export const flowLimits = {
    */
   undoTriesRecordedMax: 20,
   /**
-   * Number of a task's latest unfinished inputs that the leader reads when a deploy has added an ordered key. It reads them
-   * in one turn.
-   * @reached Jobs with the key do not wait for the older ones. The status keeps warning about those.
+   * Maximum number of unfinished jobs of a task that are taken into account when a deploy gives the task an ordered key.
+   * The leader reads the inputs of the newest ones to find their keys.
+   * @reached New jobs can overtake the older ones, and `skein status` warns until those have finished.
    * @user
    */
   unkeyedInputsMax: 50_000,
   /**
-   * How long an undo is retried from a step that has used up its tries. Services usually keep an idempotency key for a day.
+   * How long an undo keeps retrying a step that has no tries left. Services usually keep an idempotency key for a day.
    * @reached The undo fails with the step's error, and the trouble `UndoFailed` begins.
    * @user
    */
@@ -143,8 +144,9 @@ export const flowLimits = {
    */
   undoFailingMs: 15 * 60_000,
   /**
-   * Maximum length of a step or event name. Masters hold the names of events and pending waits in memory.
-   * @reached `invalid`.
+   * Maximum length of a step or event name, in UTF-16 code units. Masters hold the names of events and pending waits
+   * in memory.
+   * @reached `invalid` in a task, and `bad_request` for the sender of an event.
    * @user
    */
   stepNameCharsMax: 255,
@@ -204,17 +206,18 @@ export const flowLimits = {
   // Apps
 
   /**
-   * Maximum number of tasks that an app can export.
-   * @reached The worker exits with an error.
+   * Maximum number of tasks that an app can have.
+   * @reached The worker does not start. A running hosted worker reports a `problem`, and keeps its other tasks.
    * @user
    */
   manifestTasksMax: 1_000,
   /**
-   * Maximum size of the names and policies of an app's tasks, as JSON. Each version is journaled once.
-   * @reached The worker exits with an error.
+   * Maximum size of the names and policies of an app's tasks, as JSON. A task takes about 350 bytes. Each version is
+   * journaled once.
+   * @reached The worker does not start. A running hosted worker reports a `problem`, and keeps its other tasks.
    * @user
    */
-  manifestBytesMax: 256 * kib,
+  manifestBytesMax: 512 * kib,
   /**
    * Timeout for running the top-level code of an app's module.
    * @reached A worker that is starting exits. A running worker stops starting tasks and retries the load.
@@ -222,9 +225,9 @@ export const flowLimits = {
    */
   appLoadMs: 120_000,
   /**
-   * Maximum number of apps recorded in the state.
+   * Maximum number of apps per cluster.
    * @reached The app that has been without workers the longest is removed. If all apps have workers, the new worker
-   * exits.
+   * does not start.
    * @user
    */
   appsMax: 100,

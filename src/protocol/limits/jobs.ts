@@ -337,8 +337,8 @@ export const jobLimits = {
    */
   valuesPageJobsMax: 100,
   /**
-   * Maximum size of the inputs, results and errors in such a page.
-   * @reached The page ends, and has a cursor for the next.
+   * Maximum size of such a page, as JSON.
+   * @reached The page ends, and has a cursor for the next. It always has at least one job.
    * @user
    */
   valuesPageBytesMax: 4 * mib,
@@ -355,6 +355,12 @@ export const jobLimits = {
    * @user
    */
   enqueueInputBytesMax: 4 * mib,
+  /**
+   * Maximum size of the options of a job that is enqueued from SQL, as JSON.
+   * @reached The SQL function raises an error.
+   * @user
+   */
+  outboxOptionsBytesMax: 256 * kib,
   /**
    * Maximum size of an enqueued input that is journaled with its job, and stays in memory until the job finishes.
    * @reached The leader stores the input as a payload.
@@ -373,7 +379,7 @@ export const jobLimits = {
   enqueueAheadMaxMs: 1_827 * 24 * 3_600_000,
   /**
    * Maximum length of a job's id, tenant, `unique` name, concurrency key or idempotency key, and of a schedule's name.
-   * @reached `invalid`.
+   * @reached `invalid`, or `bad_request` in a URL or a header.
    * @user
    */
   callerIdCharsMax: 255,

@@ -107,7 +107,7 @@ export const logLimits = {
   /**
    * Maximum number of those streams that one standby forwards to the leader. A stream may stay open for days, so
    * streams must leave room for other requests.
-   * @reached `overloaded`. Connect to another master.
+   * @reached `unreachable`. Connect to another master.
    * @user
    */
   forwardedStreamsMax: 768,

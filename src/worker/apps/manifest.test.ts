@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
+import { limits } from "../../protocol/limits.ts";
 import { sharingLabel } from "../../protocol/model.ts";
 import { type AppExports, functionText } from "../slots/common/app-launch.ts";
 import { checkSize, manifestOf } from "./manifest.ts";
@@ -82,10 +83,10 @@ test.each<[Partial<AppExports>, RegExp]>([
 });
 
 test("a manifest above its size is refused", () => {
-  checkSize(read({ tasks: many(500) }));
+  checkSize(read({ tasks: many(limits.manifestTasksMax) }));
   const finalErrors = Array<string>(60).fill("E".repeat(100));
-  const tasks = many(50).map(({ name }) => task(name, { retry: { finalErrors } }));
-  expect(() => checkSize(read({ tasks }))).toThrow(/the limit is 256 KiB/);
+  const tasks = many(100).map(({ name }) => task(name, { retry: { finalErrors } }));
+  expect(() => checkSize(read({ tasks }))).toThrow(/the limit is 512 KiB/);
 });
 
 test("a manifest tells a default that a task states from one that it leaves out", () => {

@@ -10,6 +10,7 @@ import type { Skein } from "skein";
 import { createProducer, type SqlStatement } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { stepKey } from "../../../src/lib/step-key.ts";
+import { limits } from "../../../src/protocol/limits.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
@@ -313,6 +314,17 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
   ])("enqueue(%s) fails with a remedy", async (args, message) => {
     const error = { message: expect.stringMatching(message), hint: expect.any(String) };
     await expect(call(args)).rejects.toMatchObject({ code: "22023", ...error });
+  });
+
+  test.each([
+    ["callerIdCharsMax", (n: number) => `id => repeat('😀', ${n})`],
+    ["enqueueInputBytesMax", (n: number) => `to_json(repeat('x', ${n - 2}))`],
+    ["outboxOptionsBytesMax", (n: number) => `options => rpad('{}', ${n})::json`],
+  ] as const)("a row at %s becomes a job, and one past it is refused", async (limit, argument) => {
+    const { rows: made } = await call(`'echo', ${argument(limits[limit])}`);
+    await jobOf(made[0].enqueue).result(patient);
+    const past = call(`'echo', ${argument(limits[limit] + 1)}`);
+    await expect(past).rejects.toMatchObject({ code: "22023" });
   });
 
   test("a role needs both grants, and then can do nothing else in the schema", async () => {

@@ -25,8 +25,6 @@ import { readBody } from "./request-body.ts";
 import { MemoryClaim } from "./request-memory.ts";
 import { parseBody, parseJson, schemaError } from "./validation.ts";
 
-/** The body limit for all routes that have none of their own. */
-const jsonBytesMax = 64 * 1024;
 const jsonType = "application/json; charset=utf-8";
 
 export interface BindOptions {
@@ -94,7 +92,7 @@ const withoutReceipts = new Set<RouteName>([
 ]);
 
 const bytesMax: Partial<Record<RouteName, number>> = {
-  declareTasks: limits.manifestBytesMax + jsonBytesMax,
+  declareTasks: limits.manifestBytesMax + limits.requestBodyBytesMax,
   submitJobs: limits.groupBytesMax,
   enqueue: limits.enqueueBytesMax,
   namedResults: limits.groupBytesMax,
@@ -108,7 +106,14 @@ const bytesMax: Partial<Record<RouteName, number>> = {
   setService: limits.deployBytesMax,
   setSchedule: limits.enqueueBytesMax,
   gatewayBeat: limits.beatBytesMax,
-  probe: limits.probeBytesMax + jsonBytesMax,
+  probe: limits.probeBytesMax + limits.requestBodyBytesMax,
+};
+
+/** How deep in a route's body the user's values begin. */
+const valueLevels: Partial<Record<RouteName, number>> = {
+  sendEvent: 1,
+  sendNamedEvent: 1,
+  setSchedule: 2,
 };
 
 export function bindRoutes(
@@ -156,7 +161,7 @@ export function accessTo(name: RouteName): Access {
 }
 
 export function bodyBytesMax(name: Exclude<RouteName, "submit">): number {
-  return bytesMax[name] ?? jsonBytesMax;
+  return bytesMax[name] ?? limits.requestBodyBytesMax;
 }
 
 /** Keeps bodies as bytes, so that each route can parse its own. */
@@ -229,7 +234,10 @@ async function serveRoute(
     bearer: bearerOf(request.raw),
     params: parse(route.params, request.params, "The address"),
     query,
-    body: isRaw || !route.body ? undefined : parseBody(route.body, parseJson(bytes, claim)),
+    body:
+      isRaw || !route.body
+        ? undefined
+        : parseBody(route.body, parseJson(bytes, claim, valueLevels[name])),
     bytes,
     claim,
     request,

@@ -116,10 +116,9 @@ export class Forwarder {
 
   async #send(response: ServerResponse, origin: string): Promise<void> {
     const { method = "GET", url: path = "", headers: given } = response.req;
-    if (
-      this.#open >= (/\/tasks\/.+\/stream(\?|$)/.test(path) ? limits.forwardedStreamsMax : openMax)
-    )
-      throw new Error(`${this.#open} other requests are already being forwarded`);
+    const isStream = /\/tasks\/.+\/stream(\?|$)/.test(path);
+    const most = isStream ? limits.forwardedStreamsMax : openMax;
+    if (this.#open >= most) return this.#refuse(response, most);
     const headers = {
       ...endToEnd(given),
       [forwardedHeader]: this.#proof,
@@ -152,6 +151,14 @@ export class Forwarder {
       if (seen !== first) cut();
       seen = termNow();
     });
+  }
+
+  /** The code makes a client try another master. */
+  #refuse(response: ServerResponse, most: number): void {
+    const message = `This master is a standby, and is already forwarding its limit of ${most} requests to the leader.`;
+    const hint = "Nothing was changed. Retry later, or connect to another master.";
+    closeAfter(response);
+    sendRawProblem(response, new SkeinError("unreachable", message, { hint }), this.#newId());
   }
 
   #fail(response: ServerResponse, cause: Error): void {

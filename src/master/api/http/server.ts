@@ -9,7 +9,6 @@ import { idleMs } from "../../../protocol/headers/own-headers.ts";
 import { problemType } from "./problems.ts";
 import { continueUnlessUpload, isUploading } from "./upload-body.ts";
 
-const headerBytesMax = 16 * 1024;
 /** How often the server checks for requests that have timed out. */
 const checkMs = 5_000;
 /** An upload may take longer (upload-body.ts). */
@@ -26,7 +25,7 @@ export function createHttpServer(listener: RequestListener, upgrades = offersWeb
     {
       // Node would close an upgraded connection that nobody listens for.
       shouldUpgradeCallback: (request) => server.listenerCount("upgrade") > 0 && upgrades(request),
-      maxHeaderSize: headerBytesMax,
+      maxHeaderSize: limits.requestHeadBytesMax,
       headersTimeout: limits.silentConnectionMs,
       requestTimeout: requestMs,
       connectionsCheckingInterval: checkMs,
@@ -71,7 +70,7 @@ export function clientErrorHandler(
 
 function notHttp(code: string | undefined): [line: string, why: string] {
   if (code === "HPE_HEADER_OVERFLOW") {
-    const why = `The headers exceed ${headerBytesMax} bytes.`;
+    const why = `The URL and the headers exceed ${limits.requestHeadBytesMax} bytes.`;
     return ["431 Request Header Fields Too Large", why];
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {

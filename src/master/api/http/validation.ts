@@ -138,15 +138,19 @@ function escaped(step: string): string {
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
-/** Parses a JSON body. Returns undefined for an empty one. Only JSON that is small and is not kept needs no claim. */
-export function parseJson(bytes: Uint8Array, claim?: MemoryClaim): unknown {
+/**
+ * Parses a JSON body. Returns undefined for an empty one. Only JSON that is small and is not kept needs no claim.
+ * The `outerLevels` around the user's values do not count toward their depth.
+ */
+export function parseJson(bytes: Uint8Array, claim?: MemoryClaim, outerLevels = 0): unknown {
   const text = textOf(bytes);
   claim?.holdJson(text);
   const value = parseText(text);
-  if (!isDeeper(value, limits.nestingMax)) return value;
+  if (!isDeeper(value, limits.nestingMax + outerLevels)) return value;
   throw new SkeinError(
     "bad_request",
     `The body is nested deeper than ${limits.nestingMax} levels.`,
+    { hint: "Send the deeply nested part as a string." },
   );
 }
 

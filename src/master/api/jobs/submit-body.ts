@@ -121,7 +121,7 @@ function fromLines(bytes: Uint8Array, claim: MemoryClaim | undefined) {
 
 /** Converts an array of inputs to lines, so that later code handles only one format. */
 function fromJson(bytes: Uint8Array, claim: MemoryClaim | undefined) {
-  const body = parseJson(bytes, claim);
+  const body = parseJson(bytes, claim, 2);
   if (!isObject(body)) {
     throw new SkeinError("invalid", "The body must be a JSON object with a spec.");
   }

@@ -43,6 +43,19 @@ describe("each run happens once", () => {
     expect(digestOf(leader.replayed())).toBe(digestOf(leader.state));
   });
 
+  test.each([
+    [0, ["06-01T13:00"]],
+    [1, []],
+  ])("with missed: none, a run that is a minute and %d ms late gives %j", (more, runs) => {
+    const leader = new Leader(noon);
+    leader.set({ timing: cron("0 * * * *"), missed: "none" });
+    leader.kill();
+    leader.clock.pass(hour + limits.scheduleLateMs + more);
+    leader.elect();
+    leader.clock.pass(0);
+    expect(leader.runs()).toEqual(runs);
+  });
+
   test("a request that comes early, twice, or for a removed schedule appends nothing", () => {
     const leader = new Leader(noon);
     const fire = () => leader.ask({ kind: "fire", name: "s", id: leader.newId(), calendar });
