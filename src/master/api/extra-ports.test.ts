@@ -12,6 +12,7 @@ import { planListening } from "../../lib/port/listen-options.ts";
 import { hashOfSecret } from "../../lib/tls/certificate.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { formatToken } from "../../protocol/access/token.ts";
+import { limits } from "../../protocol/limits.ts";
 import { linkMessage, linkPath } from "../../protocol/routes/link.ts";
 import { listening, newFolder, patient } from "../listening.fixture.ts";
 import { ExtraPorts } from "./extra-ports.ts";
@@ -141,6 +142,24 @@ describe("the proxy port", () => {
     await leader.stop();
     await expect.poll(() => stream.closed, patient).toBe(true);
     expect((await submit()).status).toBe(201);
+  });
+
+  test("of a standby refuses a stream past its limit, and still forwards other requests", async () => {
+    const { standby, headers } = await pair();
+    const { call, at } = standby;
+    const { forwardedStreamsMax } = limits;
+    Object.assign(limits, { forwardedStreamsMax: 1 });
+    onTestFinished(() => void Object.assign(limits, { forwardedStreamsMax }));
+    const path = `/v1/jobs/${String((await call("/v1/jobs", { at, headers, body: job })).json["id"])}`;
+    const open = () => fetch(`${at}${path}/tasks/0/stream`, { headers });
+    const first = await open();
+    expect(first.status).toBe(200);
+    expect(await (await open()).json()).toMatchObject({
+      code: "unreachable",
+      detail: expect.stringContaining("already forwarding its limit of 1"),
+    });
+    expect((await call(`${path}/cancel`, { at, headers, body: {} })).status).toBe(200);
+    expect(await first.text()).toContain("event: end");
   });
 
   test("of a standby forwards an upload that asks first, and a refusal before its end", async () => {

@@ -125,7 +125,7 @@ export const jobLimits = {
   bundleUnusedMs: 7 * 24 * 3_600_000,
   /**
    * Maximum number of tasks per job. Column indexes and counts must fit comfortably in 32 bits.
-   * @reached `too_large`.
+   * @reached `too_large`. Split the inputs across several jobs.
    * @user
    */
   tasksPerJobMax: 10_000_000,

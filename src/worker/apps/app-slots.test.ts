@@ -137,5 +137,6 @@ test("a task fails without a process only if its memory limit keeps stopping a m
 test("a slot that never finishes loading is killed", async () => {
   const { start, after } = world();
   start(1);
-  expect(await after(limits.appLoadMs)).toEqual(["kill 1"]);
+  expect(await after(limits.appLoadMs - 1)).toEqual([]);
+  expect(await after(1)).toEqual(["kill 1"]);
 });

@@ -106,7 +106,9 @@ test("a block loses no outcome and ends no attempt, however long it lasts", asyn
   await trial.until(() => trial.ends.length === 5);
   const succeeded = [0, 1, 2, 3, 4].map((task) => `succeeded ${task}`);
   expect([trial.events.toSorted(), trial.loop]).toEqual([succeeded, ["blocked"]]);
-  trial.clock.pass(limits.hostedBlockMs);
+  trial.clock.pass(limits.hostedBlockMs - 3 * limits.blockedMs);
+  expect(trial.loop).toEqual(["blocked"]);
+  trial.clock.pass(3 * limits.blockedMs);
   expect(trial.loop).toEqual(["blocked", "stuck"]);
   trial.release();
   await trial.until(() => trial.ends.length === 6 && trial.loop.length === 3);

@@ -35,7 +35,7 @@ const scripts = new Map<string, (ctx: TaskContext) => unknown>();
 const failures = new Map<string | undefined, unknown>();
 const script = defineTask({ name: "script", run: (id: string, ctx) => scripts.get(id)?.(ctx) });
 const echo = defineTask({ name: "echo", queue: "echo", run: (input: unknown) => input });
-const idle = defineTask({ name: "idle", queue: "idle", run: (_: unknown) => null });
+const idle = defineTask({ name: "idle", queue: "idle", run: (input: unknown) => input });
 const dive = defineTask({
   name: "dive",
   run: async (levels: number, ctx): Promise<unknown> =>
