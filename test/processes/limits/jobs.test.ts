@@ -97,7 +97,8 @@ async function startApp(
   prepare: (worker: ReturnType<typeof newWorker>) => unknown,
   version?: string,
 ) {
-  await using worker = newWorker(app, version);
+  const worker = newWorker(app, version);
+  onTestFinished(() => worker.close({ grace: 0 }));
   worker.on("problem", () => {});
   prepare(worker);
   await worker.start();
