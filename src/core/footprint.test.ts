@@ -2,10 +2,12 @@ import { getHeapCodeStatistics, getHeapStatistics, setFlagsFromString } from "no
 import { runInNewContext } from "node:vm";
 import { beforeAll, expect, test } from "vitest";
 import { lines, plainSpec } from "./cluster.fixture.ts";
-import { bytesOfState, roomIn } from "./footprint.ts";
+import { bytesOffHeap, bytesOfState, memoryUse, roomIn, shareOf } from "./footprint.ts";
 import type { SubmitRequest } from "./jobs/create.ts";
 import { decide, openTurn } from "./machine.ts";
 import { featureLevels } from "./masters/feature-level.ts";
+import { packPages } from "./packing/pack.ts";
+import type { Spill } from "./packing/spill.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
 import { createState, type State } from "./state.ts";
 
@@ -37,25 +39,73 @@ test.each<[string, (n: number) => Partial<SubmitRequest>]>([
   ["clients", (n) => ({ key: { kind: "client", client: name(n), n: 1, fingerprint: name(n) } })],
 ])("the model covers the heap of a loaded state, for jobs with %s", (_, more) => {
   const held = loadedThrice(more);
-  const estimate = held.map((state) => bytesOfState(state) - state.footprint.offHeap)[0] ?? 0;
+  const estimate = held.map((state) => bytesOfState(state) - bytesOffHeap(state))[0] ?? 0;
   const measured = heapBytesOfOne(held);
   expect(estimate / measured).toBeGreaterThan(0.9);
   expect(estimate / measured).toBeLessThan(2);
+});
+
+test.each<[string, (n: number) => Partial<SubmitRequest>]>([
+  ["long inputs", () => ({ parts: parts(600) })],
+  ["delays", () => spec({ delayMs: 60_000 })],
+  ["a tenant each", (n) => spec({ tenant: name(n) })],
+  ["a concurrency key each", (n) => spec({ concurrency: { key: name(n), limit: 1 } })],
+  ["an ordered key each", (n) => spec({ concurrency: { key: name(n), limit: 1, hold: true } })],
+])("the model covers the heap of packed jobs with %s", (_, more) => {
+  const data = encodeState(packedBacklog(5 * jobs, more));
+  const held = Array.from({ length: 3 }, () => decodeState(data, { spill: diskLike() }));
+  const estimate = held.map((state) => bytesOfState(state) - bytesOffHeap(state))[0] ?? 0;
+  const measured = heapBytesOfOne(held);
+  expect(estimate / measured).toBeGreaterThan(0.9);
+  expect(estimate / measured).toBeLessThan(2.5);
+});
+
+test("a master of 512 MiB has room for a million due jobs of 4 kB", () => {
+  const state = packedBacklog(5 * jobs, () => ({ parts: parts(4_000) }));
+  const use = memoryUse(state, [{ master: "m1", bytes: 512 * mib, heapBytes: 256 * mib }]);
+  expect((shareOf(use) * 1_000_000) / state.jobs.packedCount).toBeLessThan(1);
 });
 
 test("the limit is a third of what a master has beyond its reserve, and never zero", () => {
   expect([1_056, 256].map((size) => roomIn(size * mib) / mib)).toEqual([256, 16]);
 });
 
+/** Keeps its bytes outside the heap, and counts them no more than a file would. */
+function diskLike(): Spill {
+  const disk = new Uint8Array(64 * mib);
+  let end = 1;
+  return {
+    heldBytes: 0,
+    objectBytesMax: 0,
+    put(bytes) {
+      disk.set(bytes, end);
+      return (end += bytes.length) - bytes.length;
+    },
+    get: (address, length) => disk.subarray(address, address + length),
+    free() {},
+  };
+}
+
+function packedBacklog(count: number, more: (n: number) => Partial<SubmitRequest>): State {
+  const state = backlog(createState("test", diskLike()), count, more);
+  packPages(state, Infinity, () => true);
+  expect(state.jobs.packedCount).toBe(count);
+  return state;
+}
+
 function loadedThrice(more: (n: number) => Partial<SubmitRequest>): State[] {
-  const state = createState("test");
+  const state = backlog(createState("test"), jobs, more);
+  return Array.from({ length: 3 }, () => decodeState(structuredClone(encodeState(state))));
+}
+
+function backlog(state: State, count: number, more: (n: number) => Partial<SubmitRequest>): State {
   state.featureLevel = featureLevels[1];
   const turn = openTurn(state, 0, 5_000_000_000, 1_700_000_000_000);
   const usual = { spec: plainSpec, open: false, key: null, parts: parts(10), strictQueues: false };
-  for (let n = 0; n < jobs; n++)
+  for (let n = 0; n < count; n++)
     decide(turn, { kind: "submit", id: name(n), archived: new Map(), ...usual, ...more(n) });
-  expect(state.jobs.size).toBe(jobs);
-  return Array.from({ length: 3 }, () => decodeState(structuredClone(encodeState(state))));
+  expect(state.jobs.size).toBe(count);
+  return state;
 }
 
 /**

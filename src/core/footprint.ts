@@ -38,13 +38,13 @@ export interface Growth {
 // These are measured, which footprint.test.ts repeats.
 const bytesPerQueue = 1_500;
 const bytesPerClass = 1_000;
-const bytesPerConcurrencyKey = 700;
+const bytesPerConcurrencyKey = 520;
 const bytesPerMapEntry = 300;
 const bytesPerUserKey = 250;
 const bytesPerClient = 400;
 const bytesPerClientKey = 200;
 const bytesPerUniqueName = 24;
-const bytesPerTenant = 150;
+const bytesPerTenant = 110;
 const bytesPerTimer = 24;
 const bytesPerTimerObject = 76;
 /** A job that is loaded with its inputs in a buffer no longer shares its columns. */
@@ -118,7 +118,7 @@ export function packedJobs(state: State): number {
   return state.jobs.packedCount;
 }
 
-/** The part of the estimate that packing can reduce. */
+/** The part of the estimate that has the unpacked jobs. */
 export function bytesOfObjects({ bytes, packing, footprint }: State): number {
   return bytes - packing.bytes + footprint.extra;
 }
@@ -134,7 +134,6 @@ export function bytesUnpacked(state: State): number {
     state.footprint.keys +
     state.queues.size * bytesPerQueue +
     state.classes.size * bytesPerClass +
-    state.concurrency.size * bytesPerConcurrencyKey +
     state.unique.size * bytesPerUniqueName +
     (entries + settling) * bytesPerMapEntry +
     state.overdue.length * bytesPerTimerObject +
@@ -163,8 +162,13 @@ export function countJob({ footprint }: Counted, job: Job, sign: 1 | -1): void {
   for (const part of job.parts) countInputs({ footprint }, part, sign);
 }
 
-export function countTenants({ footprint }: Counted, change: number): void {
-  footprint.extra += change * bytesPerTenant;
+/** Counts a tenant that has ready jobs. It stays in memory while they are packed. */
+export function countTenant({ footprint }: Counted, name: string, sign: 1 | -1): void {
+  footprint.extra += sign * (bytesPerTenant + 2 * name.length);
+}
+
+export function countConcurrencyKey({ footprint }: Counted, key: string, sign: 1 | -1): void {
+  footprint.extra += sign * (bytesPerConcurrencyKey + 2 * key.length);
 }
 
 /** A task's run columns count from the start, because an accepted job must be able to run. */
@@ -210,9 +214,12 @@ export function footprintOf(state: State): Footprint {
   return counted.footprint;
 }
 
-export function countKeys(counted: Counted, { userKeys, clients, queues }: State): void {
+export function countKeys(counted: Counted, state: State): void {
+  const { userKeys, clients, queues, concurrency } = state;
+  for (const key of concurrency.keys()) countConcurrencyKey(counted, key, 1);
   for (const { tickets } of queues.values())
-    for (const { tenants } of tickets?.values() ?? []) countTenants(counted, tenants.size);
+    for (const { tenants } of tickets?.values() ?? [])
+      for (const name of tenants.keys()) countTenant(counted, name, 1);
   for (const key of userKeys.keys()) countUserKey(counted, key, 1);
   for (const [name, client] of clients) countClient(counted, name, client, 1);
 }

@@ -14,7 +14,7 @@ export function openJob(state: State, own: TaskClass, job: ScannedJob): void {
   if (job.spec.concurrency === null)
     return blockingLoss(state, job) ? undefined : insertJob(own.open, job.number, job.ticket);
   const { key } = job.spec.concurrency;
-  const line = lineOf(state, own, key, lineName(state, own, job));
+  const line = lineOf(state, own, key, lineName(state, job));
   insertJob(line, job.number, job.ticket);
   show(state, key, line);
 }
@@ -25,37 +25,38 @@ export function closeJob(state: State, own: TaskClass, job: ScannedJob): void {
   if (job.spec.concurrency === null)
     return blockingLoss(state, job) ? undefined : removeJob(own.open, job.number, job.ticket);
   const { key } = job.spec.concurrency;
-  const line = lineOf(state, own, key, lineName(state, own, job));
+  const line = lineOf(state, own, key, lineName(state, job));
   removeJob(line, job.number, job.ticket);
   show(state, key, line);
   if (line.size > 0) return;
-  const lines = state.keyLines.get(key);
-  lines?.delete(lineName(state, own, job));
-  if (lines?.size === 0) state.keyLines.delete(key);
+  const lines = state.keyLines.get(key) ?? [];
+  if (lines.length > 1) state.keyLines.set(key, lines.toSpliced(lines.indexOf(line), 1));
+  else state.keyLines.delete(key);
 }
 
 /** Called when the key's limit, its number of active attempts, its holder, its pause, or its wait for a rate has changed. */
 export function keyChanged(state: State, key: string): void {
   const lines = state.keyLines.get(key);
-  if (lines) for (const line of lines.values()) show(state, key, line);
+  if (lines) for (const line of lines) show(state, key, line);
 }
 
 /**
  * The holder of a key must not queue behind the plain jobs that wait for it (F14), and no job behind one that a loss holds
  * back. The latter still needs a line, because the tickets of tenants depend on the lines, and must not depend on a loss.
  */
-function lineName(state: State, own: TaskClass, job: ScannedJob): string {
-  if (blockingLoss(state, job)) return `lost ${own.key}`;
-  return job.spec.concurrency?.hold ? `held ${own.key}` : own.key;
+function lineName(state: State, job: ScannedJob): KeyLine["name"] {
+  if (blockingLoss(state, job)) return "lost";
+  return job.spec.concurrency?.hold ? "held" : "plain";
 }
 
-function lineOf(state: State, own: TaskClass, key: string, name: string): KeyLine {
-  let lines = state.keyLines.get(key);
-  if (!lines) state.keyLines.set(key, (lines = new Map()));
-  let line = lines.get(name);
-  if (line) return line;
-  line = { jobs: state.jobs, blocks: [], tickets: null, size: 0, own, shown: 0, shownTicket: 0 };
-  lines.set(name, line);
+function lineOf(state: State, own: TaskClass, key: string, name: KeyLine["name"]): KeyLine {
+  const lines = state.keyLines.get(key) ?? [];
+  const known = lines.find((one) => one.own === own && one.name === name);
+  if (known) return known;
+  const { jobs } = state;
+  const line = { jobs, blocks: [], tickets: null, size: 0, name, own, shown: 0, shownTicket: 0 };
+  // There may be a key for each job, and `concat` reserves no spare room.
+  state.keyLines.set(key, lines.concat(line));
   return line;
 }
 

@@ -136,8 +136,8 @@ export interface State {
   readonly retirable: Set<JobNumber>;
   /** Derived: the classes of each queue that has any. */
   readonly classesOf: Map<Queue, Set<TaskClass>>;
-  /** Derived: concurrency key → class key → the jobs of that class with that key. Those with `hold` are apart. */
-  readonly keyLines: Map<string, Map<string, KeyLine>>;
+  /** Derived: concurrency key → its ready jobs, in one line for each class. Those with `hold` are apart. */
+  readonly keyLines: Map<string, readonly KeyLine[]>;
   /** Derived: worker → the class that has reserved it. */
   readonly reserved: Map<WorkerNumber, TaskClass>;
   /** Derived: the classes that found no room during a placement pass that spans several turns. */
@@ -185,7 +185,7 @@ export interface State {
 }
 
 export interface Footprint {
-  /** The bytes of unpacked jobs and of tenants that `State.bytes` does not count, and those of idempotency keys. */
+  /** The bytes of unpacked jobs, tenants and concurrency keys that `State.bytes` does not count, and those of idempotency keys. */
   extra: number;
   keys: number;
   /** The part of `keys` that is not for users' own keys. */
@@ -574,6 +574,7 @@ export interface TaskClass extends JobLine {
 
 /** The jobs of a class that share a concurrency key. */
 export interface KeyLine extends JobLine {
+  readonly name: "plain" | "held" | "lost";
   readonly own: TaskClass;
   /** The job that represents this line in the class's `open` list, or 0, and its ticket. */
   shown: JobNumber;
@@ -582,7 +583,8 @@ export interface KeyLine extends JobLine {
 
 /** The unsettled jobs with one ordered key, oldest first. */
 export interface OrderedKey extends JobLine {
-  holder: Job | undefined;
+  /** The job that has `holdsKey`, or 0. */
+  holder: JobNumber;
 }
 
 export interface Queue {

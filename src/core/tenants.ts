@@ -8,7 +8,7 @@
 import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
-import { countTenants } from "./footprint.ts";
+import { countTenant } from "./footprint.ts";
 import { numbersIn, peekFront } from "./job-line.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
 import { pairs, type Loose } from "./plain.ts";
@@ -57,7 +57,7 @@ function join(state: State, { tenants }: Tickets, { spec: { tenant = "" } }: Job
   let own = tenants.get(tenant);
   if (!own) {
     tenants.set(tenant, (own = { last: 0, jobs: 0 }));
-    countTenants(state, 1);
+    countTenant(state, tenant, 1);
   }
   own.jobs++;
   return own;
@@ -70,7 +70,7 @@ function join(state: State, { tenants }: Tickets, { spec: { tenant = "" } }: Job
 function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job): number {
   const { concurrency, priority } = job.spec;
   let least = Infinity;
-  for (const line of (concurrency && state.keyLines.get(concurrency.key)?.values()) ?? []) {
+  for (const line of (concurrency && state.keyLines.get(concurrency.key)) ?? []) {
     if (line.own.queue === queue.name && line.own.priority === priority)
       least = Math.min(least, peekFront(line)?.ticket ?? Infinity);
   }
@@ -110,7 +110,7 @@ export function dropTicket(state: State, job: Job): void {
   job.ticket = 0;
   if (--tenantOf(tickets, job).jobs > 0) return;
   tickets.tenants.delete(job.spec.tenant ?? "");
-  countTenants(state, -1);
+  countTenant(state, job.spec.tenant ?? "", -1);
   if (tickets.tenants.size > 0) return;
   const queue = present(state.queues.get(job.spec.queue), "queue");
   queue.tickets?.delete(job.spec.priority);

@@ -61,7 +61,7 @@ function checkOrderedKeys(
     const own = owners.filter((job) => lineNameOf(job) === key);
     sameJobs(jobsIn(line), own, `the line of key ${key}`);
     const holders = own.filter(({ holdsKey }) => holdsKey);
-    sameJobs(line.holder ? [line.holder] : [], holders, `the holder of key ${key}`);
+    sameJobs(line.holder ? [{ number: line.holder }] : [], holders, `the holder of key ${key}`);
     const running = unsettled.filter((job) => keyOf(job) === key && hasAttempts(job));
     const modes = new Set(running.map(({ spec }) => spec.concurrency?.hold === true));
     holds(modes.size <= 1, `F14: a plain job runs beside the holder of key ${key}`);

@@ -305,9 +305,7 @@ function openOf(state: State, jobs: readonly number[]): number[] {
     if (!use || state.keyPauses.has(key) || state.keyPaces.get(key)?.waits) return false;
     if (use.isExclusive) return hold;
     if (hold) return use.active === 0;
-    return (
-      use.active < use.limit && number < (state.orderedKeys.get(key)?.holder?.number ?? Infinity)
-    );
+    return use.active < use.limit && number < (state.orderedKeys.get(key)?.holder || Infinity);
   });
 }
 

@@ -14,7 +14,7 @@ import {
 import { forgetHash } from "../digest.ts";
 import type { Effect } from "../effect.ts";
 import type { Retired } from "../entry.ts";
-import { countJob } from "../footprint.ts";
+import { countConcurrencyKey, countJob } from "../footprint.ts";
 import { present, broken, jobNumbered } from "../invariants.ts";
 import { familyAbove } from "../flows/families.ts";
 import { childEnded } from "../flows/sleep.ts";
@@ -127,6 +127,7 @@ function dropKeyIfUnused(state: State, job: Job): void {
   if (!use || use.jobs > 0 || use.active > 0) return;
   sumKey(state, key, use, -1);
   state.concurrency.delete(key);
+  countConcurrencyKey(state, key, -1);
 }
 
 /** A finished job can be retired once it holds no amounts, no unfinished job depends on it, and it is in no family. */

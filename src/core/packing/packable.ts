@@ -20,13 +20,15 @@ type PackedName =
   | "ignoresWall"
   | "backoffWalls"
   | "laterRetries"
-  | "retries";
+  | "retries"
+  | "holdsKey"
+  | "hasUpstreamEnded";
 
 // A new optional field of `Job` fails to compile here, so that somebody decides whether its jobs can be packed.
 // oxfmt-ignore
 const residentNames = Object.keys({
   retriedBy: 0, idReusedBy: 0, gang: 0, saves: 0, waivesUndos: 0, suspects: 0, outgrown: 0, raisedMemory: 0,
-  cached: 0, hasUpstreamEnded: 0, overtakenBy: 0, holdsKey: 0, failingSince: 0, lateCancel: 0, closedBySilence: 0,
+  cached: 0, overtakenBy: 0, failingSince: 0, lateCancel: 0, closedBySilence: 0,
   parking: 0,
 } satisfies Record<Exclude<OptionalName, PackedName>, 0>) as OptionalName[];
 
@@ -55,7 +57,9 @@ function isReferenced(state: State, job: Job): boolean {
 /** The phase of a row says what its deadlines are for. */
 function hasOneSortOfTimer(job: Job): boolean {
   const phase = phaseOf(job);
-  if ((phase === "blocked") !== (job.spec.concurrency?.hold === true)) return false;
+  // A blocked job has no timer, so only its ordered key may block it, and its turn must not have come.
+  const awaitsTurn = job.spec.concurrency?.hold === true && !job.hasUpstreamEnded;
+  if ((phase === "blocked") !== awaitsTurn) return false;
   if (phase === "suspended") return isDormant(job);
   return phase === "ready" || (stepsOf(job, 0)?.waits.length ?? 0) === 0;
 }

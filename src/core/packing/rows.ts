@@ -45,7 +45,15 @@ type TextName = (typeof textNames)[number];
 export const noWall = -1;
 
 /** The bits above those of the phase. */
-export const traits = { whole: 16, child: 32, pinned: 64, split: 128, unique: 256 } as const;
+export const traits = {
+  whole: 16,
+  child: 32,
+  pinned: 64,
+  split: 128,
+  unique: 256,
+  holdsKey: 512,
+  hasTurn: 1_024,
+} as const;
 const phaseBits = 15;
 
 /** A longer body is stored apart from its page. */
@@ -303,6 +311,8 @@ export class Row implements PackedJob {
     for (const [i, name] of numberNames.entries()) writable[name] = numbers[i] ?? 0;
     job.ticket = this.ticket;
     job.apartKey = this.apartKey;
+    if (this.#has(traits.holdsKey)) job.holdsKey = true;
+    if (this.#has(traits.hasTurn)) job.hasUpstreamEnded = true;
     recomputeSums(job);
     return job;
   }

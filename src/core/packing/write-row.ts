@@ -102,6 +102,8 @@ function traitsOf(job: Job): number {
   if (job.versionRank !== undefined) all |= traits.pinned;
   if (apartKey !== null && apartKey !== job.parentKey) all |= traits.split;
   if (spec.unique !== undefined) all |= traits.unique;
+  if (job.holdsKey) all |= traits.holdsKey;
+  if (job.hasUpstreamEnded) all |= traits.hasTurn;
   return all;
 }
 

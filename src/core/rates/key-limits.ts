@@ -7,6 +7,7 @@
 import type { Concurrency, Rate } from "../../protocol/model.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { anyNumber, isSlower } from "../../protocol/model/concurrency.ts";
+import { countConcurrencyKey } from "../footprint.ts";
 import { present } from "../invariants.ts";
 import { keepsStrictestLimit } from "../masters/old-rules.ts";
 import { keyChanged } from "../open-jobs.ts";
@@ -23,7 +24,10 @@ export function addKeyUse(state: State, spec: JobSettings, concurrency: Concurre
   const known = state.concurrency.get(key);
   const use = known ?? { limit: concurrency.limit, active: 0, jobs: 0 };
   if (known) sumKey(state, key, use, -1);
-  else state.concurrency.set(key, use);
+  else {
+    state.concurrency.set(key, use);
+    countConcurrencyKey(state, key, 1);
+  }
   if (keepsStrictestLimit(state)) addClaim(state, use, spec, concurrency);
   const limits = use.claims ? limitsOf(state, key, use.claims) : concurrency;
   use.jobs++;

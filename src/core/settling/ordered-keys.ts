@@ -11,7 +11,7 @@
 // is stored under that holder's number and follows the same rules.
 
 import { present } from "../invariants.ts";
-import { frontOf, hasJob, insertJob, makeLine, removeJob } from "../job-line.ts";
+import { firstOf, hasJob, insertJob, removeJob } from "../job-line.ts";
 import { keyChanged } from "../open-jobs.ts";
 import type { OrderedKey, Job, JobSettings, State } from "../state.ts";
 import { endExclusiveUse } from "./key-sharing.ts";
@@ -43,7 +43,7 @@ export function lineOf(state: State, job: Job): OrderedKey | undefined {
 
 /** The job that holds the key, or that takes it as soon as its delay and its dependencies allow. */
 export function turnOf(line: OrderedKey | undefined): Job | undefined {
-  return line && (line.holder ?? frontOf(line));
+  return line?.jobs.get(line.holder || firstOf(line));
 }
 
 /** Returns the job whose turn it is, if this one must wait for it. */
@@ -51,7 +51,7 @@ export function keyBlockerOf(state: State, job: Job): Job | undefined {
   if (!mayNeedTurn(job)) return undefined;
   for (const owner of keyOwnersOf(state, job).toReversed()) {
     const current = turnOf(lineOf(state, owner));
-    if (current && current !== owner) return current;
+    if (current && current.number !== owner.number) return current;
   }
   return undefined;
 }
@@ -83,8 +83,8 @@ export function takeKey(state: State, job: Job): void {
   if (!mayNeedTurn(job)) return;
   for (const owner of keyOwnersOf(state, job)) {
     const line = lineOf(state, owner);
-    if (!line || line.holder) continue;
-    line.holder = owner;
+    if (!line || line.holder !== 0) continue;
+    line.holder = owner.number;
     owner.holdsKey = true;
     state.touched.jobs.add(owner.number);
     keyChanged(state, present(orderedKeyOf(owner.spec), "ordered key"));
@@ -93,8 +93,8 @@ export function takeKey(state: State, job: Job): void {
 
 export function releaseKey(state: State, job: Job): void {
   const line = lineOf(state, job);
-  if (line?.holder !== job) return;
-  line.holder = undefined;
+  if (line?.holder !== job.number) return;
+  line.holder = 0;
   job.holdsKey = undefined;
   state.touched.jobs.add(job.number);
   const key = present(orderedKeyOf(job.spec), "ordered key");
@@ -107,8 +107,7 @@ export function releaseKey(state: State, job: Job): void {
 export function updateLine(state: State, job: Job): void {
   const name = lineNameOf(state, job);
   if (name === undefined) return;
-  const line: OrderedKey =
-    state.orderedKeys.get(name) ?? Object.assign(makeLine(state), { holder: undefined });
+  const line = state.orderedKeys.get(name) ?? makeOrderedKey(state);
   const belongs = !isSettled(state, job);
   if (belongs === hasJob(line, job.number)) return;
   if (belongs) {
@@ -116,7 +115,7 @@ export function updateLine(state: State, job: Job): void {
     state.orderedKeys.set(name, line);
     // Only a job from a snapshot enters the line as its holder.
     if (job.holdsKey) {
-      line.holder = job;
+      line.holder = job.number;
       keyChanged(state, present(orderedKeyOf(job.spec), "ordered key"));
     }
     return;
@@ -124,4 +123,8 @@ export function updateLine(state: State, job: Job): void {
   releaseKey(state, job);
   removeJob(line, job.number);
   if (line.size === 0) state.orderedKeys.delete(name);
+}
+
+function makeOrderedKey({ jobs }: State): OrderedKey {
+  return { jobs, blocks: [], tickets: null, size: 0, holder: 0 };
 }

@@ -39,8 +39,10 @@ export function untrack(state: State, job: Job): void {
 
 /** Called when all jobs of a snapshot are loaded, and the packed children are linked. */
 export function deriveSettling(state: State): void {
-  for (const job of state.jobs.scan({ packed: ["blocked"] }))
-    if (isPacked(job)) updateLine(state, job.toJob());
+  if ([...state.kinds.byNumber.values()].some(({ spec }) => spec.concurrency?.hold)) {
+    for (const job of state.jobs.scan())
+      if (isPacked(job) && job.kind.spec.concurrency?.hold) updateLine(state, job.toJob());
+  }
   const jobs = [...state.jobs.unpacked()];
   // A job is younger than those above it, which depend on whether it is outstanding.
   for (const job of jobs.toReversed()) linkAbove(state, job, isOutstanding(state, job));

@@ -74,7 +74,7 @@ export class LineFinder {
       if (job) yield* linesBehind(state, job);
     }
     for (const name of this.#ordered.next(state.orderedKeys)) {
-      const holder = state.orderedKeys.get(name)?.holder;
+      const holder = state.jobs.get(state.orderedKeys.get(name)?.holder ?? 0);
       if (holder?.startedWall) yield* linesBehind(state, holder);
     }
     for (const spec of this.#replaced.values()) yield uniqueLine(spec);
