@@ -74,6 +74,8 @@ export interface OtherMasters {
 
 const nobody: OtherMasters = { live: () => [], addresses: () => [] };
 
+const noBacklog: Backlog = { bytes: 0, packed: 0 };
+
 const noMemory = new Error("a second copy of the state would not fit in this master's memory");
 
 /** A postponed trim or a missing snapshot is retried after this many batches. */
@@ -158,15 +160,11 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   appended(durable: Durable): void {
     if (durable.index % reviewBatches === 0) this.standbysMoved();
-    this.#pace.appended(durable.bytes.length);
     this.appendedBytes += durable.bytes.length;
     this.lastBatch = durable.bytes;
-    if (this.#pace.isDue(this.#backlog()) || this.#lacksAny(durable.index))
-      this.#begin(durable.index);
-  }
-
-  #backlog(): Backlog {
-    return this.#loop?.peek(backlogOf) ?? { bytes: 0, packed: 0 };
+    const backlog = this.#loop?.peek(backlogOf) ?? noBacklog;
+    const isDue = this.#pace.appended(durable.bytes.length, backlog);
+    if (isDue || this.#lacksAny(durable.index)) this.#begin(durable.index);
   }
 
   /** Takes the snapshot that the history asks for, without waiting for another batch. */
@@ -215,7 +213,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#triedAt = index;
     if (!this.#hasMemory()) return this.#postpone();
     this.#failure = undefined;
-    this.#pace.begun(this.#backlog());
+    this.#pace.begun(this.#loop?.peek(backlogOf) ?? noBacklog);
     // The leader does not wait for every standby, so it may trim the batches that one is reading.
     this.#making = despiteTrims(this.#options, () => this.#make(index))
       .catch((error: unknown) => {
@@ -234,7 +232,8 @@ export class SnapshotKeeper implements AsyncDisposable {
         this.#retryLater();
         // The backlog may have changed meanwhile, and no further batch need follow.
         const next = this.#loop?.durableIndex ?? 0;
-        if (next > index && this.#pace.hasBacklogChanged(this.#backlog())) this.#begin(next);
+        const backlog = this.#loop?.peek(backlogOf) ?? noBacklog;
+        if (next > index && this.#pace.hasBacklogChanged(backlog)) this.#begin(next);
       });
   }
 

@@ -11,8 +11,7 @@ function snapshotsOf(engine: string, fromBytes: number, batches: number, growth:
   const sizes: number[] = [];
   for (let n = 1; n <= batches; n++) {
     const backlog = backlogOf(Math.max(0, fromBytes + n * growth));
-    pace.appended(growth < 0 ? 1_000 : mib);
-    if (!pace.isDue(backlog)) continue;
+    if (!pace.appended(growth < 0 ? 1_000 : mib, backlog)) continue;
     pace.begun(backlog);
     pace.written(backlog.bytes, 0, 0);
     sizes.push(backlog.bytes);
@@ -45,9 +44,9 @@ test("once a backlog has drained, both large snapshots are replaced, and then no
 test("a snapshot that fails is not repeated for every batch", () => {
   const pace = new SnapshotPace({}, "sqlite");
   pace.loaded(backlogOf(gib), gib, gib);
-  expect(pace.isDue(backlogOf(0))).toBe(true);
+  expect(pace.appended(1, backlogOf(0))).toBe(true);
   pace.begun(backlogOf(0));
-  expect(pace.isDue(backlogOf(0))).toBe(false);
+  expect(pace.appended(1, backlogOf(0))).toBe(false);
 });
 
 test("the history's requests wait only after a large snapshot", () => {

@@ -60,11 +60,6 @@ export class SnapshotPace {
     ];
   }
 
-  appended(bytes: number): void {
-    this.#bytes += bytes;
-    this.#batches++;
-  }
-
   begun(backlog: Backlog): void {
     [this.#bytes, this.#batches, this.#base] = [0, 0, backlog];
     this.#isUnwritten = true;
@@ -82,7 +77,10 @@ export class SnapshotPace {
     return now < this.#restsUntil;
   }
 
-  isDue(backlog: Backlog): boolean {
+  /** Counts a batch, and returns whether a snapshot is due. */
+  appended(bytes: number, backlog: Backlog): boolean {
+    this.#bytes += bytes;
+    this.#batches++;
     const { everyBytes = limits.snapshotBytes, everyBatches = limits.snapshotBatches } =
       this.#options;
     const units = (this.#kept[0]?.fileBytes ?? 0) / limits.snapshotBytes;
@@ -104,8 +102,8 @@ export class SnapshotPace {
       return true;
     // A failed snapshot is retried on a timer.
     if (this.#isUnwritten) return false;
-    return this.#kept.some(
-      (one) => one.fileBytes >= drainedBytesMin && bytes < one.stateBytes * drainedShare,
-    );
+    for (const { fileBytes, stateBytes } of this.#kept)
+      if (fileBytes >= drainedBytesMin && bytes < stateBytes * drainedShare) return true;
+    return false;
   }
 }
