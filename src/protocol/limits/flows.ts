@@ -98,7 +98,7 @@ export const flowLimits = {
   cappedStepBytesMax: 4 * mib,
   /**
    * The part of `stepBytesMax` in which step values of up to 16 KiB are inline. Larger values are always stored separately.
-   * @reached Further values above 128 bytes are stored separately too, so each costs a replay one request.
+   * @reached Further values above 128 bytes are stored separately too, which makes their steps slower.
    */
   stepInlineBytesMax: 3 * mib,
   /**
@@ -164,17 +164,28 @@ export const flowLimits = {
    */
   stepLingerMs: 5_000,
   /**
+   * The number of step records from which an attempt also stays for an event. A step has one record, and a wait has two.
+   * @reached A `ctx.waitFor` suspends the task only after `stepLingerMs`, or when another job waits for its place or key.
+   */
+  stepLingerRecordsMin: 64,
+  /**
+   * How long an attempt stays for a sleep or an event per step record, if that is longer than `stepLingerMs`. A replay
+   * takes a few microseconds per record.
+   * @reached The task is suspended.
+   */
+  stepLingerPerRecordMs: 1,
+  /**
    * The number of records from which a process caches a task's log for its next attempt.
    * @reached The next attempt in that process reads only the new records.
    */
   stepCacheRecordsMin: 64,
   /**
-   * The estimated size of all logs that one process caches.
-   * @reached The oldest are dropped, and their next attempts read them from the leader.
+   * The estimated size of all logs that one process caches. It caches as much again of separately stored values.
+   * @reached The oldest logs are dropped, and their next attempts read them from the leader. No further value is cached.
    */
   stepCacheBytesMax: 16 * mib,
   /**
-   * How long a process caches a log that no attempt reads.
+   * How long a process caches a log that no attempt reads. A stored value is cached for up to twice as long.
    * @reached The next attempt reads it from the leader.
    */
   stepCacheMs: 60_000,

@@ -1,5 +1,5 @@
 // Uploads what the value of a step refers to: its JSON, if that is too long for the journal, and the files of
-// `ctx.put` in it.
+// `ctx.put` in it. The small values of parallel steps share a request, and with it a write to the leader's disk.
 
 import { hash } from "node:crypto";
 import type { CallerOptions } from "../../client/calls.ts";
@@ -7,8 +7,10 @@ import { createClient } from "../../client/client.ts";
 import type { Client } from "../../client/index.ts";
 import { indexOfParts } from "../../protocol/data/list-parts.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
 import { filesIn } from "../../protocol/lines.ts";
 import { put } from "../data/put.ts";
+import { smallUploads, type SmallUploads } from "../data/small-files.ts";
 import { storedLine } from "../values/stored-line.ts";
 import { PutFiles } from "./put-files.ts";
 import type { AttemptAccess } from "./slot-transport.ts";
@@ -16,12 +18,14 @@ import type { AttemptAccess } from "./slot-transport.ts";
 export class StepUploads {
   readonly #client: Client;
   readonly #files: PutFiles;
+  readonly #small: SmallUploads;
   /** The JSON of each line that is not recorded yet. An upload that nothing names may not outlast an outage. */
   readonly #unrecorded = new Map<string, readonly Uint8Array[]>();
 
   constructor(options: CallerOptions, access: AttemptAccess) {
     this.#client = createClient(options);
     this.#files = new PutFiles(this.#client, access);
+    this.#small = smallUploads(this.#client, undefined);
   }
 
   store(json: string, name: string): Promise<string> {
@@ -35,15 +39,21 @@ export class StepUploads {
     return this.#store(indexOfParts(stored, files), name, parts);
   }
 
-  async #store(text: string, name: string, parts: readonly Uint8Array[]): Promise<string> {
+  async #store(text: string, name: string, parts: readonly Buffer[]): Promise<string> {
     const bytes = Buffer.from(text);
     // Making the line first refuses too many files before the upload.
     const what = `The value of step ${JSON.stringify(name)}`;
     const line = storedLine(bytes, hash("sha256", bytes), what);
     const all = [...parts, bytes];
-    for (const one of all) await put(this.#client, one);
+    for (const one of all) await this.#put(one);
     this.#unrecorded.set(line, all);
     return line;
+  }
+
+  async #put(bytes: Buffer): Promise<void> {
+    const isSmall = bytes.length <= limits.blobBytesAbove;
+    const stored = isSmall ? await this.#small.add(bytes, bytes.length) : undefined;
+    if (!stored?.includes(hash("sha256", bytes))) await put(this.#client, bytes);
   }
 
   /** Calls `send`, which records the lines. On `payload_missing`, uploads what they name and calls it again. */

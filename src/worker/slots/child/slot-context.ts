@@ -80,6 +80,7 @@ export class SlotTaskContext {
   #controller: AbortController | undefined;
   #alone: SlotGang | undefined;
   #witness: object | undefined;
+  #stepCalls: SlotStepCalls | undefined;
   #emit: ((value: unknown) => void) | undefined;
 
   constructor(
@@ -258,7 +259,7 @@ export class SlotTaskContext {
   }
 
   #steps(): SlotStepCalls {
-    return stepCallsOf(SlotTaskContext.stepsOf(this));
+    return (this.#stepCalls ??= stepCallsOf(SlotTaskContext.stepsOf(this)));
   }
 
   /** This is static, so that it is no member of `ctx`. */

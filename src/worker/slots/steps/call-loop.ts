@@ -28,6 +28,7 @@ import {
   type Call,
   type CallRequest,
   type EffectVerdict,
+  type Outcome,
 } from "./step-call.ts";
 import { StepErrors } from "./step-errors.ts";
 import { handedOver, type Halt } from "./step-halts.ts";
@@ -470,21 +471,31 @@ export class CallLoop {
 
   #settle(ended: EndedCall): void {
     const { call, n } = ended;
-    const { calls, status } = this;
-    if (calls.isOvertaken(ended)) return;
+    if (this.calls.isOvertaken(ended)) return;
     // A deploy may first have declared the call as added, and then as skipped.
     if (ended.isEarly && this.#skip(call)) return;
-    this.#isSettling = true;
-    void this.turns.during(async () => {
-      const outcome = await this.#outcomes.outcomeOf(call, n);
-      this.#isSettling = false;
-      if (!calls.remove(call) || status.isHalted) return;
-      calls.settled++;
-      this.#idle.noteActivity();
-      if (!call.parent) this.#resume(ended);
-      if ("value" in outcome) call.resolve(outcome.value);
-      else call.reject(outcome.errorOf());
-    });
+    try {
+      const outcome = this.#outcomes.outcomeOf(call, n);
+      if (!(outcome instanceof Promise)) this.#deliver(ended, outcome);
+      else {
+        this.#isSettling = true;
+        void this.turns.during(async () => this.#deliver(ended, await outcome));
+      }
+    } catch (error) {
+      this.onError(error);
+    }
+    this.turns.soon();
+  }
+
+  #deliver(ended: EndedCall, outcome: Outcome): void {
+    const { call } = ended;
+    this.#isSettling = false;
+    if (!this.calls.remove(call) || this.status.isHalted) return;
+    this.calls.settled++;
+    this.#idle.noteActivity();
+    if (!call.parent) this.#resume(ended);
+    if ("value" in outcome) call.resolve(outcome.value);
+    else call.reject(outcome.errorOf());
   }
 
   #resume({ call, n, isEarly }: EndedCall): void {

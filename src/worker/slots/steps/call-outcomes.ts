@@ -9,7 +9,7 @@ import type { StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
 import type { Invocation, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
-import { finalIfLasting, jsonOf, unusableValue, valueIn } from "./step-values.ts";
+import { decoded, finalIfLasting, isStored, jsonOf, unusableValue, valueIn } from "./step-values.ts";
 import type { StepRecorder } from "./step-recorder.ts";
 
 interface CallOutcomesOptions {
@@ -26,11 +26,21 @@ export class CallOutcomes {
     this.#o = options;
   }
 
-  async outcomeOf(call: Call, n: number): Promise<Outcome> {
+  /** The outcomes of sleeps and of steps with inline values need no promise, which would be much of a replay's cost. */
+  outcomeOf(call: Call, n: number): Outcome | Promise<Outcome> {
     const { host, log } = this.#o;
     const { request, name } = call;
     if (request.type !== "step" && n > (log.inherited ?? 0)) host.onProgress();
     if (request.type === "sleep") return { value: undefined };
+    const record = request.type === "step" ? log.find("value", name) : undefined;
+    if (!record || isStored(record.value) || record.call?.unusable !== undefined)
+      return this.#read(call, n);
+    return { value: decoded(host, record.value) };
+  }
+
+  async #read(call: Call, n: number): Promise<Outcome> {
+    const { host, log } = this.#o;
+    const { request, name } = call;
     const stop = request.type === "stop" ? log.find("stopped", name) : undefined;
     const stopped = stop && isStepStop(stop) ? log.finished(name) : undefined;
     if (stopped && stopped.type !== "value") {
@@ -55,11 +65,20 @@ export class CallOutcomes {
       call: facts,
     } = (log.find("value", name) ? undefined : log.find("error", name)) ?? log.finished(name) ?? {};
     if (facts?.unusable !== undefined) return { value: unusableValue(name, facts.unusable) };
-    const json = await jsonOf(host, value);
+    const json = await jsonOf(host, value, this.#storedAfter(n));
     if (type !== "value") return this.#failure(name, json);
     const recorded = await valueIn(host, json);
     const isSettled = request.type === "child" && request.invocation.isSettled;
     return { value: isSettled ? deliveredOutcomes(recorded) : recorded };
+  }
+
+  /** The stored values of the outermost calls that earlier attempts have recorded after this position. */
+  *#storedAfter(position: number): Generator<string> {
+    const { records, inherited = 0 } = this.#o.log;
+    for (let at = Math.floor(position); at < inherited; at++) {
+      const { type, value = "", call } = records[at] ?? {};
+      if (type === "value" && isStored(value) && call?.parent === undefined) yield value;
+    }
   }
 
   #hasStartWithin(name: string): boolean {

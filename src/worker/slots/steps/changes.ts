@@ -1,5 +1,6 @@
 // Interprets the `changes` of a task's definition, by which a deploy declares how its calls differ from a job's history.
 
+import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
 import type { TaskChanges } from "../../../protocol/policy/policy.ts";
@@ -62,7 +63,7 @@ export class Renames {
   /** Gives a call its recorded name. A `stopWaiting` follows the call that it stops. */
   apply(request: CallRequest): CallRequest {
     const { type, name: given } = request;
-    if (this.#applied.length === 0) return request;
+    if (this.#applied.length === 0 || !isStepName(given)) return request;
     const isOfEvent = type === "wait" || type === "stop";
     const name =
       this.#ofCalls.get(given) ?? (isOfEvent ? this.nameOfEvent(given) : this.recordedName(given));

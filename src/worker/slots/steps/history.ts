@@ -36,18 +36,24 @@ export interface RecordedCall {
 
 interface Entry extends RecordedCall {
   readonly key: string;
+  /** The call whose outcome has led to this one, if that is recorded. */
+  cause: Entry | undefined;
   isMissing: boolean;
+  isMade: boolean;
+  /** How many of the calls that have followed from it the replay has not repeated. */
+  followers: number;
 }
 
 export class History {
   readonly #recorded = new Map<string, Entry>();
   /** The calls to account for, in the order in which they were made. None before `#first` is missing. */
-  readonly #required: Entry[];
+  readonly #required: Entry[] = [];
   #first = 0;
   #missingCount: number;
-  readonly #made = new Set<string>();
-  /** For each call from which others have followed, how many of those the replay has not repeated. */
-  readonly #followers = new Map<string, number>();
+  /** The keys of this attempt's calls that are not recorded. */
+  readonly #unrecorded = new Set<string>();
+  /** The keys of the calls from which others have followed. Few replays need them. */
+  #followed: ReadonlySet<string | undefined> | undefined;
   /** The keys of the calls whose own branch has continued without them. */
   readonly #continued = new Set<string>();
   /** The latest position at which a repeated call was made, and one that was made beside no other. */
@@ -63,17 +69,16 @@ export class History {
     // An earlier attempt has continued without such a call.
     const wasSkipped = ({ name }: RecordedCall) =>
       log.note("missed", name) ?? log.note("deploy", name);
-    const required = [...this.#recorded.values()].filter(
-      (one) => !isRemoved(one) && !wasSkipped(one),
-    );
-    this.#required = required.toSorted((a, b) => a.latest - b.latest);
-    this.#missingCount = required.length;
-    for (const call of required) {
-      const { cause } = call.facts;
+    for (const call of this.#recorded.values()) {
+      // The cause may be recorded after the call.
+      if (call.facts.cause) call.cause ??= this.#recorded.get(call.facts.cause);
+      if (isRemoved(call) || wasSkipped(call)) continue;
       call.isMissing = true;
-      if (cause && !call.isInserted)
-        this.#followers.set(cause, (this.#followers.get(cause) ?? 0) + 1);
+      this.#required.push(call);
+      if (call.cause && !call.isInserted) call.cause.followers++;
     }
+    this.#required.sort((a, b) => a.latest - b.latest);
+    this.#missingCount = this.#required.length;
   }
 
   get isEmpty(): boolean {
@@ -105,26 +110,30 @@ export class History {
     return this.#hadForeignAwaits && this.predatesEffects;
   }
 
+  /** The name of the call that a replay without changes makes next. */
+  get nextName(): string | undefined {
+    return this.#required[this.#first]?.name;
+  }
+
   find(key: string): RecordedCall | undefined {
     return this.#recorded.get(key);
   }
 
   /** `now` is the cause of the call in this attempt. */
   reach(key: string, now: string | undefined): void {
-    this.#made.add(key);
     const call = this.#recorded.get(key);
-    if (!call) return;
+    if (!call) return void this.#unrecorded.add(key);
+    call.isMade = true;
     const wasMissing = this.#accountFor(call);
     this.#reached = Math.max(this.#reached, call.earliest);
     if (!call.facts.isConcurrent) this.#reachedAlone = Math.max(this.#reachedAlone, call.earliest);
+    if (call.cause && wasMissing && !call.isInserted) call.cause.followers--;
+    if (call.cause?.isMade) return;
     let { cause } = call.facts;
-    const left = cause && wasMissing && !call.isInserted && this.#followers.get(cause);
-    if (cause && left) this.#followers.set(cause, left - 1);
-    if (!cause || this.#made.has(cause)) return;
     const skipped = new Set<string>();
     for (
       ;
-      cause && !this.#made.has(cause) && !skipped.has(cause);
+      cause && !this.#isMade(cause) && !skipped.has(cause);
       cause = this.#recorded.get(cause)?.facts.cause
     )
       skipped.add(cause);
@@ -132,6 +141,10 @@ export class History {
     const isElsewhere =
       cause !== undefined && cause !== now && this.#recorded.get(now ?? "")?.isInserted === false;
     if (!isElsewhere) for (const one of skipped) this.#continued.add(one);
+  }
+
+  #isMade(key: string): boolean {
+    return this.#recorded.get(key)?.isMade ?? this.#unrecorded.has(key);
   }
 
   /** The missing calls that were made before the outcome at this position was delivered, and whose cause is not missing. */
@@ -155,7 +168,7 @@ export class History {
       if (this.#continued.has(key)) {
         if (fresh.every(({ cause }) => cause !== facts.cause)) this.#accountFor(call);
       } else if (isIdle && fresh.length === 0) {
-        const later = this.#followers.get(key) ? -1 : (next ?? this.#reached);
+        const later = call.followers > 0 ? -1 : (next ?? this.#reached);
         // Older code does not make an inserted call, and makes the next one in its place.
         if (latest < this.#reachedAlone || (isInserted && latest <= later)) this.#accountFor(call);
         else if (n <= later && this.#accountFor(call)) this.#outrun.push(call);
@@ -164,12 +177,15 @@ export class History {
   }
 
   /** Returns the calls that were passed only because other branches have continued, each of them once. */
-  takeOutrun(): RecordedCall[] {
-    return this.#outrun.splice(0);
+  takeOutrun(): RecordedCall[] | undefined {
+    return this.#outrun.length > 0 ? this.#outrun.splice(0) : undefined;
   }
 
   isFollowed(key: string): boolean {
-    return this.#followers.has(key);
+    this.#followed ??= new Set(
+      this.#required.map(({ facts, isInserted }) => (isInserted ? undefined : facts.cause)),
+    );
+    return this.#followed.has(key);
   }
 
   /** A function that resumes from a checkpoint skips the calls before it. Without its note, no record follows it. */
@@ -183,7 +199,7 @@ export class History {
     for (let at = this.#first; ; at++) {
       const call = this.#required[at];
       if (!call || call.latest >= position) return;
-      if (call.isMissing && !this.#recorded.get(call.facts.cause ?? "")?.isMissing) yield call;
+      if (call.isMissing && !call.cause?.isMissing) yield call;
     }
   }
 
@@ -212,8 +228,20 @@ export class History {
     const earliest = Math.min(from ?? facts.after, n - 1);
     const isInserted = log.isInserted(type, name);
     const latest = isInserted ? earliest : Math.min(position ?? n, n - 1);
-    const entry = { key, type, name, n, facts, earliest, latest, isInserted, isMissing: false };
-    this.#recorded.set(key, entry);
+    this.#recorded.set(key, {
+      key,
+      type,
+      name,
+      n,
+      facts,
+      earliest,
+      latest,
+      isInserted,
+      cause,
+      isMissing: false,
+      isMade: false,
+      followers: 0,
+    });
   }
 }
 

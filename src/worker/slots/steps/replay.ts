@@ -73,6 +73,12 @@ export class Replay {
     return this.#history?.missingCount ?? 0;
   }
 
+  /** Returns an equal string. A name is a key in several tables, and that of the record has been hashed already. */
+  intern(name: string): string {
+    const next = this.#history?.nextName;
+    return next === name ? next : name;
+  }
+
   hasReached(key: string): boolean {
     return this.#reached.has(key);
   }

@@ -15,6 +15,7 @@ import {
   type StepRecord,
   type WaitType,
 } from "../../../protocol/model/steps.ts";
+import { RecordIndex } from "./record-index.ts";
 import type { StepAnswer, StepPort, StepRequest } from "./step-port.ts";
 
 /** `wait` is a `waitFor`, `child` an `invoke`, and `stop` a `stopWaiting`. */
@@ -41,12 +42,18 @@ interface Queued {
 
 const requestCharsMax = limits.partBytesMax / 2;
 const pollMs = 20_000;
+/** Literals are compared by their address, and need no allocation. */
+const endKinds: Partial<Record<string, string>> = {
+  sleep: "over sleep",
+  wait: "over wait",
+  child: "over child",
+};
 
 export class StepLog {
   readonly #port: StepPort;
   /** The first record of each type about a name, and the latest note of each kind. */
-  readonly #known = new RecordIndex();
-  readonly #notes = new RecordIndex();
+  readonly #known = new RecordIndex<NumberedRecord>();
+  readonly #notes = new RecordIndex<NumberedRecord>();
   readonly #lastInvoked = new Map<string, NumberedRecord>();
   /** The names of the steps directly inside each step. */
   readonly #nested = new Map<string, Set<string>>();
@@ -70,7 +77,7 @@ export class StepLog {
   bytes = 0;
   /** The number of the last record that has ended a sleep or the wait for an event. */
   lastWaitEnd = 0;
-  /** The leader's latest advice: a sleep ends soon, and nothing waits for what the attempt holds. */
+  /** The leader's latest advice: a wait may end soon, and nothing waits for what the attempt holds. */
   mayLinger = false;
 
   constructor(port: StepPort) {
@@ -251,7 +258,7 @@ export class StepLog {
 
   #index(record: NumberedRecord): void {
     const { type, name, value, call } = record;
-    const kind = type === "over" ? `over ${value}` : type;
+    const kind = type === "over" ? (endKinds[value] ?? `over ${value}`) : type;
     if (type === "skipped") this.#notes.set(value, record);
     else if (!this.#known.get(kind, name)) this.#known.set(kind, record);
     if (type === "invoked") this.#lastInvoked.set(name, record);
@@ -292,25 +299,6 @@ export class StepLog {
         this.#known.delete("exhausted", name);
     }
     this.#tries.clear();
-  }
-}
-
-/** A replay makes dozens of lookups per call, so a lookup must not have to build and hash a key. */
-class RecordIndex {
-  readonly #byKind = new Map<string, Map<string, NumberedRecord>>();
-
-  get(kind: string, name: string): NumberedRecord | undefined {
-    return this.#byKind.get(kind)?.get(name);
-  }
-
-  set(kind: string, record: NumberedRecord): void {
-    const byName = this.#byKind.get(kind);
-    if (byName) byName.set(record.name, record);
-    else this.#byKind.set(kind, new Map([[record.name, record]]));
-  }
-
-  delete(kind: string, name: string): void {
-    this.#byKind.get(kind)?.delete(name);
   }
 }
 

@@ -32,8 +32,9 @@ export class StepRoom {
   readonly #host: StepHost;
   readonly #log: StepLog;
   readonly #calls: CallTable;
-  /** The keys of this attempt's calls, begun or not, and of those in the records that have been counted. */
+  /** The keys of this attempt's calls, begun or not, and of those in the records, as far as they have been counted. */
   readonly #keys = new Set<string>();
+  readonly #uncounted: string[] = [];
   #recordsCounted = 0;
   /** How many times the task may use its limits. Each release adds one. */
   #allowances = 1;
@@ -49,7 +50,7 @@ export class StepRoom {
 
   /** A call counts as soon as it is made, so none of too many parallel calls begins. */
   noteCall({ key, request }: Call): void {
-    if (request.type !== "effect") this.#keys.add(key);
+    if (request.type !== "effect") this.#uncounted.push(key);
   }
 
   /** Whether a value of this size goes into its record. Otherwise it is stored separately. */
@@ -66,21 +67,26 @@ export class StepRoom {
    * from all limits, or if the call is a submit or an enqueue, which may create the task's successor.
    */
   check(call: Call): Promise<SkeinError | undefined> | undefined {
-    const { count, bytes } = this.#log;
-    const isShort =
-      this.#keys.size + count <= limits.cappedStepsMax && bytes <= limits.cappedStepBytesMax;
+    const isShort = this.#isFarBelow(limits.cappedStepsMax, limits.cappedStepBytesMax);
     return isShort || call.request.type === "effect" ? undefined : this.#refusalOf(call);
+  }
+
+  /** This counts a replayed call twice or more, which spares most attempts the exact count. */
+  #isFarBelow(steps: number, bytes: number): boolean {
+    const log = this.#log;
+    return this.#keys.size + this.#uncounted.length + log.count <= steps && log.bytes <= bytes;
   }
 
   async #refusalOf(call: Call): Promise<SkeinError | undefined> {
     const isCapped = await (this.#isCapped ??= this.#host.port.isCapped?.());
-    this.#countRecords();
+    if (!isCapped && this.#hasTooManyWaits(call)) return refusals.tooManyWaits();
+    if (!isCapped && this.#isFarBelow(limits.stepsMax, limits.stepBytesMax)) return undefined;
+    this.#count();
     const [steps, { bytes }] = [this.#keys.size, this.#log];
     if (isCapped) {
       const fits = steps <= limits.cappedStepsMax && bytes <= limits.cappedStepBytesMax;
       return fits ? undefined : refusals.cappedSteps();
     }
-    if (this.#hasTooManyWaits(call)) return refusals.tooManyWaits();
     // The step around a nested one has begun, and would run again.
     if (this.#host.isUndo || call.parent) return undefined;
     const stepsMax = this.#allowances * limits.stepsMax;
@@ -90,7 +96,8 @@ export class StepRoom {
   }
 
   /** The records also have the calls that a deploy has removed, and the steps inside those that have finished. */
-  #countRecords(): void {
+  #count(): void {
+    for (const key of this.#uncounted.splice(0)) this.#keys.add(key);
     const { records } = this.#log;
     for (const record of records.slice(this.#recordsCounted)) {
       const { type, name } = record;

@@ -101,14 +101,26 @@ interface Reader extends Pick<StepHost, "decode"> {
   readonly port: Pick<StepPort, "load">;
 }
 
-export async function jsonOf({ port }: Reader, line: string): Promise<string> {
-  return line.startsWith("@") ? port.load(line) : line;
+export function isStored(line: string): boolean {
+  return line.startsWith("@");
+}
+
+export async function jsonOf(
+  { port }: Reader,
+  line: string,
+  following?: Iterable<string>,
+): Promise<string> {
+  return isStored(line) ? port.load(line, following) : line;
+}
+
+export function decoded(reader: Reader, json: string): unknown {
+  return json === "" ? undefined : reader.decode(json);
 }
 
 /** Takes what `jsonOf` returns for the value of a step or an invoke. */
 export async function valueIn(reader: Reader, json: string): Promise<unknown> {
   const parts = partsIn(json);
-  if (!parts) return json === "" ? undefined : reader.decode(json);
+  if (!parts) return decoded(reader, json);
   const lists: unknown[] = [];
   for (const line of parts) lists.push(reader.decode(await reader.port.load(line)));
   return lists.flat();
