@@ -60,8 +60,8 @@ export const parts: readonly Part[] = [
   },
   {
     name: "replays",
-    minutes: 2,
-    purpose: "a workflow's CPU time for ten times the steps and suspending waits",
+    minutes: 3,
+    purpose: "a workflow's CPU time for ten times the steps and waits",
     needs: [],
     load: async () => (await import("./parts/replays/replays.ts")).replayGrowth,
   },

@@ -285,6 +285,22 @@ test("revoking the token that opened a link fails only the calls with that token
   await expect(revoked.enqueue("echo")).rejects.toMatchObject({ code: "unauthorized" });
 });
 
+test("the small values of parallel steps are uploaded in one request, and downloaded in one", async () => {
+  const { jobId } = await createProducer(place).enqueue("echo");
+  const token = (await running(world, jobId)).headers["authorization"]?.split(" ")[1] ?? "";
+  const over = new AbortController().signal;
+  const access = { url: place.url, token, over, onGivenUp() {}, hasPut: vi.fn(), readPut: vi.fn() };
+  const link = await StepLink.open({ ...access, patience: undefined }, over);
+  const paths: string[] = [];
+  world.api.server.on("request", ({ url = "" }) => paths.push(url.replace(/\?.*/, "")));
+  const jsons = upTo(20).map((name) => JSON.stringify(`${name} é`));
+  const lines = await Promise.all(jsons.map((json) => link.store(json, "step")));
+  const hashes = lines.map((line): string => JSON.parse(line.slice(1)).stored.hash);
+  const found = await link.loadSmall([...hashes, "0".repeat(64)]);
+  expect([...found]).toEqual(hashes.map((hash, n) => [hash, jsons[n]]));
+  expect(paths).toEqual(["/v1/payloads:small", "/v1/payloads:small"]);
+});
+
 test("an attempt skips its first read only just after a fresh order", async () => {
   const { jobId } = await createProducer(place).enqueue("echo");
   const token = (await running(world, jobId)).headers["authorization"]?.split(" ")[1] ?? "";

@@ -39,6 +39,15 @@ export function refetchMsOfPages(data: unknown): number {
 
 const refetchMsPerPage = 1_500;
 
+/** The minimum refetch interval of a task or its steps. These views are not paged, and a long one keeps a master busy. */
+export function refetchMsOfHistory(data: unknown): number {
+  // These are the lists of `StepsView` and `TaskDetailView`.
+  const { items, attempts } = (data ?? {}) as Partial<Record<"items" | "attempts", unknown[]>>;
+  return ((items ?? attempts)?.length ?? 0) * refetchMsPerRow;
+}
+
+const refetchMsPerRow = 1;
+
 /** Whether new jobs push the others out of sight faster than anybody can read them. */
 export function isHighChurn(newestFirst: readonly JobView[]): boolean {
   const job = newestFirst[rushJobs];

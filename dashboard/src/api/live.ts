@@ -13,7 +13,7 @@ import type { ClusterEvent, JobView, Page } from "../../../src/client/index.ts";
 import { eventTopics } from "../../../src/protocol/event.ts";
 import { client, isUnauthorized } from "./client.ts";
 import { freshness } from "./freshness.ts";
-import { isRefused, isHighChurn, refetchMsOfPages } from "./lists.ts";
+import { isRefused, isHighChurn, refetchMsOfHistory, refetchMsOfPages } from "./lists.ts";
 import { isMounted, mountedPollMs } from "./mount.ts";
 import { isPaused, subscribePaused } from "./pause.ts";
 
@@ -169,6 +169,7 @@ function mayBeAsked({ queryKey, state }: Query): boolean {
     refetchMsByQuery[String(queryKey[0])] ?? refetchMs,
     state.dataUpdateCount === 1 ? firstRefetchMs : 0,
     refetchMsOfPages(state.data),
+    queryKey[0] === "steps" || queryKey[0] === "task" ? refetchMsOfHistory(state.data) : 0,
     queryKey[0] === "jobs" && isHighChurn(firstJobs(state.data)) ? refetchMsInRush : 0,
   );
   return Date.now() - Math.max(state.dataUpdatedAt, state.errorUpdatedAt) >= rest;

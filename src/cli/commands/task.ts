@@ -6,6 +6,7 @@ import { devicesText } from "../../protocol/compute/devices.ts";
 import { shownLine } from "../../protocol/shown-command.ts";
 import { placeholderText } from "../../protocol/data/command-input.ts";
 import { isFullTail } from "../../protocol/data/command-result.ts";
+import { latestAttempts } from "../../protocol/latest-attempts.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -296,7 +297,9 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
     ],
     style,
   );
-  const tried = attempts.length === 0 ? "" : `\n${attemptTable(attempts, cli)}`;
+  const { shown, note } = latestAttempts(attempts);
+  const omitted = note === undefined ? "" : `${note} Use --json to see all of them.\n`;
+  const tried = attempts.length === 0 ? "" : `\n${omitted}${attemptTable(shown, cli)}`;
   const follow = hasEnded(task) || task.asks || task.parked ? "" : " -f";
   const steps: readonly Suggestion[] = [
     ["why", `skein why ${name}`],

@@ -1,4 +1,4 @@
-// Which backlogs wait for the room of a running attempt, and when that attempt may linger through a sleep.
+// Which backlogs wait for the room of a running attempt, and when that attempt may linger through a wait.
 
 import { expect, test } from "vitest";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
@@ -22,9 +22,11 @@ function running(given: GivenOptions = {}) {
       expect(isRoomAwaited(state, job, own, wantedPlaces(state, own))).toBe(isAwaited);
       return isAwaited;
     },
-    lingers(ms = 10, type: "sleep" | "wait" = "sleep") {
+    lingers(ms = 10, type: "sleep" | "wait" = "sleep", records = 1) {
+      const steps = Array.from({ length: records - 1 }, (_, n) => ({ name: `${n}`, value: "" }));
+      for (const step of steps) cluster.record(job, { type: "value", ...step });
       expect(cluster.record(job, { type, name: "nap", ms }).ok).toBe(true);
-      return mayLinger(state, { job: job.number, task: 0, attempt: 1 }, 1);
+      return mayLinger(state, { job: job.number, task: 0, attempt: 1 }, records);
     },
   };
 }
@@ -54,7 +56,7 @@ test("a backlog behind the runningMax of the attempt's queue awaits its room, un
   expect(isAwaited()).toBe(false);
 });
 
-test("only a short sleep lingers", () => {
+test("after a short history, only a short sleep lingers", () => {
   const lingering = [
     running().lingers(4_999),
     running().lingers(5_000),
@@ -63,6 +65,23 @@ test("only a short sleep lingers", () => {
   expect(lingering).toEqual([true, false, false]);
 });
 
-test("no sleep lingers under a rate", () => {
-  expect(running(paced).lingers()).toBe(false);
+test("after a long history, the wait for an event lingers too, unless its key is awaited", () => {
+  const day = 86_400_000;
+  const awaited = running(keyed("own"));
+  awaited.cluster.enqueue("resize", 1, keyed("own"));
+  const lingering = [
+    running().lingers(day, "wait", 63),
+    running().lingers(day, "wait", 64),
+    awaited.lingers(day, "wait", 64),
+  ];
+  expect(lingering).toEqual([false, true, false]);
+});
+
+test("the sleeps that linger grow with a very long history", () => {
+  const lingering = [5_999, 6_000].map((ms) => running().lingers(ms, "sleep", 6_000));
+  expect(lingering).toEqual([true, false]);
+});
+
+test("no wait lingers under a rate", () => {
+  expect([running(paced).lingers(), running(paced).lingers(9, "wait", 64)]).toEqual([false, false]);
 });

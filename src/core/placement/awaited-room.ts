@@ -1,5 +1,5 @@
 // Says whether any task is waiting for the room that an attempt occupies. If none is, the attempt's outcome need not be
-// committed immediately (L12), and a short sleep need not end the attempt (Q5).
+// committed immediately (L12), and a short wait need not end the attempt (Q5).
 //
 // The answer errs toward yes. It is no for a backlog that waits for a rate, a pause, another key or other places, because
 // the end of this attempt would not start any of it.

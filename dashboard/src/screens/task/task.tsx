@@ -6,7 +6,7 @@ import { devicesText } from "../../../../src/protocol/compute/devices.ts";
 import { shownLine } from "../../../../src/protocol/shown-command.ts";
 import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
-import { count, duration, shortId } from "../../../../src/protocol/text.ts";
+import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
 import { masterNow } from "../../api/clock.ts";
 import { isGone } from "../../api/lists.ts";
 import { useLiveJob } from "../../api/live.ts";
@@ -108,7 +108,7 @@ export function TaskDetails(props: {
             wide
             note={attempts.length > 1 ? "select one to see its output" : undefined}
           >
-            <Attempts attempts={attempts} chosen={attempt.attempt} onChoose={setChosen} />
+            <LatestAttempts attempts={attempts} chosen={attempt.attempt} onChoose={setChosen} />
             {attempt.devices ? (
               <dl className="facts">
                 <Fact name="Devices">{devicesText(attempt.devices)}</Fact>
@@ -233,13 +233,34 @@ export function TaskProgress({ task: { progress = null } }: { readonly task: Any
   );
 }
 
-/** Draws the attempts to scale on a shared time axis. */
-function Attempts(props: {
+interface AttemptsProps {
   readonly attempts: readonly Attempt[];
   readonly chosen: number | undefined;
   readonly onChoose: (attempt: number) => void;
-}) {
-  const { attempts, chosen, onChoose } = props;
+}
+
+const attemptsPerPage = 100;
+
+/** Every suspension ends an attempt, so a workflow may have thousands. */
+function LatestAttempts({ attempts, ...rest }: AttemptsProps) {
+  const [shown, setShown] = useState(attemptsPerPage);
+  const earlier = attempts.length - shown;
+  return (
+    <>
+      {earlier > 0 ? (
+        <p>
+          <button type="button" className="chip" onClick={() => setShown(2 * shown)}>
+            Show {count(Math.min(shown, earlier))} of {plural(earlier, "earlier attempt")}
+          </button>
+        </p>
+      ) : null}
+      <Attempts attempts={attempts.slice(-shown)} {...rest} />
+    </>
+  );
+}
+
+/** Draws the attempts to scale on a shared time axis. */
+function Attempts({ attempts, chosen, onChoose }: AttemptsProps) {
   const starts = attempts.flatMap(({ started }) => (started === null ? [] : [Date.parse(started)]));
   const ends = attempts.map(({ ended }) => (ended === null ? masterNow() : Date.parse(ended)));
   const from = Math.min(...starts, ...ends);

@@ -1,6 +1,7 @@
 // GET /v1/jobs/:job/steps: folds the records of a task into one item for each step, wait and event.
 
 import { isEnded } from "../../../core/columns.ts";
+import { Semaphore } from "../../../lib/semaphore.ts";
 import type { StepsView, StepView, TryView } from "../../../protocol/apps/step-views.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
@@ -24,7 +25,16 @@ import { noSuchTask } from "../tasks/view.ts";
 import { delaysIn } from "./step-delays.ts";
 import { recordedAt, StepTimes } from "./step-times.ts";
 
-export async function handleSteps(context: ApiContext, call: Call<"steps">): Promise<StepsView> {
+/** The view of 20,000 steps takes about 50 MB while it is built, so a few of them at once could exhaust a small master. */
+const viewsAtOnceMax = 2;
+const turns = new WeakMap<object, Semaphore>();
+
+export function handleSteps(context: ApiContext, call: Call<"steps">): Promise<StepsView> {
+  const own = turns.getOrInsertComputed(context.master, () => new Semaphore(viewsAtOnceMax));
+  return own.run(() => stepsView(context, call));
+}
+
+async function stepsView(context: ApiContext, call: Call<"steps">): Promise<StepsView> {
   const { master } = context;
   const { task } = call.query;
   const number = await findJob(context, call.params.job);
@@ -173,7 +183,7 @@ function endOf({ type, value, call }: ArchivedStep): Partial<StepView> {
   if (type !== "value" && type !== "event")
     return { state: "failed", error: titleOf(parsed(value)) };
   if (call?.unusable !== undefined) return { state: "done", unrecorded: call.unusable };
-  const { stored } = readLine(value);
+  const stored = value.startsWith("@") ? readLine(value).stored : undefined;
   return { state: "done", ...(stored ? { stored } : { value: parsed(value) }) };
 }
 

@@ -1,6 +1,6 @@
 // Steps and events through the API. The tests play the attempts of the worker w1.
 
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { stepsSchema } from "../../../protocol/apps/step-views.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -67,6 +67,21 @@ test("a long log keeps its id only under the same leader", async () => {
   await expect.poll(() => loop.leads).toBe(true);
   const second = await idOfLog(0);
   expect([typeof second, second === first]).toEqual(["string", false]);
+});
+
+test("only two views of steps are built at a time, because each may take much memory", async () => {
+  await add(0, value("reserve"));
+  const read = world.archive.steps.bind(world.archive);
+  const released = Promise.withResolvers<void>();
+  const reads = vi
+    .spyOn(world.archive, "steps")
+    .mockImplementation((...what) => released.promise.then(() => read(...what)));
+  const views = Promise.all([1, 2, 3, 4].map(() => stepsOf(id)));
+  await expect.poll(() => reads.mock.calls.length).toBeGreaterThanOrEqual(2);
+  await world.get(named);
+  expect(reads).toHaveBeenCalledTimes(2);
+  released.resolve();
+  expect((await views).map(({ length }) => length)).toEqual([1, 1, 1, 1]);
 });
 
 test("events that have been read do not count toward the limit", async () => {

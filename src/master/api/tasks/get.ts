@@ -89,8 +89,9 @@ export async function readTask(
     all.push(lastView(id, number, outcome, live?.worker ?? ""));
   const isArchived = all.some(({ attempt }) => attempt === live?.current?.attempt);
   if (live?.current && !outcome && !isArchived) all.push(live.current);
+  const factsOf = Map.groupBy(facts, ({ attempt }) => attempt);
   for (const one of all) {
-    const { use, devices } = facts.find(({ attempt }) => attempt === one.attempt) ?? {};
+    const { use, devices } = factsOf.get(one.attempt)?.[0] ?? {};
     if (use) one.use = use;
     if (devices) one.devices = devices;
   }

@@ -9,7 +9,14 @@ import type { StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
 import type { Invocation, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
-import { decoded, finalIfLasting, isStored, jsonOf, unusableValue, valueIn } from "./step-values.ts";
+import {
+  decoded,
+  finalIfLasting,
+  isStored,
+  jsonOf,
+  unusableValue,
+  valueIn,
+} from "./step-values.ts";
 import type { StepRecorder } from "./step-recorder.ts";
 
 interface CallOutcomesOptions {

@@ -36,7 +36,7 @@ function attempt(
       return { records: records.slice(request.after), holdsUp: false, mayLinger: leader.mayLinger };
     },
     store: async (json) => json,
-    load: async (line) => line,
+    load: async (_, following = []) => JSON.stringify([...following]),
     submit: async () => "child",
     results: async () => [42],
   };
@@ -111,6 +111,18 @@ test("parallel steps share one request, and a wait does not suspend while one ru
   const slow = run.step("slow", () => paid);
   await happen({ type: "event", name: "paid", value: "7" });
   expect([await slow, run.isHalted]).toEqual([7, false]);
+});
+
+test("a replay tells its port which stored values it will need next", async () => {
+  const call = { code: "v1", after: 0 };
+  const { run } = attempt([
+    { type: "value", name: "first", value: "@first", call },
+    { type: "value", name: "inline", value: "1", call },
+    { type: "value", name: "inner", value: "@inner", call: { ...call, parent: "last" } },
+    { type: "value", name: "last", value: "@last", call },
+  ]);
+  const values = ["first", "inline", "last"].map((name) => run.step(name, () => "again"));
+  expect(await Promise.all(values)).toEqual([["@last"], 1, []]);
 });
 
 test("after an invoke the attempt stays, and gets the result of a quick child", async () => {

@@ -4,8 +4,8 @@
 // A full cache takes no more, and evicts only what is idle. A replay reads its values in order, so if they did not all
 // fit, evicting the least recently used would drop each one just before it is needed.
 
-import { AsyncLocalStorage } from "node:async_hooks";
 import { setTimeout } from "node:timers";
+import { inRootContext } from "../../../lib/root-context.ts";
 import { limits } from "../../../protocol/limits.ts";
 
 interface Entry {
@@ -18,8 +18,6 @@ const entryBytes = 256;
 
 export class ValueCache {
   readonly #entries = new Map<string, Entry>();
-  /** A timer keeps its async context, which must not be that of an attempt. */
-  readonly #outsideAttempts = AsyncLocalStorage.snapshot();
   readonly #bytesMax: number;
   readonly #idleMs: number;
   #bytes = 0;
@@ -45,7 +43,8 @@ export class ValueCache {
   }
 
   #evictLater(): void {
-    this.#outsideAttempts(() => setTimeout(() => this.#evictIdle(), this.#idleMs).unref());
+    // A timer keeps its async context, which must not be that of an attempt.
+    inRootContext(() => setTimeout(() => this.#evictIdle(), this.#idleMs).unref());
   }
 
   #evictIdle(): void {

@@ -4,7 +4,7 @@
 import { latestStartOf } from "../../../../../src/protocol/apps/step-durations.ts";
 import { endReasons, isEndState, type TaskError } from "../../../../../src/protocol/model.ts";
 import { lasting, moment, timeOf, type Attempt, type Flow, type Row } from "./row.ts";
-import { gapsIn, type Span } from "./time-scale.ts";
+import { gapsIn, sweepOver, type Span } from "./time-scale.ts";
 
 interface Known {
   readonly calls: readonly Row[];
@@ -54,18 +54,22 @@ export function attemptRows(flow: Flow, { calls, life }: Known): Row[] {
   const runs = runsOf(flow.task.attempts, calls, life);
   const waits = calls.filter(({ step }) => step?.kind !== "step");
   const uncovered = gapsIn(life, calls).filter(({ from, to }) => to - from >= outsideMsMin);
+  // A long workflow has thousands of attempts, and each must not visit all waits.
+  const [waitsIn, uncoveredIn] = [sweepOver(waits), sweepOver(uncovered)];
+  const rowsOfGap = (gap: Span, before: Attempt | undefined) =>
+    gapRows(flow, gap, before, waitsIn({ from: gap.from, to: gap.from }));
   const rows = runs.flatMap((run, index) => {
     const before = runs[index - 1];
     const gap = { from: before?.to ?? life.from, to: run.from };
     return [
-      ...gapRows(flow, gap, before?.attempt, waits),
+      ...rowsOfGap(gap, before?.attempt),
       ...versionRows(run, before),
-      ...runRows(run, uncovered, waits),
+      ...runRows(run, uncoveredIn(run), waits),
     ];
   });
   const last = runs.at(-1);
   if (last?.attempt.ended === null) return rows;
-  const rest = gapRows(flow, { from: last?.to ?? life.from, to: life.to }, last?.attempt, waits);
+  const rest = rowsOfGap({ from: last?.to ?? life.from, to: life.to }, last?.attempt);
   const isLive = !isEndState(flow.task.state);
   return [...rows, ...rest.map((row) => ({ ...row, isOpen: isLive && row.to >= life.to }))];
 }
@@ -88,8 +92,8 @@ function runsOf(attempts: readonly Attempt[], calls: readonly Row[], life: Span)
   });
 }
 
-/** `before` is the attempt after which the gap begins. */
-function gapRows(flow: Flow, gap: Span, before: Attempt | undefined, waits: readonly Row[]): Row[] {
+/** `before` is the attempt after which the gap begins, and `open` are the waits at that moment. */
+function gapRows(flow: Flow, gap: Span, before: Attempt | undefined, open: readonly Row[]): Row[] {
   const rowOf = (kind: keyof typeof gaps, from: number, to: number): Row[] => {
     const key = `${kind} ${before?.attempt ?? 0}`;
     return to > from ? [{ key, kind, ...gaps[kind], ...lasting(from, to) }] : [];
@@ -102,7 +106,7 @@ function gapRows(flow: Flow, gap: Span, before: Attempt | undefined, waits: read
   if (!before && job.after.length > 0) return rowOf("blocked", gap.from, gap.to);
   if (!before) return thenQueue("delay", Math.max(gap.from, Math.min(gap.to, timeOf(job.due, 0))));
   if (before.reason === endReasons.suspended.name)
-    return rowOf("queue", wakeTime(gap, waits), gap.to);
+    return rowOf("queue", wakeTime(gap, open), gap.to);
   if (before.reason === endReasons.drained.name) return rowOf("handOver", gap.from, gap.to);
   if (before.reason === endReasons.parked.name) {
     // A slot has written it.
@@ -113,10 +117,8 @@ function gapRows(flow: Flow, gap: Span, before: Attempt | undefined, waits: read
   if (released !== undefined) return thenQueue("held", released);
   if (task.asks && before === task.attempts.at(-1)) return rowOf("held", gap.from, gap.to);
   if (awaitsSteps(before)) {
-    const isWaiting = waits.some(
-      ({ kind, from, to }) => kind === "backoff" && from <= gap.from && to > gap.from,
-    );
-    return rowOf("queue", isWaiting ? wakeTime(gap, waits) : gap.from, gap.to);
+    const isWaiting = open.some(({ kind, to }) => kind === "backoff" && to > gap.from);
+    return rowOf("queue", isWaiting ? wakeTime(gap, open) : gap.from, gap.to);
   }
   const isBackoff = before.charged || before.reason === endReasons.retryLater.name;
   return rowOf(isBackoff ? "backoff" : "queue", gap.from, gap.to);
@@ -129,8 +131,7 @@ function awaitsSteps({ error }: Attempt): boolean {
 }
 
 /** A suspended task is woken by the first of its waits that ends. */
-function wakeTime({ from, to }: Span, waits: readonly Row[]): number {
-  const open = waits.filter((wait) => wait.from <= from && wait.to >= from);
+function wakeTime({ from, to }: Span, open: readonly Row[]): number {
   return open.length === 0 ? from : Math.min(to, ...open.map((wait) => wait.to));
 }
 

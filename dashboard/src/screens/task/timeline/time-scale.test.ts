@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { timeScale, type Span } from "./time-scale.ts";
+import { sweepOver, timeScale, type Span } from "./time-scale.ts";
 
 const day = 86_400_000;
 const span = (from: number, ms: number): Span => ({ from, to: from + ms });
@@ -33,4 +33,12 @@ test("hundreds of waits leave most of the axis to the steps, in their order", ()
 
 test("a timeline without any length has a position too", () => {
   expect(timeScale([span(5, 0)], []).at(5)).toBe(0);
+});
+
+test("a sweep finds the spans that touch each window, also a long one that began before all", () => {
+  const spans = [span(30, 5), span(0, 100), span(10, 10), span(20, 0), span(90, 20)];
+  const touching = sweepOver(spans);
+  const windows = [span(5, 0), span(20, 0), span(21, 9), span(101, 0), span(200, 9)];
+  const starts = windows.map((window) => touching(window).map(({ from }) => from));
+  expect(starts).toEqual([[0], [0, 10, 20], [0, 30], [90], []]);
 });

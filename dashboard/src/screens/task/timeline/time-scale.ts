@@ -62,6 +62,16 @@ export function gapsIn(whole: Span, spans: readonly Span[]): Span[] {
   return reached < whole.to ? [...gaps, { from: reached, to: whole.to }] : gaps;
 }
 
+/** Returns a function that finds the spans which touch a window. Neither end of a window may precede that of the last one. */
+export function sweepOver<Item extends Span>(spans: readonly Item[]): (window: Span) => Item[] {
+  const later = spans.toSorted((a, b) => b.from - a.from);
+  let open: Item[] = [];
+  return ({ from, to }) => {
+    const begun = later.splice(later.findLastIndex((span) => span.from > to) + 1);
+    return (open = [...open, ...begun.toReversed()].filter((span) => span.to >= from));
+  };
+}
+
 export function lengthOf(spans: readonly Span[]): number {
   return spans.reduce((sum, { from, to }) => sum + to - from, 0);
 }
