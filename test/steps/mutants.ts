@@ -135,7 +135,7 @@ export const stepMutants: readonly Mutant[] = [
   one(
     "a call that has decided a race is passed by a later outcome",
     history,
-    "this.#followers.get(key) ? -1 :",
+    "call.followers > 0 ? -1 :",
     "false ? -1 :",
     633,
   ),
