@@ -81,7 +81,7 @@ export const stepMutants: readonly Mutant[] = [
   one(
     "a poll overtakes the response to a record",
     loop,
-    "if (calls.isOvertaken(ended)) return;",
+    "if (this.calls.isOvertaken(ended)) return;",
     "",
     1_858,
   ),
