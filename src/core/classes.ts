@@ -15,8 +15,9 @@ import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob, scanLine } from "./job-line.ts";
 import { isCrowded } from "./flows/crowds.ts";
 import { suspectsKey, waitsAsSuspect } from "./hosted/suspects.ts";
+import { jobsInPhase } from "./jobs/phases.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
-import { isPacked, wholeJob } from "./packing/scanned.ts";
+import { isPacked, isReady, wholeJob } from "./packing/scanned.ts";
 import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, PackedJob, ScannedJob, State, TaskClass } from "./state.ts";
 import { dropTicket, extendTicket, noteServed, takeTicket } from "./tenants.ts";
@@ -242,13 +243,25 @@ function changeLines(state: State, own: TaskClass, job: ScannedJob, change: numb
 
 /** Moves the ready jobs with this `parentKey` into a class of their own, unless they have it. */
 export function setApart(state: State, key: string): void {
-  if (!state.classes.has(key)) moveApart(state, key);
+  if (!state.classes.has(key) && mayHaveReady(state, key)) moveApart(state, key);
+}
+
+/** Spares the search of a class whose backlog belongs to other tasks. */
+function mayHaveReady({ kinds, jobs, underway }: State, key: string): boolean {
+  if (jobs.packedCount === 0) return true;
+  // A job whose memory was raised has keys of its own, and one that runs may have ready tasks too.
+  for (const job of underway) if (job.parentKey === key && isReady(job)) return true;
+  return [...kinds.byNumber.values(), ...kinds.unnumbered.values()].some((kind) => {
+    if (jobsInPhase(kind, "ready", false) > 0 && kind.keys.parentKey === key) return true;
+    const isOfChildren = kind.childKeys.some(({ parentKey }) => parentKey === key);
+    return isOfChildren && jobsInPhase(kind, "ready", true) > 0;
+  });
 }
 
 /** The same while a snapshot is loaded, when only some of them may be in that class. */
 export function moveApart(state: State, key: string): void {
   const common = state.classes.get(key.slice(0, key.indexOf("\n")));
-  if (!common) return;
+  if (!common || state.classes.get(key)?.splitFrom) return;
   const { headSince } = common;
   const numbers: number[] = [];
   for (const job of scanLine(common)) if (job.parentKey === key) numbers.push(job.number);

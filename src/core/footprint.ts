@@ -44,7 +44,7 @@ const bytesPerUserKey = 250;
 const bytesPerClient = 400;
 const bytesPerClientKey = 200;
 const bytesPerUniqueName = 24;
-const bytesPerTenant = 110;
+export const bytesPerTenant = 110;
 const bytesPerTimer = 24;
 const bytesPerTimerObject = 76;
 /** A job that is loaded with its inputs in a buffer no longer shares its columns. */

@@ -8,6 +8,8 @@ import { bytesPerLeanJob, bytesPerObject, bytesPerPayload, bytesPerRun } from ".
 import {
   bytesOfState,
   bytesPerTask,
+  bytesPerTenant,
+  bytesPerWaitingJob,
   memoryUse,
   noGrowth,
   packedJobs,
@@ -15,6 +17,7 @@ import {
 } from "./footprint.ts";
 import type { Growth, MemoryUse } from "./footprint.ts";
 import { jobsInPhase } from "./jobs/phases.ts";
+import { spillsBacklog } from "./masters/old-rules.ts";
 import { refuse, type Refusal } from "./refusal.ts";
 import type { Job, State } from "./state.ts";
 import type { Turn } from "./turn.ts";
@@ -79,6 +82,28 @@ export function isFirstStart({ tasks, spec }: Job): boolean {
   return tasks.run === null && spec.hook === undefined;
 }
 
+/**
+ * A suspended job stays an object if it has children or stored values (see packing/packable.ts). A backlog is admitted
+ * at the size of its rows, so it must not start faster than such jobs end. The reserve of other queues stays free.
+ */
+export function holdsFlowStarts({ state, memory }: Sized): boolean {
+  if (state.jobs.packedCount === 0) return false;
+  const use = memoryUse(state, memory);
+  if (shareOf(use) <= limits.followUpShare) return false;
+  let objects = -state.packing.suspended;
+  for (const { dormant } of state.queues.values()) objects += dormant;
+  return objects * bytesPerWaitingJob >= use.bytesMax / 20;
+}
+
+/** Whether `holdsFlowStarts` applies to the job. It spares those for which a suspended job may be waiting. */
+export function isHeldFlow({ state, memory }: Sized, job: Job): boolean {
+  const { kind, spec } = job;
+  if (!isFirstStart(job) || (spec.childOf ?? spec.undoOf)) return false;
+  if (jobsInPhase(kind, "suspended", false) === 0) return false;
+  const backlog = jobsInPhase(kind, "ready", false) * bytesPerWaitingJob;
+  return backlog > limits.smallBacklogShare * memoryUse(state, memory).bytesMax;
+}
+
 /** Whether suspended tasks must stay suspended. This ends when the woken ones have run, and are not parked. */
 export function holdsWakes(sized: Sized): boolean {
   return isCrowdedBy(sized, taskState.ready) || isCrowdedByParked(sized);
@@ -127,7 +152,20 @@ export function queuesHoldingDelays(sized: Sized): ReadonlySet<string> {
     awake += ready;
   }
   // As in `isCrowdedBy`, work must continue if something else takes the memory.
-  return awake * bytesPerLeanJob >= memoryUse(state, memory).bytesMax / 10 ? queues : new Set();
+  const bytes = packsReadyJobs(state) ? bytesOfTenants(state) : awake * bytesPerLeanJob;
+  return bytes >= memoryUse(state, memory).bytesMax / 10 ? queues : new Set();
+}
+
+/** A job that wakes is then packed again, and only its tenant takes more memory than before. */
+function packsReadyJobs(state: State): boolean {
+  return spillsBacklog(state) && state.packing.spill.objectBytesMax < Infinity;
+}
+
+function bytesOfTenants({ queues }: State): number {
+  let count = 0;
+  for (const { tickets } of queues.values())
+    for (const { tenants } of tickets?.values() ?? []) count += tenants.size;
+  return count * bytesPerTenant;
 }
 
 /** Finished jobs are in the archive too, so their columns may take only a small part of the memory. */

@@ -443,7 +443,8 @@ export interface PackedJob extends Readonly<Pick<Job, PackedField>> {
 type PackedField =
   | "number" | "id" | "callerId" | "kind" | "spec" | "labels" | "payloads" | "tasks" | "steps" | "flow"
   | "createdTime" | "createdWall" | "delayMs" | "wakeTime" | "ended" | "endedWall" | "runMicros" | "runCount"
-  | "hashA" | "hashB" | "retriedBy" | "idReusedBy" | "startedWall" | "ticket" | "classKey" | "parentKey" | "apartKey";
+  | "hashA" | "hashB" | "retriedBy" | "idReusedBy" | "startedWall" | "ticket" | "classKey" | "parentKey" | "apartKey"
+  | "waivesUndos";
 
 /** `wall` is undefined if only cluster time applies. */
 export interface Deadline {

@@ -24,6 +24,7 @@ import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
 import { isRoundOver } from "./gangs/ends.ts";
 import { isPacked, isStopping } from "./packing/scanned.ts";
+import { unpackLimit } from "./packing/spill.ts";
 import { endDelayAt, endOverdueDelays, mustStayDelayed } from "./packing/wake.ts";
 import type { Job, Part, ScannedJob } from "./state.ts";
 import { addTimer, nextTimerAt, takeTimer, timerIn } from "./timers.ts";
@@ -45,15 +46,13 @@ import { reviewTrials } from "./parking/trials.ts";
 import { isParked } from "./parking/parking.ts";
 
 const timersPerTurn = 5_000;
-/** A timer unpacks its job, which cannot be packed again before the next turn. */
-const unpackedBytesPerTurn = 4 * 1024 * 1024;
 
 /** Emits entries for everything that is due. Returns true if work is left for the next turn. */
 export function expire(turn: Turn): boolean {
   let looked = 0;
   const slice: Slice = { looks: 10 * limits.sliceTasksMax, ends: limits.sliceTasksMax };
   const { packing } = turn.state;
-  const unpackedMax = packing.unpackedBytes + unpackedBytesPerTurn;
+  const unpackedMax = unpackLimit(packing);
   for (; looked < timersPerTurn && slice.looks > 0 && slice.ends > 0; looked++) {
     if (packing.unpackedBytes > unpackedMax) break;
     const timer = takeTimer(turn.state.timers, turn.time);
@@ -140,7 +139,7 @@ function restartsAfterLoss({ state, time, wall }: Turn, timer: QueuedTimer | Hel
 /** Ends the waits that are over by the wall clock but not by cluster time. Returns true if more are left. */
 function endWaitsByWall(turn: Turn): boolean {
   const { jobs, wallTimers, packing } = turn.state;
-  const unpackedMax = packing.unpackedBytes + unpackedBytesPerTurn;
+  const unpackedMax = unpackLimit(packing);
   for (let left = timersPerTurn; left > 0 && packing.unpackedBytes <= unpackedMax; left--) {
     const timer = timerIn(wallTimers, 0);
     if (timer?.kind === "step") {
@@ -256,6 +255,7 @@ const jobWeight = 100;
 function wakeSome(turn: Turn): void {
   const { state } = turn;
   let left: number = limits.sliceTasksMax;
+  const unpackedMax = unpackLimit(state.packing);
   // The loop also visits jobs that are added along the way, so a chain advances many links per turn.
   for (const [number, from] of state.wakeChecks) {
     const job = state.jobs.get(number);
@@ -266,7 +266,7 @@ function wakeSome(turn: Turn): void {
     const next = from + left;
     left -= Math.max(jobWeight, Math.min(left, job.tasks.count - from));
     if (next < job.tasks.count && !state.wakeChecks.has(number)) state.wakeChecks.set(number, next);
-    if (left <= 0) return;
+    if (left <= 0 || state.packing.unpackedBytes > unpackedMax) return;
   }
 }
 

@@ -8,6 +8,7 @@ import type { CheckedItem } from "../data/absent.ts";
 import { roomEver } from "../explain/gangs.ts";
 import { mayHold } from "../flows/holding.ts";
 import { stopJob, sweep } from "../jobs/stop.ts";
+import { wholeJob } from "../packing/scanned.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { lastWords } from "../services/replica-ends.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -68,9 +69,10 @@ export function failJobsAlike(
   if ([...state.workers.values()].some(mayWork)) return;
   const message = `job ${failed.id} has the same environment, and no worker could build it: ${lastWords(endReasons.noEnvironment, error)}`;
   const value = asciiJson({ name: endReasons.environmentFailed.name, message });
-  for (const job of state.jobs.unpacked()) {
+  for (const found of state.jobs.scan({ packed: ["ready"] })) {
     if (turn.entries.length >= batchEntriesMax) return;
-    if (environmentHash(job.spec) !== environmentHash(failed.spec)) continue;
+    if (environmentHash(found.kind.spec) !== environmentHash(failed.spec)) continue;
+    const job = wholeJob(found);
     if (!awaitsFirstRun(state, job) || !hasHadItsRetries(state, job, failed)) continue;
     if (!isUnrecoverable(state, job, reporter, building)) continue;
     sweep(turn, job, 0, 1, endReasons.environmentFailed.code, value);

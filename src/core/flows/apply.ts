@@ -80,7 +80,7 @@ function applyChildAdded(state: State, job: Job, family: Family, entry: ChildAdd
 function applyChildrenLeft(state: State, job: Job, family: Family, entry: ChildrenLeft): void {
   for (const child of entry.children) {
     setChild(job, family, child);
-    const left = state.jobs.get(child);
+    const left = state.jobs.ifUnpacked(child);
     if (left) state.rested.delete(left);
     noteRetirable(state, left);
   }

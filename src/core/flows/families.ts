@@ -1,7 +1,7 @@
 // Finds the family of a task or of a child, and keeps a family's share of the digest.
 
 import type { JobNumber } from "../../protocol/ids.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, ScannedJob, State } from "../state.ts";
 import { sumKin } from "../sums.ts";
 import { roomForCall, type Child, type Family, type JobFlow } from "./flow.ts";
 
@@ -36,7 +36,7 @@ export function familyOf(job: Job, task: number): Family {
 }
 
 /** The job that submitted this one as a child, while it is in the state. */
-export function parentOf(state: State, { spec: { childOf } }: Job): Job | undefined {
+export function parentOf(state: State, { spec: { childOf } }: ScannedJob): Job | undefined {
   return childOf && state.jobs.get(state.jobNumbers.get(childOf.job) ?? 0);
 }
 
@@ -48,7 +48,7 @@ export function isOfApp(state: State, job: Job): boolean {
 }
 
 /** The family that a child belongs to. A child leaves it when its parent's task has ended. */
-export function familyAbove(state: State, child: Job): Family | undefined {
+export function familyAbove(state: State, child: ScannedJob): Family | undefined {
   const family = parentOf(state, child)?.flow?.families.get(child.spec.childOf?.task ?? 0);
   return family?.children.has(child.number) ? family : undefined;
 }

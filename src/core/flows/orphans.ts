@@ -38,7 +38,8 @@ export function releaseOrphans(turn: Turn): void {
 function releaseSome(turn: Turn, family: Family, most: number): number {
   const { state } = turn;
   const parent = jobNumbered(state, family.job);
-  const mayLeave = (child: number) => !isAwaited(state, jobNumbered(state, child));
+  const mayLeave = (child: number) =>
+    state.jobs.isPacked(child) || !isAwaited(state, jobNumbered(state, child));
   const children: number[] = [];
   for (const child of family.children.keys()) {
     if (mayLeave(child) && children.push(child) === most) break;

@@ -3,7 +3,7 @@
 import type { JobSpec } from "../../protocol/model.ts";
 import { outboxName } from "../../protocol/model/cluster.ts";
 import { appOfJob } from "../apps/scope.ts";
-import { jobNumbered } from "../invariants.ts";
+import { jobNumbered, present } from "../invariants.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, JobSettings, ScannedJob, State } from "../state.ts";
@@ -76,8 +76,10 @@ export function stoppingNamesakesOf(state: State, spec: JobSettings): Job[] {
 }
 
 export function unfinishedNamesakesOf(state: State, spec: JobSettings): Job[] {
-  const withName = state.unique.all(spec.unique ?? "").map((one) => jobNumbered(state, one));
-  return withName.filter((job) => areNamesakes(spec, job.spec));
+  return state.unique
+    .all(spec.unique ?? "")
+    .filter((one) => areNamesakes(spec, present(state.jobs.peek(one), "a unique job").spec))
+    .map((one) => jobNumbered(state, one));
 }
 
 export function addUnique(state: State, job: ScannedJob): void {

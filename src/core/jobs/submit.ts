@@ -209,8 +209,8 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent, { firstRun }:
   for (const [number, record] of all) {
     // A child that runs again is exempt from the limit, so it displaces none that may still be claimed.
     if (isInvoke(record) || record.final || (firstRun && !record.continuedBy)) continue;
-    const child = present(turn.state.jobs.get(number), `child ${number}`);
-    if (isAwaited(turn.state, child) || blocksReplacement(turn.state, child)) continue;
+    const child = turn.state.jobs.ifUnpacked(number);
+    if (!child || isAwaited(turn.state, child) || blocksReplacement(turn.state, child)) continue;
     if (record.attempt < attempt && isUnsuccessful(child)) children.push(number);
   }
   if (children.length > 0)

@@ -7,6 +7,7 @@ import { isRelease, isStart, releaseRecord } from "../../protocol/model/steps.ts
 import type { StepAsk, StepRecord } from "../../protocol/model/steps.ts";
 import { lossWaitText } from "../explain/losses.ts";
 import { present } from "../invariants.ts";
+import { unpackLimit } from "../packing/spill.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { noteWithheld } from "../steps/once.ts";
@@ -65,9 +66,10 @@ export function reviewLosses(turn: Turn): void {
   const { losses } = state;
   reportLosses(turn);
   let left = releasesPerTurn;
+  const unpackedMax = unpackLimit(state.packing);
   for (const { job, task } of losses.withheld.values()) {
     if (openLoss(state, present(state.jobs.peek(job), "a withheld job").kind.spec.queue)) continue;
-    if (left-- === 0) return;
+    if (left-- === 0 || state.packing.unpackedBytes > unpackedMax) return;
     record(turn, job, task, [releaseRecord]);
   }
   losses.needsReview = false;

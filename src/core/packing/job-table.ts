@@ -89,6 +89,11 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
     return this.#objects.get(number) ?? this.#rowsOf(number)?.find(number);
   }
 
+  /** Returns undefined for a packed job too. Use it to look for a property that `mayPack` rules out. */
+  ifUnpacked(number: JobNumber): Job | undefined {
+    return this.#objects.get(number);
+  }
+
   has(number: JobNumber): boolean {
     return this.#objects.has(number) || this.isPacked(number);
   }
@@ -194,6 +199,17 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
 
   markDue(number: JobNumber): void {
     if (this.#objects.has(number)) this.#duePages.add(pageOf(number));
+  }
+
+  /** Marks the next pages that have objects. Returns the last of them, or -1 if no page is left. */
+  markDueAfter(after: number, pages: number): number {
+    let left = pages;
+    for (const [key, { objects }] of this.#pages) {
+      if (key <= after || objects === 0) continue;
+      this.#duePages.add(key);
+      if (--left === 0) return key;
+    }
+    return -1;
   }
 
   objectsIn(key: number): Job[] {

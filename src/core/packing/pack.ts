@@ -18,6 +18,8 @@ const pagesPerBatch = 64;
 const crowdedPagesPerBatch = 4_096;
 /** A job whose delay ends within this time would be unpacked again before its row has saved anything. */
 const soonMs = 10_000;
+const sweepEveryMs = 1_000;
+const pagesPerSweep = 128;
 
 /**
  * Packs a bounded number of pages, and returns true if more are due. Call it only between batches, because the object
@@ -25,7 +27,9 @@ const soonMs = 10_000;
  */
 export function packWaiting(state: State): boolean {
   const { duePages } = state.jobs;
-  for (let left = crowdedPagesPerBatch; duePages.size > 0 && isCrowded(state); left--) {
+  for (let left = crowdedPagesPerBatch; isCrowded(state); left--) {
+    if (duePages.size === 0) markOverlooked(state);
+    if (duePages.size === 0) return false;
     if (left === 0) return true;
     packPages(state, 1, (job) => !isInUse(state, job));
   }
@@ -51,6 +55,16 @@ export function packPages(state: State, pages: number, wanted: (job: Job) => boo
     duePages.delete(key);
     packPage(state, key, wanted);
   }
+}
+
+/**
+ * A job may have been passed over while there was room, or have become packable without a change of its own: the
+ * feature level has risen, or its last dependent is gone. So all pages are visited in rotation while room is short.
+ */
+function markOverlooked({ jobs, packing: { sweep }, time }: State): void {
+  if (time < sweep.nextTime) return;
+  sweep.nextTime = time + sweepEveryMs;
+  sweep.page = jobs.markDueAfter(sweep.page, pagesPerSweep);
 }
 
 function isCrowded(state: State): boolean {

@@ -6,6 +6,7 @@
 import type { JobNumber } from "../../protocol/ids.ts";
 import { jobPhases, type JobPhase } from "../../protocol/model.ts";
 import { ByteReader, ByteWriter } from "../../protocol/varint.ts";
+import { isDormant } from "../columns.ts";
 import { settleHash } from "../digest.ts";
 import { countJob } from "../footprint.ts";
 import { present } from "../invariants.ts";
@@ -74,6 +75,7 @@ export class RowPage implements PageRows<Job, PackedJob> {
     this.#flip(number);
     if (--this.size === 0) this.free();
     state.packing.bytes -= row.bytes;
+    if (row.phase === "suspended") state.packing.suspended--;
     countJob(state, job, 1);
     noteUnderway(state, job);
     noteRecent(state, number, row.bytes);
@@ -142,6 +144,7 @@ function packJob(state: State, job: Job): boolean {
   settleHash(state, job);
   if (!writeRow(writer, job, state.packing.spill)) return false;
   state.packing.bytes += bytesOfWaiting(job);
+  if (isDormant(job)) state.packing.suspended++;
   countJob(state, job, -1);
   state.underway.delete(job);
   return true;
@@ -164,6 +167,7 @@ export class PageLoader {
       const bytes = row.bytes || bytesOfWaiting(row.toJob());
       row.spillTo(this.#rows, bytes, keep);
       this.#state.packing.bytes += bytes;
+      if (row.phase === "suspended") this.#state.packing.suspended++;
     }
   }
 

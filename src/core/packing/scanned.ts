@@ -1,5 +1,6 @@
 // Helpers for scans, which get each job as it is stored: an object or a packed row.
 
+import { taskState } from "../../protocol/model.ts";
 import type { Job, PackedJob, ScannedJob } from "../state.ts";
 import { hashOf } from "./job-index.ts";
 
@@ -14,6 +15,10 @@ export function wholeJob(job: ScannedJob): Job {
 
 export function isChild(job: ScannedJob): boolean {
   return isPacked(job) ? job.isChild : job.spec.childOf !== undefined;
+}
+
+export function isReady(job: ScannedJob): boolean {
+  return isPacked(job) ? job.phase === "ready" : (job.tasks.counts[taskState.ready] ?? 0) > 0;
 }
 
 export function isStopping(job: ScannedJob): boolean {

@@ -55,8 +55,28 @@ export interface Packing {
   /** The jobs that were unpacked last, oldest first, and the memory of each. */
   readonly recent: Map<number, number>;
   recentBytes: number;
+  /** How many of the packed jobs are suspended. */
+  suspended: number;
+  /** The page at which the search for overlooked jobs has stopped, and when it may continue (see pack.ts). */
+  readonly sweep: { page: number; nextTime: number };
 }
 
 export function createPacking(spill: Spill): Packing {
-  return { spill, bytes: 0, unpackedBytes: 0, recent: new Map(), recentBytes: 0 };
+  return {
+    spill,
+    bytes: 0,
+    unpackedBytes: 0,
+    recent: new Map(),
+    recentBytes: 0,
+    suspended: 0,
+    sweep: { page: -1, nextTime: 0 },
+  };
+}
+
+/** A job that a turn unpacks cannot be packed again before the next one. */
+const unpackedBytesPerLoop = 4 * 1024 * 1024;
+
+/** A loop that may leave work for the next turn stops once `unpackedBytes` exceeds this. */
+export function unpackLimit({ unpackedBytes }: Packing): number {
+  return unpackedBytes + unpackedBytesPerLoop;
 }

@@ -6,6 +6,7 @@ import type { PackedJob, State } from "../state.ts";
 import { addTimer, createTimers, nextTimerAt, takeTimer, type WakeTimer } from "../timers.ts";
 import type { Turn } from "../turn.ts";
 import { isPacked } from "./scanned.ts";
+import { unpackLimit } from "./spill.ts";
 
 /** No more than a turn checks, so that a long line does not become objects faster than it becomes ready. */
 const overduePerTurn = 100;
@@ -24,14 +25,15 @@ export function endDelayAt(turn: Turn, timer: WakeTimer): void {
 
 /** Returns true if the next turn may be able to end more. */
 export function endOverdueDelays(turn: Turn): boolean {
-  const { overdueDelays } = turn.state;
+  const { overdueDelays, packing } = turn.state;
   const held = queuesHoldingDelays(turn);
   const [oldest] = [...overdueDelays]
     .filter(([queue]) => !held.has(queue))
     .sort(([, a], [, b]) => nextTimerAt(a) - nextTimerAt(b));
   if (!oldest) return false;
   const [queue, line] = oldest;
-  for (let left = overduePerTurn; left > 0; left--) {
+  const unpackedMax = unpackLimit(packing);
+  for (let left = overduePerTurn; left > 0 && packing.unpackedBytes <= unpackedMax; left--) {
     const timer = takeTimer(line, Infinity);
     if (timer?.kind !== "wake") break;
     queueCheck(turn.state, timer);

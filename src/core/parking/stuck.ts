@@ -32,7 +32,7 @@ export function withAncestors(state: State, numbers: Iterable<number>): Set<numb
   const all = new Set(numbers);
   for (const number of all) {
     const job = state.jobs.peek(number);
-    const parent = job && !isPacked(job) && parentOf(state, job);
+    const parent = job && parentOf(state, job);
     if (parent) all.add(parent.number);
   }
   return all;

@@ -110,3 +110,9 @@ export function roomBesideGang(state: State, job: Job): number {
   }
   return room;
 }
+
+export function hasKeyOfGang({ jobs, gangs }: State, { spec: { concurrency } }: Job): boolean {
+  return (
+    concurrency !== null && concurrency.key === jobs.get(gangs.reserving)?.spec.concurrency?.key
+  );
+}

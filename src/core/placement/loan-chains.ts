@@ -8,7 +8,6 @@ import type { AttemptName } from "../flows/flow.ts";
 import { loanOf } from "../flows/loans.ts";
 import { jobNumbered } from "../invariants.ts";
 import { memoryOf } from "../memory/outgrown.ts";
-import { isPacked } from "../packing/scanned.ts";
 import { awaitedParts } from "../settling/endless-waits.ts";
 import { processesOn } from "../slot-limit.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -101,7 +100,7 @@ export class LeadingChains {
     for (const number of awaited.keys()) {
       if (budget.steps-- <= 0) break;
       const job = this.#state.jobs.peek(number);
-      if (!job || isPacked(job) || job.ended !== "") continue;
+      if (!job || job.ended !== "") continue;
       for (const part of awaitedParts(this.#state, job)) {
         budget.steps--;
         const [next] = this.#waits.waitersIn(part.number);

@@ -16,18 +16,20 @@ import { firstReady, readyRun } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present, jobNumbered } from "../invariants.ts";
-import { firstOf, frontOf, jobsIn } from "../job-line.ts";
-import { holdsStarts, isFirstStart } from "../memory-limits.ts";
+import { firstOf, frontOf, numbersIn } from "../job-line.ts";
+import { holdsFlowStarts, holdsStarts, isFirstStart, isHeldFlow } from "../memory-limits.ts";
+import { isPacked } from "../packing/scanned.ts";
 import { isThrottled, rateRoom } from "../rates/rates.ts";
-import type { Queue, State, TaskClass } from "../state.ts";
+import type { Queue, ScannedJob, State, TaskClass } from "../state.ts";
 import { assign, readyForMs } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
 import type { Choice, PlacementCapacity } from "./choose.ts";
 import { isNewEnough, keeps, keyRoom, queueRoom, waitsForOthers } from "./filters.ts";
-import { reserveForGang, roomBesideGang } from "./gang-reservation.ts";
+import { hasKeyOfGang, reserveForGang, roomBesideGang } from "./gang-reservation.ts";
 import { placeGang, type HostOf } from "./gangs.ts";
+import { withoutHeldFlows } from "./held-flows.ts";
 import { fairCount, queueLines, requeue, totalAmounts } from "./lines.ts";
 import { chooseNear, goesNear, type Head } from "./near.ts";
 import { DataLocality } from "./data-locality.ts";
@@ -129,7 +131,7 @@ function fill(
   let siftAt = stuckClassesMax;
   let left = options.tasksMax;
   let runs = 0;
-  const isHolding = holdsStarts(turn);
+  const [isHolding, holdsFlows] = [holdsStarts(turn), holdsFlowStarts(turn)];
   while (left > 0 && room.looks > 0) {
     if (stuck.length >= siftAt || room.hasRegrouped) {
       // After many stuck classes, the others probably need what is full too. Dropping them in one pass is far cheaper.
@@ -149,13 +151,14 @@ function fill(
     const fair = fairCount(totals, line, first, lines.first);
     const placed = first.gang
       ? placeGang(turn, room, own, options.hostOf)
-      : placeSome(turn, line.queue, own, { room, stuck, most: left, fair, isHolding });
+      : placeSome(turn, line.queue, own, { room, stuck, most: left, fair, isHolding, holdsFlows });
     room.looks -= placed === 0 ? looksPerClass : looksPerRun;
     if (placed > 0) runs++;
     left -= placed;
     if (placed === 0 && own.ready > 0) {
       stuck.push(own);
-      if (!first.gang && !(isHolding && isFirstStart(first))) reserveIfStarved(turn, room, own);
+      const isHeld = (isHolding && isFirstStart(first)) || (holdsFlows && isHeldFlow(turn, first));
+      if (!first.gang && !isHeld) reserveIfStarved(turn, room, own);
     }
     requeue(lines, totals, line, placed === 0 || own.ready === 0);
   }
@@ -200,6 +203,7 @@ interface PlacementRound {
   readonly fair: number;
   /** Memory is short, so only jobs that have already started get attempts. */
   readonly isHolding: boolean;
+  readonly holdsFlows: boolean;
 }
 
 /** Assigns one run of the class's tasks to one worker. Returns their number, or 0 if the class is stuck. */
@@ -207,16 +211,24 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
   const { state } = turn;
   const { room } = step;
   let looked = 0;
-  for (const job of jobsIn(own.open)) {
+  let skipsKeyed = false;
+  for (const number of step.holdsFlows ? withoutHeldFlows(turn, own) : numbersIn(own.open)) {
     if (room.looks <= 0) break;
     room.looks--;
+    // Trying it would unpack it in every turn.
+    if (skipsKeyed && isOnlyKeyed(present(state.jobs.peek(number), "a job of a class"))) {
+      if (++looked >= limits.headTasksMax) return 0;
+      continue;
+    }
+    const job = jobNumbered(state, number);
     if (job.stopping !== null) continue;
     if (step.isHolding && isFirstStart(job)) return 0;
     const byKeyAndRate = isThrottled(queue, job)
       ? Math.min(keyRoom(state, job), rateRoom(state, queue, job, turn.time))
       : Infinity;
     const spare = roomBesideGang(state, job);
-    if (spare === 0) continue;
+    // Unless the gang needs its key, the same goes for the whole class.
+    if (spare === 0 && hasKeyOfGang(state, job)) continue;
     const most = Math.min(step.most, spare, queueRoom(queue), byKeyAndRate);
     if (most === 0) return 0;
     const avoids = job.deaths.size > 0;
@@ -236,8 +248,16 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     // avoids a worker, or it has a key and a job without one can still be sent ahead.
     const isLast = job.spec.concurrency === null || looked >= limits.headTasksMax;
     if (!avoids && isLast) return 0;
+    skipsKeyed ||= own.splitFrom === null && isOnlyKeyed(job);
   }
   return 0;
+}
+
+/** Whether it has a key, and neither data nor a past that could make other workers suit it than the rest of its class. */
+function isOnlyKeyed(job: ScannedJob): boolean {
+  if (job.kind.spec.concurrency === null) return false;
+  if (isPacked(job)) return true;
+  return (job.data ?? job.suspects ?? job.stopping) === null && job.deaths.size === 0;
 }
 
 function chooseRun(

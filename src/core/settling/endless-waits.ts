@@ -5,11 +5,12 @@ import { taskState } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import { unended } from "../columns.ts";
 import { labelsOf } from "../jobs/kinds.ts";
+import { isPacked } from "../packing/scanned.ts";
 import { refuse, type Refusal } from "../refusal.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, ScannedJob, State } from "../state.ts";
 import { orderedKeyOf, keyBlockerOf, keyOwnersOf } from "./ordered-keys.ts";
 import { holderAheadOf } from "./key-sharing.ts";
-import { isLeftRunning, jobsAbove, outstandingBelow } from "./settled.ts";
+import { isLeftRunning, jobsAbove, outstandingBelow, scanBelow } from "./settled.ts";
 import { awaitedUndoIn } from "./successors.ts";
 
 export function checkEndlessWait(state: State, waiter: Job, awaited: Job): Refusal | undefined {
@@ -103,11 +104,12 @@ function* directNeedsOf(
 const partsMax = 256;
 
 /** The job, and the unfinished children and undos that it is waiting for. If there are very many, it yields the nearest. */
-export function* awaitedParts(state: State, start: Job): Generator<Job> {
+export function* awaitedParts(state: State, start: ScannedJob): Generator<ScannedJob> {
   const parts = [start];
   for (const job of parts) {
     if (job.ended === "") yield job;
-    for (const below of outstandingBelow(state, job)) {
+    if (isPacked(job)) continue;
+    for (const below of scanBelow(state, job)) {
       if (parts.length >= partsMax) break;
       if (below.ended !== "" || below.spec.undoOf || awaitsChild(job, below)) parts.push(below);
     }
@@ -119,7 +121,7 @@ export function* awaitedParts(state: State, start: Job): Generator<Job> {
   }
 }
 
-function awaitsChild(parent: Job, child: Job): boolean {
+function awaitsChild(parent: Job, child: ScannedJob): boolean {
   const { childOf } = child.spec;
   if (!childOf || child.ended !== "" || isLeftRunning(child, parent)) return false;
   if (stepLabel in labelsOf(child)) return true;

@@ -5,7 +5,8 @@
 
 import { tooManyInputs } from "../../protocol/model/concurrency.ts";
 import { jobNumbered } from "../invariants.ts";
-import { lastToFirst } from "../job-line.ts";
+import { numbersIn } from "../job-line.ts";
+import { isPacked } from "../packing/scanned.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { OrderedKey, Job, JobSettings, State } from "../state.ts";
 import { orderedKeyOf, keyOwnersOf, lineOf } from "./ordered-keys.ts";
@@ -67,9 +68,13 @@ function waiterIn(state: State, wanted: OrderedKey, start: Job): Job | undefined
     if (above) waiters.add(above);
     if (!line || job.number >= (reached.get(line) ?? Infinity)) continue;
     reached.set(line, job.number);
-    for (const behind of lastToFirst(line)) {
-      if (behind.number <= job.number) break;
-      waiters.add(jobNumbered(state, behind.number));
+    for (const number of numbersIn(line)) {
+      const behind = number > job.number && state.jobs.peek(number);
+      if (!behind) continue;
+      // The line may be a backlog. Most of its jobs have nothing that waits for them, apart from those behind them.
+      if (!isPacked(behind) && behind.dependents.size > 0) waiters.add(behind);
+      const itsAbove = (!isPacked(behind) || behind.isChild) && jobAbove(state, behind.spec);
+      if (itsAbove) waiters.add(itsAbove);
     }
   }
   return undefined;

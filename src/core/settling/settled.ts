@@ -6,14 +6,18 @@
 
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
-import { jobNumbered } from "../invariants.ts";
-import type { Job, JobSettings, State } from "../state.ts";
+import { jobNumbered, present } from "../invariants.ts";
+import { isPacked } from "../packing/scanned.ts";
+import type { Job, JobSettings, ScannedJob, State } from "../state.ts";
 import { nothing, undosIn } from "../steps/steps.ts";
-import { hasPendingUndo, hasUndo, owesUndo } from "../undos/status.ts";
+import { hasPendingUndo, hasUndo, mayChildHaveUndo, owesUndo } from "../undos/status.ts";
 
 export function isSettled(state: State, job: Job): boolean {
   if (job.ended === "" || job.tasks.terminating > 0 || hasPendingUndo(job)) return false;
-  for (const below of outstandingBelow(state, job)) if (!isSettled(state, below)) return false;
+  for (const number of state.outstanding.get(job.id) ?? nothing) {
+    const below = state.jobs.ifUnpacked(number);
+    if (!below || !isSettled(state, below)) return false;
+  }
   return true;
 }
 
@@ -28,7 +32,7 @@ export function isOutstanding({ outstanding }: State, job: Job): boolean {
  * this one meanwhile. An attempt that is only being stopped does not count, because a deletion waits for it anyway.
  */
 export function unfinishedIn(state: State, job: Job): Job | undefined {
-  return firstIn(state, job, (one) => one.ended === "" || owesUndo(one));
+  return firstIn(state, job, (one) => one.ended === "" || owesUndo(one), outstandingBelow);
 }
 
 /** Returns a job, this one or one below it, with an undo that has not succeeded. That rules out a retry (Q19). */
@@ -41,10 +45,15 @@ export function failedUndoIn(state: State, job: Job): Job | undefined {
   return firstIn(state, job, (one) => undosIn(one, "failed") > 0);
 }
 
-function firstIn(state: State, job: Job, fits: (job: Job) => boolean): Job | undefined {
+function firstIn(
+  state: State,
+  job: Job,
+  fits: (job: Job) => boolean,
+  jobsBelow = unpackedBelow,
+): Job | undefined {
   if (fits(job)) return job;
-  for (const below of outstandingBelow(state, job)) {
-    const found = firstIn(state, below, fits);
+  for (const below of jobsBelow(state, job)) {
+    const found = firstIn(state, below, fits, jobsBelow);
     if (found) return found;
   }
   return undefined;
@@ -60,15 +69,18 @@ export function undoingIn(state: State, job: Job): Job | undefined {
 
 function firstUndoing(state: State, job: Job): Job | undefined {
   if (hasPendingUndo(job) || (job.ended === "" && hasUndo(state, job))) return job;
-  for (const below of outstandingBelow(state, job)) {
-    const found = isLeftRunning(below, job) ? undefined : firstUndoing(state, below);
+  // The end of each child repeats this search, so it reads no rows in vain.
+  const mayBePacked = state.jobs.packedCount > 0 && mayChildHaveUndo(state);
+  for (const below of (mayBePacked ? scanBelow : unpackedBelow)(state, job)) {
+    if (isLeftRunning(below, job) || (isPacked(below) && !hasUndo(state, below))) continue;
+    const found = firstUndoing(state, jobNumbered(state, below.number));
     if (found) return found;
   }
   return undefined;
 }
 
 /** Any other unfinished child of such a parent is about to be cancelled (F3). */
-export function isLeftRunning({ ended, spec: { childOf } }: Job, parent: Job): boolean {
+export function isLeftRunning({ ended, spec: { childOf } }: ScannedJob, parent: Job): boolean {
   if (ended !== "" || !childOf) return false;
   return stateOf(parent.tasks, childOf.task) === taskState.succeeded;
 }
@@ -77,6 +89,20 @@ export function isLeftRunning({ ended, spec: { childOf } }: Job, parent: Job): b
 export function outstandingBelow(state: State, { id }: Job): Iterable<Job> {
   const numbers = state.outstanding.get(id);
   return numbers ? jobsNumbered(state, numbers) : nothing;
+}
+
+/** Those that are not packed. A packed job has not ended, and has no children and no undo. */
+export function* unpackedBelow(state: State, { id }: Job): Iterable<Job> {
+  for (const number of state.outstanding.get(id) ?? nothing) {
+    const job = state.jobs.ifUnpacked(number);
+    if (job) yield job;
+  }
+}
+
+/** All of them, as they are stored. */
+export function* scanBelow(state: State, { id }: Job): Iterable<ScannedJob> {
+  for (const number of state.outstanding.get(id) ?? nothing)
+    yield present(state.jobs.peek(number), "an outstanding job");
 }
 
 function* jobsNumbered(state: State, numbers: Iterable<number>): Generator<Job> {

@@ -6,7 +6,7 @@ import { jobNumbered } from "../invariants.ts";
 import { isPacked } from "../packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../state.ts";
 import { lineOf, turnOf, updateLine } from "./ordered-keys.ts";
-import { idAbove, isOutstanding, outstandingBelow } from "./settled.ts";
+import { idAbove, isOutstanding, unpackedBelow } from "./settled.ts";
 import { dropPredecessor, indexPredecessor, isPredecessor } from "./successors.ts";
 
 /** Whether other jobs must know when this one has settled, whatever its outcome: one above it, or those with its ordered key. */
@@ -71,7 +71,7 @@ export function changeLine(state: State, job: Job, change: typeof updateLine): v
 /** If the job has ended, it is an undo below it that was waiting. */
 function recheck(state: State, job: Job): void {
   if (job.ended !== "") {
-    for (const below of outstandingBelow(state, job)) recheck(state, below);
+    for (const below of unpackedBelow(state, job)) recheck(state, below);
     return;
   }
   noteUpstream(state, job);

@@ -5,6 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import { memoryUse, shareOf } from "../footprint.ts";
 import { holdsWakes } from "../memory-limits.ts";
 import { isStopping } from "../packing/scanned.ts";
+import { unpackLimit } from "../packing/spill.ts";
 import type { StepTimer } from "../timers.ts";
 import type { Turn } from "../turn.ts";
 import { endOf } from "./append.ts";
@@ -24,9 +25,16 @@ export function endWaitsAt(turn: Turn, timer: StepTimer): void {
 
 /** Returns true if the next turn can end more. */
 export function endOverdueWaits(turn: Turn): boolean {
-  const { overdue } = turn.state;
+  const { overdue, packing } = turn.state;
   if (holdsWakes(turn)) return false;
-  for (const timer of overdue.splice(0, overduePerTurn)) endNow(turn, timer);
+  const unpackedMax = unpackLimit(packing);
+  let ended = 0;
+  for (const timer of overdue.slice(0, overduePerTurn)) {
+    if (packing.unpackedBytes > unpackedMax) break;
+    endNow(turn, timer);
+    ended++;
+  }
+  overdue.splice(0, ended);
   return overdue.length > 0;
 }
 

@@ -2,10 +2,10 @@
 
 import { undoName } from "../../protocol/apps/undos.ts";
 import { isDeclared, isLive, type AppVersion } from "../apps/app.ts";
-import type { Job, State } from "../state.ts";
+import type { ScannedJob, State } from "../state.ts";
 
 /** Whether a version with the job's undo has had a worker since the job started. */
-export function hasOverlappedUndo({ definitions, removedUndos }: State, job: Job): boolean {
+export function hasOverlappedUndo({ definitions, removedUndos }: State, job: ScannedJob): boolean {
   const since = job.startedWall || job.createdWall;
   const kept = definitions.get(undoName(job.spec.task))?.version;
   if (kept && (isLive(kept) || kept.leftWall >= since)) return true;

@@ -1,21 +1,34 @@
 // Answers questions about undos. A task's undo is due when the task ends, then runs as a job, and is forgotten when
 // that job has succeeded (Q16). Until then its status is among the task's steps.
 
+import { undoName } from "../../protocol/apps/undos.ts";
+import { jobPhases } from "../../protocol/model.ts";
 import { parentOf } from "../flows/families.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, ScannedJob, State } from "../state.ts";
 import { stepsOf, undosIn } from "../steps/steps.ts";
 import { keepsRemovedUndo } from "../masters/old-rules.ts";
 import { hasOverlappedUndo } from "./removed.ts";
 
 /** Whether a task of this job gets an undo if it ends now. A named job follows the deploys of its app. */
-export function hasUndo(state: State, job: Job): boolean {
+export function hasUndo(state: State, job: ScannedJob): boolean {
   const { spec, waivesUndos } = job;
   const isDefined = spec.code.kind === "app" ? isUndoDefined(state, job) : spec.undo === true;
   return isDefined && !waivesUndos && !spec.gang;
 }
 
+/** False if `hasUndo` is false for every unfinished child. It visits only the kinds. */
+export function mayChildHaveUndo({ kinds, definitions, removedUndos }: State): boolean {
+  for (const { spec, phases } of kinds.byNumber.values()) {
+    const { task } = spec;
+    if (!phases.some((jobs, place) => jobs > 0 && place >= jobPhases.length)) continue;
+    if (spec.undo || definitions.get(task)?.task.undo) return true;
+    if (definitions.has(undoName(task)) || removedUndos.has(task)) return true;
+  }
+  return false;
+}
+
 /** A deploy that removes an undo may be a rollback, so it does not cancel what the earlier code may owe. */
-function isUndoDefined(state: State, job: Job): boolean {
+function isUndoDefined(state: State, job: ScannedJob): boolean {
   if ((state.definitions.get(job.spec.task)?.task ?? job.spec).undo) return true;
   return keepsRemovedUndo(state) && hasOverlappedUndo(state, job);
 }

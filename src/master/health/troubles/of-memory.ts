@@ -5,8 +5,10 @@ import type { Reason } from "../../../core/explain/explain.ts";
 import { memoryUse, shareOf } from "../../../core/footprint.ts";
 import {
   adviceOn,
+  holdsFlowStarts,
   holdsStarts,
   isFirstStart,
+  isHeldFlow,
   laggingHook,
   limitText,
 } from "../../../core/memory-limits.ts";
@@ -24,6 +26,7 @@ const warnShare = 0.7;
 const fullShare = 0.95;
 
 const wakesHeld = "Suspended tasks wake once those that are already awake have run.";
+const flowsHeld = "New jobs of a task with a backlog start once its suspended jobs have finished.";
 const delaysHeld = "Delayed jobs that are due start once the ready ones of their queue have run.";
 
 export function ofMemory(sized: Sized): Problem[] {
@@ -36,6 +39,7 @@ export function ofMemory(sized: Sized): Problem[] {
       : "New jobs that do not fit are rejected, and tasks and schedules wait for room.";
   const held = [
     ...(holdsStarts(sized) ? [startsHeld(sized)] : []),
+    ...(holdsFlowStarts(sized) ? [flowsHeld] : []),
     ...(sized.state.overdue.length > 0 ? [wakesHeld] : []),
     ...(sized.state.overdueDelays.size > 0 ? [delaysHeld] : []),
   ];
@@ -55,7 +59,8 @@ export function memoryReasons(sized: Sized, job: Job, task: number): Reason[] {
   if (isDue && job.delayMs > 0 && sized.state.overdueDelays.has(job.spec.queue))
     return reason(delaysHeld);
   const isNew = stateOf(job.tasks, task) === taskState.ready && isFirstStart(job) && !job.gang;
-  return isNew && holdsStarts(sized) ? reason(startsHeld(sized)) : [];
+  if (isNew && holdsStarts(sized)) return reason(startsHeld(sized));
+  return isNew && holdsFlowStarts(sized) && isHeldFlow(sized, job) ? reason(flowsHeld) : [];
 }
 
 function startsHeld(sized: Sized): string {
