@@ -43,6 +43,7 @@ import { waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
 import type { Timer } from "../../src/core/timers.ts";
 import { recountSettling } from "./check-settling.ts";
 import { bytesOfRetries } from "../../src/core/retries/records.ts";
+import { blockingLoss } from "../../src/core/losses/exposure.ts";
 import { isParked } from "../../src/core/parking/parking.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
@@ -252,7 +253,9 @@ function checkClasses(state: State, counted: Counted): void {
     const jobs = Array.from(jobsIn(own), ({ number }) => number);
     same(jobs.join(), (expected?.jobs ?? []).toSorted((a, b) => a - b).join(), `class ${key} jobs`);
     const open = Array.from(jobsIn(own.open), ({ number }) => number);
-    const going = jobs.filter((number) => !state.jobs.get(number)?.outgrown?.halts);
+    const going = [...jobsIn(own)]
+      .filter((job) => !job.outgrown?.halts && !blockingLoss(state, job))
+      .map(({ number }) => number);
     same(open.join(), openOf(state, going).join(), `class ${key} open jobs`);
     // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
     for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {

@@ -3,6 +3,7 @@
 import { isTerminating, isDormant, stateOf } from "../../../src/core/columns.ts";
 import { jobsInPhase, noPhaseCounts, phaseOf, phaseOfTask } from "../../../src/core/jobs/phases.ts";
 import { workInQueue, workOfNamedTask, type Work } from "../../../src/core/jobs/phases.ts";
+import { blockingLoss } from "../../../src/core/losses/exposure.ts";
 import { callerKey } from "../../../src/core/packing/job-index.ts";
 import type { Job, Kind, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
@@ -85,7 +86,8 @@ function checkPhases({ kinds }: State, jobs: readonly Job[]): void {
   }
 }
 
-function checkSteps({ timers, jobs }: State, job: Job): number {
+function checkSteps(state: State, job: Job): number {
+  const { timers, jobs } = state;
   let bytes = 0;
   for (const steps of allSteps(job)) {
     const { task, waits, isSuspended } = steps;
@@ -98,7 +100,9 @@ function checkSteps({ timers, jobs }: State, job: Job): number {
     );
     const mayWake = waits.length > 0 && stateOf(job.tasks, task) === taskState.backoff;
     holds(!isSuspended || mayWake, `${name} is suspended without a wait`);
-    for (const { type, child, time } of job.stopping === null ? waits : []) {
+    // The end of a loss arms the timers of the jobs that it has held back again.
+    const mayEnd = job.stopping === null && !blockingLoss(state, job);
+    for (const { type, child, time } of mayEnd ? waits : []) {
       const willEnd =
         type === "child"
           ? jobs.get(child)?.ended === ""
