@@ -115,6 +115,8 @@ export interface PeerAppended {
    * but another renewal. Heartbeats leave it out.
    */
   readonly isIdle?: boolean | undefined;
+  /** The keys of the open troubles that the leader no longer finds, if there are any. */
+  readonly stopped?: readonly string[] | undefined;
 }
 
 /**

@@ -140,7 +140,11 @@ function peersPorts(wiring: Wiring): PeersPorts {
     }),
     dial: (address, events) => peerDial(wiring)(nearest(address), events),
     onLeaderGone: (term) => parts().leadership.gone(term),
-    onAppended: (notification) => parts().tail.notified(notification),
+    onAppended: (notification) => {
+      parts().tail.notified(notification);
+      parts().troubles.watch.heardStopped(notification.stopped);
+    },
+    stoppedTroubles: () => parts().troubles.watch.stopped,
     onHello: ({ id, incarnation, addresses, levels }) => {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});

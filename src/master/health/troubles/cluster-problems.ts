@@ -72,7 +72,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     losses: ofLosses(state).slice(0, eachMax),
     self: found.self,
     ofLeader: freshLeader(master)
-      ? ofLeader(state, master.identity.id, Object.values(found).flat())
+      ? ofLeader(state, master.identity.id, Object.values(found).flat(), watch.stopped)
       : [],
     database: found.database,
     memory: found.memory,

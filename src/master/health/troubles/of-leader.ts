@@ -24,12 +24,21 @@ export const shownByState: ReadonlySet<string> = new Set<TroubleName>([
   "BatchesLost",
 ]);
 
-/** `found` is what the standby `own` has found itself. It also knows best how it is doing. */
-export function ofLeader({ troubles }: State, own: string, found: readonly Problem[]): Problem[] {
-  const known = new Set(found.flatMap((problem) => problem.troubles ?? []).map(troubleKey));
+/**
+ * `found` is what the standby `own` has found itself. It also knows best how it is doing. `stopped` has the keys of
+ * the troubles that the leader no longer finds.
+ */
+export function ofLeader(
+  { troubles }: State,
+  own: string,
+  found: readonly Problem[],
+  stopped: readonly string[],
+): Problem[] {
+  const foundKeys = found.flatMap((problem) => problem.troubles ?? []).map(troubleKey);
+  const omitted = new Set([...foundKeys, ...stopped]);
   const others = [...troubles.values()].filter((trouble) => {
     const isOwn = trouble.about === own && subjectOf(trouble.name) === "master";
-    return !isOwn && !shownByState.has(trouble.name) && !known.has(troubleKey(trouble));
+    return !isOwn && !shownByState.has(trouble.name) && !omitted.has(troubleKey(trouble));
   });
   // One problem may stand for several troubles.
   const byText = new Map(others.map((trouble) => [trouble.text, trouble]));

@@ -6,6 +6,7 @@ import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
+import { ofLeader } from "./of-leader.ts";
 import { asTrouble, bad } from "./problem.ts";
 import { ofStandbys } from "./of-standbys.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
@@ -53,6 +54,16 @@ describe("a trouble", () => {
     expect(stoppedAt()).toBe((open?.since ?? 0) + 29_000);
     fullFor(1);
     expect(stoppedAt()).toBeUndefined();
+  });
+
+  test("is not shown by a standby once the leader has stopped finding it, unless it returns", () => {
+    const shown = () => ofLeader(cluster.state, "m2", [], cluster.watch.stopped).length;
+    fullFor(30);
+    expect(shown()).toBe(1);
+    cluster.run(4);
+    expect([cluster.state.troubles.size, shown()]).toEqual([1, 0]);
+    fullFor(1);
+    expect(shown()).toBe(1);
   });
 
   test("is found after a look has failed, which ends no master and is logged once", () => {

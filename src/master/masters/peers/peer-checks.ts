@@ -57,6 +57,9 @@ const toStandby: Checks<ToStandby> = {
     checkWhole(message, "index");
     const { isIdle = false } = message;
     if (typeof isIdle !== "boolean") throw wrong("isIdle", isIdle, "true or false");
+    for (const key of message["stopped"] === undefined ? [] : names(message, "stopped")) {
+      if (typeof key !== "string") throw wrong("stopped", key, "strings");
+    }
   },
   fetch(message) {
     checkHashes(message);

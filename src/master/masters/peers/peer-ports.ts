@@ -98,6 +98,8 @@ export interface PeersPorts {
   onLeaderGone(term: number): void;
   /** Standby: the journal has grown to this index. */
   onAppended(notification: PeerAppended): void;
+  /** Leader: the keys of the open troubles that it no longer finds. */
+  stoppedTroubles?(): readonly string[];
   /** Leader: a standby sent hello, or was already connected when this master was elected. */
   onHello(standby: Standby): void;
   /** Leader: a standby reported its progress. */

@@ -106,6 +106,8 @@ export class Fellow {
   readonly gone: number[] = [];
   readonly idleNews: [index: number, isIdle: boolean][] = [];
   readonly bells: number[] = [];
+  /** The troubles that have stopped, as this master has found or has last been told. */
+  stopped: readonly string[] = [];
   readonly hellos: string[] = [];
   readonly refusals: string[] = [];
   readonly had: string[] = [];
@@ -132,10 +134,12 @@ export class Fellow {
       standing: () => ({ ...plainStanding, wall: net.clock.wall(), ...this.standing }),
       dial: (address, events) => net.dial(address, events),
       onLeaderGone: (term) => void this.gone.push(term),
-      onAppended: ({ index, isIdle }) => {
+      onAppended: ({ index, isIdle, stopped = [] }) => {
+        this.stopped = stopped;
         this.bells.push(index);
         if (isIdle !== undefined) this.idleNews.push([index, isIdle]);
       },
+      stoppedTroubles: () => this.stopped,
       onHello: (standby) => void this.hellos.push(standby.id),
       onStanding: (standby) => void this.standings.push(standby),
       onHave: (standby, hashes, applied) => {

@@ -240,6 +240,15 @@ test("batches in quick succession ring few bells, and the last index always come
   expect(standby.bells).toEqual([1, 100]);
 });
 
+test("heartbeats tell a standby which open troubles have stopped", () => {
+  leader.elect(1, standby);
+  for (const stopped of [["DiskFull a"], []]) {
+    leader.stopped = stopped;
+    net.clock.pass(2 * limits.peerBeatMs);
+    expect(standby.stopped).toEqual(stopped);
+  }
+});
+
 test("a standby copies what it is asked to and says what it has", () => {
   leader.elect(1, standby);
   net.clock.pass(100);
