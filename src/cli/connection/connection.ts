@@ -342,9 +342,14 @@ export async function fromLeader<T>(
     return await ask({ signal, strong: true, retryMs: leaderMs });
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
-    if (error.code === "not_leading" || isSilence(error.cause)) return ask({ signal });
+    if (isSilence(error.cause)) return ask({ signal });
     // If no master can respond, its error names the cause, which is what the caller wants to know.
-    if (error.code === "stalled") return ask({ signal, retryMs: leaderMs });
+    if (error.code === "stalled" || error.code === "not_leading") {
+      return ask({ signal, retryMs: leaderMs }).catch((second: unknown) => {
+        if (second instanceof SkeinError && isSilence(second.cause)) return ask({ signal });
+        throw second;
+      });
+    }
     if (error.code !== "unreachable") throw error;
     // The leader may have an address that this machine cannot reach, as behind a load balancer.
     const soon = AbortSignal.any([signal, AbortSignal.timeout(leaderMs)]);
