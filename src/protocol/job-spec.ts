@@ -42,7 +42,7 @@ const commandFileSchema = z.strictObject({
   shared: z.boolean().optional(),
 });
 
-const argvSchema = z.array(z.string().max(65_536)).min(1).max(4_096);
+const argvSchema = z.array(z.string().max(limits.argumentCharsMax)).min(1).max(limits.argumentsMax);
 
 /** The master adds each layer's hash, and checks the limits. */
 export const environmentSchema = z.strictObject({

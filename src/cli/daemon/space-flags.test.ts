@@ -1,5 +1,7 @@
 import { Command } from "commander";
 import { expect, test } from "vitest";
+import { limits } from "../../protocol/limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import { spaceBytes, spaceOptions, spaceWords } from "./space-flags.ts";
 
 const parse = (...words: string[]) =>
@@ -19,6 +21,16 @@ test.each([
   ["63MiB", "is too small"],
 ])("--history %s is refused while the line is parsed", (size, why) => {
   expect(() => parse("--history", size)).toThrow(why);
+});
+
+test.each([
+  ["--history", pastLimits.historyBytesMin],
+  ["--archive", pastLimits.archiveBytesMin],
+  ["--database-max", limits.databaseBytesMin],
+])("%s accepts its documented minimum, and nothing less", (flag, bytes) => {
+  const least = `${bytes / 1_024}KiB`;
+  expect(spaceWords(parse(flag, least))).toEqual([flag, least]);
+  expect(() => parse(flag, `${bytes / 1_024 - 1}KiB`)).toThrow("is too small");
 });
 
 test("the archive's size reaches a master too, unless it is no size or too little", () => {

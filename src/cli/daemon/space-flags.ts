@@ -17,13 +17,13 @@ export interface SpaceFlags {
 const spaces = {
   history: {
     flag: "--history",
-    help: "disk space for a master's history, such as 20GiB (default: 7 days, at most 2 GB)",
+    help: "disk space for a master's history, such as 20GiB (default: 7 days, at most 2000MiB)",
     least: pastLimits.historyBytesMin,
     why: "backups and new masters need the history too",
   },
   archive: {
     flag: "--archive",
-    help: "disk space for finished jobs, which are kept for 30 days (default: 10 GB)",
+    help: "disk space for finished jobs, which are kept for 30 days (default: 10000MiB)",
     least: pastLimits.archiveBytesMin,
     why: "results would be deleted before clients have read them",
   },

@@ -54,12 +54,12 @@ export const apiLimits = {
    */
   searchesMax: 64,
   /**
-   * Maximum size of the URL and the headers of a request to a master. A URL takes up to 12 bytes per character of a
-   * filter that is not ASCII.
+   * Maximum size of the URL and the headers of a request to a master. The longest filter fits, even if every
+   * character is percent-encoded.
    * @reached `bad_request`.
    * @user
    */
-  requestHeadBytesMax: 16 * kib,
+  requestHeadBytesMax: 32 * kib,
   /**
    * Maximum body size of a request that carries no inputs, results, events or files.
    * @reached `too_large`.

@@ -15,6 +15,12 @@ export const clientLimits = {
    */
   mastersKnownMax: 16,
   /**
+   * Maximum length of a name for `skein.keep` or `skein data put`.
+   * @reached The name is rejected.
+   * @user
+   */
+  dataNameCharsMax: 255,
+  /**
    * Maximum nesting depth of an event, of the input of an enqueue or a schedule, and of any other JSON in a request.
    * Deeper nesting could overflow the stack of code that traverses the value.
    * @reached `bad_request`, or `invalid` for an enqueue.

@@ -78,7 +78,7 @@ export const computeLimits = {
    */
   buildPauseMaxMs: 600_000,
   /**
-   * Maximum number of workers per platform that can fail to build the environment of a job that has not run yet.
+   * Number of workers per platform that must fail to build the environment of a job that has not run yet.
    * @reached The attempt fails with `environment_failed`.
    * @user
    */

@@ -31,8 +31,9 @@ export const jobLimits = {
    */
   batchBytesMax: 1 * mib,
   /**
-   * Maximum size of a stored input or result, which is hashed and copied as a unit.
-   * @reached `too_large` for an upload, `result_too_large` for a script's result. A named job's result cannot be read.
+   * Maximum size of a result, a checkpoint or a named value, as JSON. Its text must also fit in a string of V8, which
+   * is 24 characters shorter. A file has this limit only if no worker can store it.
+   * @reached `too_large`, or `result_too_large` for a script's result. A named job's result cannot be read.
    * @user
    */
   payloadBytesMax: 512 * mib,
@@ -75,6 +76,19 @@ export const jobLimits = {
    * @user
    */
   stdinPiecesMax: 128,
+  /**
+   * Maximum number of arguments of a command, including its program.
+   * @reached `invalid`. Use `skein map`, send the list on stdin, or let `--bash` expand a pattern on the worker.
+   * @user
+   */
+  argumentsMax: 4_096,
+  /**
+   * Maximum length of one argument of a command. A `--bash` line is one argument, together with the code that
+   * makes it strict.
+   * @reached `invalid`. Send the text on stdin, or in a file with `--in`.
+   * @user
+   */
+  argumentCharsMax: 65_536,
   /**
    * Maximum number of files and directories passed with `--in`. They are listed in the job's spec, and a directory
    * counts as one.
@@ -281,14 +295,14 @@ export const jobLimits = {
    */
   outcomeUnknownMs: 5_000,
   /**
-   * Maximum number of different workers that can die while running the same task. This stops one task from taking
+   * Number of different workers whose deaths are blamed on a task that ran on all of them. This stops one task from taking
    * down every worker.
    * @reached The task fails with `poison` if it ran alone, and is otherwise isolated.
    * @user
    */
   deathsMax: 3,
   /**
-   * Maximum number of worker deaths per task, including repeated deaths of the same worker. A task keeps returning to
+   * The same, but including repeated deaths of one worker. A task keeps returning to
    * one worker while the others are cordoned or reserved.
    * @reached The task fails with `poison`.
    * @user

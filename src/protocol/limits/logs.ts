@@ -66,7 +66,7 @@ export const logLimits = {
    */
   logsMs: 7 * 24 * 3_600_000,
   /**
-   * Maximum total size of the logs on a master's disk.
+   * Maximum total size of the logs on a master's disk, or an eighth of that disk if that is less.
    * @reached Entire segments are removed, oldest first.
    * @user
    */

@@ -38,7 +38,7 @@ export const serviceLimits = {
    */
   versionProvenMs: 30_000,
   /**
-   * Maximum number of replica exits while a new version is deployed. A single exit may be unrelated to the version.
+   * Number of replica exits at which a new version is given up. A single exit may be unrelated to the version.
    * @reached `start_failed`; the previous version keeps running.
    * @user
    */
@@ -92,11 +92,24 @@ export const serviceLimits = {
    */
   beatBytesMax: 2 * mib,
   /**
-   * Maximum body size of a deploy request. A version's command and environment are journaled.
+   * Maximum body size of a deploy request.
    * @reached `too_large`. Put large values in a file under `--dir`.
    * @user
    */
   deployBytesMax: 512 * kib,
+  /**
+   * Maximum size of a version's settings in the journal, including the variables that it inherits. Variables are
+   * encrypted, which makes them a third larger.
+   * @reached `too_large`. Put large values in a file under `--dir`.
+   * @user
+   */
+  versionBytesMax: 256 * kib,
+  /**
+   * Maximum length of the value of a service's variable.
+   * @reached `invalid`. Put the value in a file under `--dir`.
+   * @user
+   */
+  serviceVariableCharsMax: 32_768,
   /**
    * Interval between health checks of a replica.
    * @reached Three consecutive failures mark the replica unhealthy.

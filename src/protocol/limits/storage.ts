@@ -144,8 +144,8 @@ export const storageLimits = {
    */
   inputGoneMs: 600_000,
   /**
-   * Maximum number of times in a row that a task's result, or a file in it, can be lost before it is recorded. Each
-   * loss runs the task again without using an attempt.
+   * Number of consecutive losses of an unrecorded result, or of a file in it, at which its task is given up. Each
+   * earlier loss runs the task again without using an attempt.
    * @reached The task fails with `payload_gone`.
    * @user
    */
@@ -158,7 +158,8 @@ export const storageLimits = {
    */
   historyMs: 7 * 24 * 3_600_000,
   /**
-   * Maximum size of the history on disk, including its snapshots. Override it with `--history`.
+   * Maximum size of the history on disk, including its snapshots, or an eighth of the disk if that is less. Override
+   * it with `--history`.
    * @reached Older batches are deleted, up to a kept snapshot.
    * @user
    */

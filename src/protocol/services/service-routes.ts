@@ -28,7 +28,7 @@ export const serviceChangeSchema = z.strictObject({
   /** It goes with `code`, and new code without it has none. `required` has the `tool.` labels of its installers. */
   environment: environmentSchema.extend({ required: labels.optional() }).optional(),
   /** A value of null removes the variable. The others stay. */
-  env: z.record(envName, z.string().max(32_768).nullable()).optional(),
+  env: z.record(envName, z.string().max(limits.serviceVariableCharsMax).nullable()).optional(),
   /** Each of the three is replaced as a whole. */
   needs: z
     .strictObject({

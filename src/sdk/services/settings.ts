@@ -64,8 +64,10 @@ function rangeOf(text: string, what: string): { min: number; max: number } {
   const [, from, to = from] = /^(\d+)(?:\.\.(\d+))?$/.exec(text) ?? [];
   const [min, max] = [Number(from), Number(to)];
   if (min <= max && max <= limits.replicasMax) return { min, max };
-  throw new SkeinError("invalid", `${what}: ${JSON.stringify(text)} is not a number or a range.`, {
-    hint: `Specify a number such as 3, or a range such as 1..10. The maximum is ${limits.replicasMax}.`,
+  const fault =
+    min <= max ? `exceeds the limit of ${limits.replicasMax}` : "is not a number or a range";
+  throw new SkeinError("invalid", `${what}: ${JSON.stringify(text)} ${fault}.`, {
+    hint: "Specify a number such as 3, or a range such as 1..10.",
   });
 }
 

@@ -262,7 +262,7 @@ function toStored(json: string, index: number): StoredInput {
 
 function tooLarge(index: number, size: string): SkeinError {
   return new SkeinError("too_large", `Input ${index} is ${size} bytes as JSON.`, {
-    hint: `The limit is ${limits.payloadBytesMax} bytes. Split it across several tasks, or store it with put().`,
+    hint: `The limit is ${limits.inputBytesMax} bytes. Split it across several tasks, or store it with put().`,
   });
 }
 

@@ -166,6 +166,10 @@ const valueLimits = new Map<string | undefined, string>([
 
 export function bodyTooLarge(bytesMax: number, path?: string): SkeinError {
   const message = `The body exceeds this route's limit of ${bytesMax} bytes.`;
+  if (path === routes.setService.path) {
+    const hint = "Put large values in files, and deploy them with --dir.";
+    return new SkeinError("too_large", message, { hint });
+  }
   const valueLimit = valueLimits.get(path);
   if (valueLimit === undefined) return new SkeinError("too_large", message);
   return new SkeinError("too_large", `${message} ${valueLimit}`, {

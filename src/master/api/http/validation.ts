@@ -65,6 +65,10 @@ const kinds: Readonly<Record<string, string>> = {
   record: "an object",
 };
 
+/** A shell pattern easily expands to this much, and its user has written no field that they could correct. */
+const longCommandHint =
+  "Shorten the command. Send a long list or text on stdin or with --in, or use `skein map`.";
+
 /** Turns a failed validation into an error that lists the invalid fields. */
 export function schemaError(code: ErrorCode, what: string, error: z.ZodError): SkeinError {
   const fields = error.issues.slice(0, 20).map((issue) => ({
@@ -73,7 +77,8 @@ export function schemaError(code: ErrorCode, what: string, error: z.ZodError): S
   }));
   const [first] = error.issues;
   const message = first ? sentenceOf(what, first) : `${what} is not valid.`;
-  return new SkeinError(code, message, { fields });
+  const isLongCommand = first?.code === "too_big" && first.path.includes("argv");
+  return new SkeinError(code, message, { fields, ...(isLongCommand && { hint: longCommandHint }) });
 }
 
 /** Checks a body against its schema. @throws SkeinError `invalid` */

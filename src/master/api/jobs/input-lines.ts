@@ -79,7 +79,9 @@ function cutLines(bytes: Uint8Array): Cut[] {
   }
   if (count > 0) cuts.push({ from, to: start, count });
   if (task > limits.tasksPerJobMax) {
-    throw new SkeinError("too_large", `A job can have at most ${limits.tasksPerJobMax} tasks.`);
+    throw new SkeinError("too_large", `A job can have at most ${limits.tasksPerJobMax} tasks.`, {
+      hint: "Use several jobs.",
+    });
   }
   return cuts;
 }

@@ -1,5 +1,6 @@
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { limits } from "../../../protocol/limits.ts";
 import {
   cutRecords,
   encodePiece,
@@ -213,7 +214,9 @@ describe("logs that workers have pushed", () => {
 
 describe("a push", () => {
   test("is refused long before submits are, and says when to come back", async () => {
-    world.usage.share = 0.71;
+    world.usage.share = limits.refuseLogsAt - 0.001;
+    expect((await push(stdout("x\n"))).status).toBeLessThan(300);
+    world.usage.share = limits.refuseLogsAt;
     const { status, headers } = await push(stdout("x\n"));
     expect([status, headers["retry-after"]]).toEqual([429, "30"]);
     await world.submit([1]);

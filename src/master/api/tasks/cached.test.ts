@@ -64,6 +64,14 @@ test("a miss names the job that had other code", async () => {
   expect(why).toMatch(RegExp(`job ${id.slice(0, 4)}\\w* used different ones`));
 });
 
+test("a result is reused until it is older than the job's cache age", async () => {
+  await ended();
+  world.clock.skipWall(hour - 1_000);
+  expect((await ended()).why).toContain("It reused the result");
+  world.clock.skipWall(2_000);
+  expect((await ended()).why).toContain("older than --cache-age");
+});
+
 test("a hit does not make a result younger", async () => {
   await ended();
   const hit = await begin();

@@ -85,6 +85,8 @@ test("a stored result is searched too", async () => {
 });
 
 test("what is too large is refused, also if its tag claims a small size", async () => {
+  const largest = await imageOf(await put(begins("GIF89a", limits.imageBytesMax)));
+  expect(largest.bytes.length).toBe(limits.imageBytesMax);
   const file = await put(begins("GIF89a", limits.imageBytesMax + 1));
   expect((await imageOf({ ...file, size: 64 })).json).toMatchObject({ code: "too_large" });
   const result = begins("[]", limits.searchedResultBytesMax + 1);

@@ -43,7 +43,7 @@ export function encodeResult(
   try {
     return encodeFor(task, result ?? null);
   } catch (thrown) {
-    if (orElse(() => isTooLong(thrown), false)) return tooManyBytes(scope, "more than 512 MiB");
+    if (orElse(() => isTooLong(thrown), false)) return tooManyBytes(scope, "too long for a string");
     const why = whyNotStored(result, thrown);
     const message = `the result cannot be serialized as JSON: ${why}. Return plain values`;
     return { why, code: endReasons.badResult.code, error: { name: "BadResult", message } };
