@@ -149,6 +149,8 @@ export interface State {
     /** The workers that the last placement kept for suspects. */
     readonly closed: Set<WorkerNumber>;
   };
+  /** Derived: a backlog → those that it waits for → the time of the last refusal (see jobs/wait-cycles.ts). */
+  readonly awaitedBacklogs: Map<string, Map<string, number>>;
   /** Derived: lost and gone workers, in the order they left. */
   readonly away: Set<WorkerNumber>;
   /** Derived: `parentKey` → worker → the number of such attempts that sleep there. */
@@ -906,6 +908,7 @@ function createDerived() {
     reserved: new Map(),
     passedOver: new Set(),
     isolation: { suspects: new Map(), closed: new Set() },
+    awaitedBacklogs: new Map(),
     away: new Set(),
     asleep: new Map(),
     orphans: new Set(),

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
+import { shortenedUnstored } from "../../protocol/messages.ts";
 import { digestOf } from "../digest.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { FlowCluster } from "./flows.fixture.ts";
@@ -62,16 +63,21 @@ test("the place stays taken while the cluster is at the previous level", () => {
   expect(cluster.used(own)).toBe(1_000);
 });
 
-test("once many tasks of a queue wait for room, its limit no longer makes them wait", () => {
+test("a worker takes only so many similar tasks that wait for room", () => {
   const { cluster, job, lists } = running(limits.asleepMax + 2);
-  cluster.setQueue({ queuedMax: 1 });
-  const enqueue = () => cluster.tryChild(job, { outlive: true, waits: false });
   const waiting: number[] = [];
-  while (waiting.length < limits.asleepMax) {
-    expect(enqueue()).toMatchObject({ code: "queue_full" });
-    waiting.push(waiting.length);
-    lists(waiting);
-  }
+  while (waiting.push(waiting.length) <= limits.asleepMax) lists(waiting);
   expect(cluster.why(job, limits.asleepMax)).toContain("similar tasks that are waiting for room");
-  expect(enqueue().ok).toBe(true);
+});
+
+test("every attempt that waits for room is listed, however many there are", () => {
+  const stalled = { job: 1, attempt: 1, why: "a call is waiting", isRunning: true };
+  const all = Array.from({ length: 4_000 }, (_, task) => ({
+    ...stalled,
+    task,
+    awaitsRoom: task % 2 === 0,
+  }));
+  const listed = shortenedUnstored(all);
+  expect(listed.filter(({ awaitsRoom }) => awaitsRoom)).toHaveLength(2_000);
+  expect(listed.length).toBeLessThan(all.length);
 });

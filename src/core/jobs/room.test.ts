@@ -2,15 +2,16 @@ import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { masterWithRoom } from "../cluster.fixture.ts";
-import { FlowCluster } from "../flows/flows.fixture.ts";
+import { FlowCluster, needs } from "../flows/flows.fixture.ts";
 import { memoryUse, shareOf } from "../footprint.ts";
 import type { Refusal } from "../refusal.ts";
+import type { Job } from "../state.ts";
 
 /** Its only place is taken by a job of the task "campaign". */
-function running(spec: Partial<JobSpec> = {}) {
+function running(spec: Partial<JobSpec> = {}, amounts?: Record<string, number>) {
   const cluster = new FlowCluster();
   cluster.memory = [masterWithRoom(1_000_000)];
-  cluster.join("w");
+  cluster.join("w", amounts);
   const sender = cluster.submit({ spec: { task: "campaign", ...spec } });
   return {
     cluster,
@@ -70,20 +71,82 @@ test("a parent waits for its ready children, and is rejected only if waiting can
   expect(share()).toBeCloseTo(limits.acceptedShare, 1);
 });
 
-describe("a full queue", () => {
-  const concurrency = { key: "acme", limit: 1 };
+test("the next stage has room even after hooks or parents have used their share", () => {
+  const { cluster, sender, enqueue } = running();
+  fill((n) => cluster.tryChild(sender, { spec: { task: "render" }, body: `${n}`, waits: false }));
+  expect(enqueue({ task: "mail" }).ok).toBe(true);
+});
 
-  test.each<[string, Partial<JobSpec>, boolean]>([
-    ["of another task", { task: "mail" }, false],
-    ["of its own task in another queue", { task: "campaign", queue: "mail" }, false],
-    ["of its own task", { task: "campaign" }, true],
-    ["with its concurrency key", { task: "mail", queue: "mail", concurrency }, true],
-  ])("accepts a task's job %s only if the task could block it", (_, spec, isAccepted) => {
-    const { cluster, submit, enqueue } = running({ concurrency });
-    const { queue = "q" } = spec;
-    cluster.setQueue({ queuedMax: 1 }, false, queue);
-    submit({ queue });
-    expect(submit(spec)).toMatchObject({ code: "queue_full" });
-    expect(enqueue(spec)).toMatchObject(isAccepted ? { ok: true } : { code: "queue_full" });
+test("of two tasks that feed each other's large backlogs, one may exceed the share of a fan-out", () => {
+  const { cluster, submit, enqueue } = running({ task: "ping", queue: "a" });
+  cluster.join("w2");
+  const pong = cluster.submit({ spec: { task: "pong", queue: "b" } });
+  fill((n) => submit(n % 2 ? { task: "ping", queue: "a" } : { task: "pong", queue: "b" }));
+  expect(fill(() => enqueue({ task: "pong", queue: "b" })).code).toBe("overloaded");
+  const back = { spec: { task: "ping", queue: "a" }, outlive: true, waits: false };
+  expect(cluster.tryChild(pong, back).ok).toBe(true);
+});
+
+describe("a full queue", () => {
+  const key = { concurrency: { key: "acme", limit: 1 } };
+  const ordered = { concurrency: { key: "acme", limit: 1, hold: true } } as const;
+  const gpu = needs({ gpu: 1_000 });
+  const [mail, other] = [{ task: "mail" }, { task: "other", queue: "mail" }];
+
+  /** Its queue `to` is full of one job. */
+  function full(own: Partial<JobSpec>, queued: (sender: Job) => Partial<JobSpec>) {
+    const world = running(own, { cpu: 1_000, gpu: 1_000 });
+    const { queue } = world.cluster.submit({ spec: queued(world.sender) }).spec;
+    world.cluster.setQueue({ queuedMax: 1 }, false, queue);
+    return { ...world, to: queue };
+  }
+
+  test.each<[string, Partial<JobSpec>, Partial<JobSpec>]>([
+    ["another queue", {}, other],
+    ["its own queue, if that is full of the new job's task", {}, mail],
+    ["jobs with another key", key, { ...other, concurrency: { key: "zeta", limit: 1 } }],
+  ])("makes a task wait for %s", (_, own, queued) => {
+    const { enqueue, to } = full(own, () => queued);
+    expect(enqueue({ ...mail, queue: to })).toMatchObject({ code: "queue_full" });
+  });
+
+  test.each<[string, Partial<JobSpec>, (sender: Job) => Partial<JobSpec>]>([
+    ["are like it", {}, () => ({ task: "campaign" })],
+    ["need its key", key, () => ({ ...other, ...key })],
+    ["need its ordered key", ordered, () => ({ ...other, ...ordered })],
+    ["need its gpu", gpu, () => ({ ...other, ...gpu })],
+    ["come after it", {}, ({ id }) => ({ ...other, after: [{ job: id, mode: "all" }] })],
+  ])("makes no task wait for jobs that %s", (_, own, queued) => {
+    const { submit, enqueue, to } = full(own, queued);
+    expect(submit({ ...mail, queue: to })).toMatchObject({ code: "queue_full" });
+    expect(enqueue({ ...mail, queue: to }).ok).toBe(true);
+  });
+
+  test("makes no child wait for jobs that need its parent's key", () => {
+    const { cluster, sender, to } = full(key, () => ({ ...other, ...key }));
+    const child = cluster.child(sender, { spec: { task: "render" } });
+    const job = { spec: { ...mail, queue: to }, outlive: true, waits: false };
+    expect(cluster.tryChild(child, job).ok).toBe(true);
+  });
+
+  test("makes no task wait that cannot release its place", () => {
+    const { cluster, enqueue, to } = full({}, () => other);
+    cluster.state.featureLevel = 11;
+    expect(enqueue({ ...mail, queue: to }).ok).toBe(true);
+  });
+
+  test("lets the task through whose wait would close a cycle, for as long as the others wait", () => {
+    const cluster = new FlowCluster();
+    cluster.join("w", { cpu: 3_000 });
+    const submit = (name: string) => cluster.submit({ spec: { task: name, queue: name } });
+    const [a, b, c] = [submit("a"), submit("b"), submit("c")];
+    for (const name of "abc") cluster.setQueue({ queuedMax: 1 }, false, submit(name).spec.queue);
+    const feeds = (sender: Job, name: string) =>
+      cluster.tryChild(sender, { spec: { task: name, queue: name }, outlive: true, waits: false })
+        .ok;
+    const round = () => [feeds(a, "b"), feeds(b, "c"), feeds(c, "a")];
+    expect([...round(), ...round()]).toEqual([false, false, true, false, false, true]);
+    cluster.wait(60_000);
+    expect(feeds(c, "a")).toBe(false);
   });
 });

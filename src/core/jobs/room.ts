@@ -1,11 +1,10 @@
 // Decides whether memory and the queue have room for more work (P7, P12).
 //
 // A task that is refused waits for room. So each limit has a reserve for the work that those waits depend on, and no
-// task is made to wait for jobs that it blocks itself.
+// task is made to wait for jobs that it holds up (wait-cycles.ts).
 
 import { limits } from "../../protocol/limits.ts";
 import { taskState, type JobSpec, type PhaseCounts } from "../../protocol/model.ts";
-import { isCrowded } from "../flows/crowds.ts";
 import type { Parent } from "../flows/flow.ts";
 import { bytesPerWaitingJob, growthBy, memoryUse } from "../footprint.ts";
 import type { Enqueued } from "../ids/entries.ts";
@@ -13,8 +12,9 @@ import { checkJobFits, checkMemory, checkMemoryOfTask } from "../memory-limits.t
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import type { Turn } from "../turn.ts";
-import { jobsInPhase, workInQueue, workOfNamedTask, type Work } from "./phases.ts";
+import { jobsInPhase, workInQueue, type Work } from "./phases.ts";
 import { isQueueFull } from "./queue.ts";
+import { beginWait, isOfLaggingHook } from "./wait-cycles.ts";
 
 type Parts = Parameters<typeof growthBy>[0];
 
@@ -27,17 +27,28 @@ interface NewJob {
   readonly due?: boolean | undefined;
 }
 
+/** Work that a running task adds. */
+interface FollowUp {
+  readonly sender: Job;
+  readonly spec: JobSettings;
+  readonly parts: Parts;
+  /** The backlog of its task. */
+  readonly alike: () => TaskBacklog;
+}
+
 export function roomForJob(turn: Turn, request: NewJob): Refusal | undefined {
   const { state } = turn;
   const { spec, parts, parent, enqueued, due } = request;
   const number = parent?.job ?? enqueued?.sender;
   const sender = number === undefined ? undefined : state.jobs.get(number);
   if (spec.childOf) return memoryForChild(turn, spec, parts, sender, () => readyLike(state, spec));
-  const full =
-    sender || spec.hook !== undefined
-      ? memoryForFollowUp(turn, spec, parts, sender)
-      : memoryForNewJob(turn, spec, parts);
-  return full ?? (due ? undefined : roomInQueue(state, spec, parts, sender));
+  const followUp = sender && { sender, spec, parts, alike: () => backlogLike(state, spec, parts) };
+  const full = followUp
+    ? memoryForFollowUp(turn, followUp)
+    : spec.hook === undefined
+      ? memoryForNewJob(turn, spec, parts)
+      : checkShare(turn, parts, limits.finishingShare);
+  return full ?? (due ? undefined : roomInQueue(turn, spec, parts, followUp));
 }
 
 export function roomForPart(
@@ -47,12 +58,13 @@ export function roomForPart(
   sender: Job | undefined,
 ): Refusal | undefined {
   const parts = [input];
-  const ready = () => ({ jobs: 0, tasks: tasks.counts[taskState.ready] ?? 0 });
+  const queued = tasks.counts[taskState.ready] ?? 0;
+  const ready = () => ({ jobs: 0, tasks: queued, queued });
   if (spec.childOf) return memoryForChild(turn, spec, parts, sender, ready);
-  const full = checkShare(turn, parts, limits.followUpShare);
-  if (full && !fitsQueueReserve(turn, spec, parts))
-    return checkJobFits(turn, tasks.count + input.count) ?? full;
-  return roomInQueue(turn.state, spec, parts, sender);
+  const followUp = sender && { sender, spec, parts, alike: ready };
+  const full = followUp ? memoryForFollowUp(turn, followUp) : memoryForPart(turn, spec, parts);
+  if (full) return checkJobFits(turn, tasks.count + input.count) ?? full;
+  return roomInQueue(turn, spec, parts, followUp);
 }
 
 // ── memory ───────────────────────────────────────────────────────────────────────────────
@@ -87,20 +99,36 @@ function fitsQueueReserve(turn: Turn, { queue }: JobSettings, parts: Parts): boo
   return !checkShare(turn, parts, limits.smallQueueShare);
 }
 
+function memoryForPart(turn: Turn, spec: JobSettings, parts: Parts) {
+  const full = checkShare(turn, parts, limits.followUpShare);
+  return full && !fitsQueueReserve(turn, spec, parts) ? full : undefined;
+}
+
+/** Above `finishingShare`, because the jobs that fill that share, such as those of hooks, may have a next stage too. */
+const nextStageShare = (limits.finishingShare + limits.acceptedShare) / 2;
+/** Undos can fill memory beyond any share, and may need a next stage to end. An app has only so many tasks. */
+const alwaysAcceptedJobs = 100;
+
 /**
  * A fan-out stops at `followUpShare`. Its jobs may have to enqueue others before they can end and free their memory,
  * so the next stage gets a reserve.
  */
-function memoryForFollowUp(turn: Turn, spec: JobSettings, parts: Parts, sender: Job | undefined) {
-  const { state } = turn;
-  const full = checkShare(turn, parts, limits.followUpShare);
+function memoryForFollowUp(turn: Turn, { sender, spec, parts, alike }: FollowUp) {
+  const full = memoryForPart(turn, spec, parts);
   if (!full) return undefined;
-  if (sender && !mayBlock(state, sender, spec)) {
-    const isNamed = spec.code.kind === "app";
-    const work = isNamed ? workOfNamedTask(state, spec.task) : workInQueue(state, spec.queue);
-    if (!isSmall(turn, backlogOf(work), parts))
-      return fitsQueueReserve(turn, spec, parts) ? undefined : full;
+  const isNamed = spec.code.kind === "app";
+  if (!isNamed) {
+    if (isSmall(turn, backlogOf(workInQueue(turn.state, spec.queue)), parts))
+      return checkShare(turn, parts, nextStageShare);
+    if (beginWait(turn, sender, spec, "queue")) return full;
   }
+  const backlog = alike();
+  if (isSmall(turn, backlog, parts)) {
+    const isFew = isNamed && backlog.tasks < alwaysAcceptedJobs;
+    return isFew ? undefined : checkShare(turn, parts, nextStageShare);
+  }
+  if (isOfLaggingHook(turn, sender)) return checkShare(turn, parts, nextStageShare);
+  if (beginWait(turn, sender, spec, "task")) return full;
   return checkShare(turn, parts, limits.finishingShare);
 }
 
@@ -117,8 +145,8 @@ function memoryForChild(
 ): Refusal | undefined {
   const full = checkShare(turn, parts, limits.finishingShare);
   if (!full) return undefined;
-  const canWait = sender && sender.spec.code.kind !== "command" && sender.spec.task !== spec.task;
-  if (canWait && !isSmall(turn, ready(), parts)) return full;
+  const canWait = sender && sender.spec.code.kind !== "command" && !isSmall(turn, ready(), parts);
+  if (canWait && beginWait(turn, sender, spec, "task")) return full;
   const hint = "Run fewer parents concurrently, or use map to create one job with many tasks.";
   return checkMemoryOfTask(turn, "child", hint, growthBy(parts));
 }
@@ -131,6 +159,26 @@ interface Backlog {
 function backlogOf({ jobs, tasks }: Work): Backlog {
   const sum = (counts: PhaseCounts) => Object.values(counts).reduce((a, b) => a + b, 0);
   return { jobs: sum(jobs), tasks: sum(tasks) };
+}
+
+interface TaskBacklog extends Backlog {
+  /** Its tasks that count toward the limit of the new job's queue. */
+  readonly queued: number;
+}
+
+const queuedPhases = ["ready", "delayed", "retrying", "held", "blocked"] as const;
+
+/** Kinds count only jobs, so this assumes that each has as many tasks as the new one. */
+function backlogLike({ kinds }: State, { task, queue }: JobSettings, parts: Parts): TaskBacklog {
+  let [jobs, queued] = [0, 0];
+  for (const kind of kinds.byNumber.values()) {
+    if (kind.spec.task !== task) continue;
+    for (const count of kind.phases) jobs += count;
+    if (kind.spec.queue !== queue) continue;
+    for (const phase of queuedPhases) queued += jobsInPhase(kind, phase, false);
+  }
+  const each = parts.reduce((sum, part) => sum + part.count, 0);
+  return { jobs, tasks: jobs * each, queued };
 }
 
 function readyLike({ kinds }: State, { task }: JobSettings): Backlog {
@@ -150,10 +198,10 @@ function isSmall({ state, memory }: Turn, { jobs, tasks }: Backlog, parts: Parts
 // ── queues ───────────────────────────────────────────────────────────────────────────────
 
 /** A queue that is not full accepts any part, because a part with more tasks than its limit could otherwise never be accepted. */
-function roomInQueue(state: State, spec: JobSettings, parts: Parts, sender: Job | undefined) {
-  const queue = state.queues.get(spec.queue);
+function roomInQueue(turn: Turn, spec: JobSettings, parts: Parts, followUp: FollowUp | undefined) {
+  const queue = turn.state.queues.get(spec.queue);
   if (!queue || !isQueueFull(queue) || parts.every(({ count }) => count === 0)) return undefined;
-  if (sender && mayBlock(state, sender, spec)) return undefined;
+  if (followUp && !waitsForQueue(turn, followUp, queue.settings.queuedMax)) return undefined;
   return refuse(
     "queue_full",
     `Queue "${queue.name}" allows at most ${queue.settings.queuedMax} waiting tasks and already has ${queue.waiting - queue.suspended - queue.parked}.`,
@@ -161,13 +209,8 @@ function roomInQueue(state: State, spec: JobSettings, parts: Parts, sender: Job 
   );
 }
 
-/**
- * Whether the jobs that would make room may be unable to start while the sender waits. It keeps its concurrency key
- * (F6), and no more tasks like it start once enough of them sleep (F8). A replica never waits.
- */
-function mayBlock(state: State, sender: Job, { queue, task, concurrency }: JobSettings): boolean {
-  const own = sender.spec;
-  if (own.serves) return false;
-  if (concurrency && concurrency.key === own.concurrency?.key) return true;
-  return own.queue === queue && (own.task === task || isCrowded(state, sender));
+/** If the sender holds up jobs in the queue, only those of the new job's task count toward its limit. */
+function waitsForQueue(turn: Turn, { sender, spec, alike }: FollowUp, queuedMax: number): boolean {
+  if (beginWait(turn, sender, spec, "queue")) return true;
+  return alike().queued >= queuedMax && beginWait(turn, sender, spec, "task");
 }

@@ -22,7 +22,7 @@ import {
 import { limits } from "../../protocol/limits.ts";
 import {
   protocolVersionMin,
-  unstoredMax,
+  shortenedUnstored,
   type WorkerLoad,
   type WorkerMessage,
 } from "../../protocol/messages.ts";
@@ -363,7 +363,7 @@ function shortened(message: WorkerMessage): WorkerMessage {
 }
 
 function shortenedLoad({ ailing, unstored = [], ...load }: WorkerLoad): WorkerLoad {
-  const said = unstored.slice(0, unstoredMax);
+  const said = shortenedUnstored(unstored);
   return {
     ...load,
     ...(ailing === undefined ? {} : { ailing: truncateText(ailing, textMax) }),

@@ -6,7 +6,7 @@
 import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { unstoredMax, type UnstoredResult } from "../../protocol/messages.ts";
+import { shortenedUnstored, type UnstoredResult } from "../../protocol/messages.ts";
 import { sizeText } from "../../protocol/text.ts";
 import type { LeaderFailure } from "./master-http.ts";
 
@@ -67,6 +67,6 @@ export class UnstoredResults {
   }
 
   first(): readonly UnstoredResult[] {
-    return [...this.#all.values()].slice(0, unstoredMax);
+    return shortenedUnstored([...this.#all.values()]);
   }
 }

@@ -1,0 +1,96 @@
+// Keeps waits for room free of deadlocks (P12). A task that is refused waits for a backlog to shrink, and meanwhile
+// holds up other backlogs. No task is refused if its wait would close a cycle.
+//
+// The graph's nodes are backlogs and not attempts, so one refusal also lets all later tasks on the other side of a cycle
+// through. Only the leader has the graph. A new one learns it again, because refused calls are repeated.
+
+import { isLendable } from "../accounting.ts";
+import { frontOf } from "../job-line.ts";
+import { mayWrite } from "../masters/level-table.ts";
+import { laggingHook } from "../memory-limits.ts";
+import { jobsAbove } from "../settling/settled.ts";
+import type { Job, JobSettings, State } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { jobsInPhase } from "./phases.ts";
+
+/** The unfinished jobs that have the same queue, or the same task. */
+export type Grouping = "queue" | "task";
+
+/** A refused call is repeated about every 5 s. */
+const waitExpiryMs = 30_000;
+
+/**
+ * Notes that the sender will wait for the backlog of jobs like `spec`, and returns true. Returns false instead if that
+ * backlog may be unable to shrink while the sender waits.
+ */
+export function beginWait(turn: Turn, sender: Job, spec: JobSettings, by: Grouping): boolean {
+  const { state, time } = turn;
+  // A replica never waits, so it is simply refused.
+  if (sender.spec.serves) return true;
+  const heldUp = heldUpBy(turn, sender);
+  if (!heldUp) return false;
+  const awaited = nameOf(spec, by);
+  forgetOldWaits(turn);
+  const reached = new Set([awaited]);
+  for (const name of reached) {
+    if (heldUp.has(name)) return false;
+    for (const next of state.awaitedBacklogs.get(name)?.keys() ?? []) reached.add(next);
+  }
+  for (const name of heldUp) {
+    const waits = state.awaitedBacklogs.get(name) ?? new Map<string, number>();
+    state.awaitedBacklogs.set(name, waits.set(awaited, time));
+  }
+  return true;
+}
+
+/** No other job has its first attempt until a lagging hook's jobs have run (C6). */
+export function isOfLaggingHook(turn: Turn, sender: Job): boolean {
+  return sender.spec.hook !== undefined && laggingHook(turn) !== undefined;
+}
+
+/**
+ * The backlogs with jobs that may not start while the sender and its parents sleep, or undefined if that may be any.
+ * These include their own, because a worker takes only so many sleeping tasks that are alike (F8).
+ */
+function heldUpBy(turn: Turn, sender: Job): Set<string> | undefined {
+  const { state } = turn;
+  const keepsPlace = sender.spec.gang !== undefined || !mayWrite(state, "roomAwaited");
+  if (keepsPlace || isOfLaggingHook(turn, sender)) return undefined;
+  const names = new Set<string>();
+  for (const job of [sender, ...jobsAbove(state, sender.spec)]) {
+    for (const spec of [job.spec, ...followersOf(state, job)])
+      names.add(nameOf(spec, "queue")).add(nameOf(spec, "task"));
+  }
+  return names;
+}
+
+/** The kinds of jobs that may come after this one, or need its key (F6) or an amount that it does not lend. */
+function* followersOf(state: State, job: Job): Generator<JobSettings> {
+  const key = job.spec.concurrency?.key ?? "";
+  // These lines may be very long, so any job that waits for another is assumed to be in them.
+  if (job.dependents.size > 0 || (state.orderedKeys.get(key)?.size ?? 0) > 1) {
+    for (const kind of state.kinds.byNumber.values())
+      if (jobsInPhase(kind, "blocked", false) > 0) yield kind.spec;
+  }
+  for (const line of state.keyLines.get(key)?.values() ?? []) {
+    const front = frontOf(line);
+    if (front) yield front.spec;
+  }
+  const kept = job.amounts.filter(([name]) => !isLendable(name));
+  if (kept.length === 0) return;
+  for (const own of state.classes.values()) {
+    const spec = frontOf(own)?.spec;
+    if (spec && kept.some(([name]) => spec.needs.amounts[name])) yield spec;
+  }
+}
+
+function nameOf(spec: JobSettings, by: Grouping): string {
+  return `${by} ${spec[by]}`;
+}
+
+function forgetOldWaits({ state: { awaitedBacklogs }, time }: Turn): void {
+  for (const [name, waits] of awaitedBacklogs) {
+    for (const [awaited, since] of waits) if (since + waitExpiryMs <= time) waits.delete(awaited);
+    if (waits.size === 0) awaitedBacklogs.delete(name);
+  }
+}
