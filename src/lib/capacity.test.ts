@@ -114,10 +114,16 @@ test("a container's use leaves out the page cache, and its swap counts as room",
     "sys/fs/cgroup/memory.current": String(512 * mib),
     "sys/fs/cgroup/memory.stat": `anon ${90 * mib}\nfile ${422 * mib}\nshmem ${10 * mib}\nanon_thp ${mib}`,
     "sys/fs/cgroup/memory.swap.max": "0",
+    "sys/fs/cgroup/memory.events": "oom 7\noom_kill 2\noom_group_kill 0",
     "proc/meminfo": "SwapFree:  1048576 kB",
   });
   const read = containerMemory(root);
-  expect(read?.()).toEqual({ limitBytes: 512 * mib, usedBytes: 100 * mib, leftBytes: 412 * mib });
+  expect(read?.()).toEqual({
+    limitBytes: 512 * mib,
+    usedBytes: 100 * mib,
+    leftBytes: 412 * mib,
+    kills: 2,
+  });
   files({ "sys/fs/cgroup/memory.swap.max": "max" });
   expect(read?.()?.leftBytes).toBe((412 + 1_024) * mib);
 });
@@ -126,8 +132,13 @@ test("a container of version 1 counts the groups below it, and limits the sum wi
   files({
     "sys/fs/cgroup/memory.limit_in_bytes": String(512 * mib),
     "sys/fs/cgroup/memory.memsw.limit_in_bytes": String(600 * mib),
+    "sys/fs/cgroup/memory.oom_control": "oom_kill_disable 0\nunder_oom 0\noom_kill 3",
     "sys/fs/cgroup/memory.stat": `rss 0\ntotal_cache ${400 * mib}\ntotal_rss ${100 * mib}\ntotal_swap ${8 * mib}`,
     "proc/meminfo": "SwapFree:  1048576 kB",
   });
-  expect(containerMemory(root)?.()).toMatchObject({ usedBytes: 100 * mib, leftBytes: 492 * mib });
+  expect(containerMemory(root)?.()).toMatchObject({
+    usedBytes: 100 * mib,
+    leftBytes: 492 * mib,
+    kills: 3,
+  });
 });

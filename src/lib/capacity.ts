@@ -69,6 +69,8 @@ export interface ContainerMemory {
   readonly usedBytes: number;
   /** What the group can still allocate before the kernel kills, including swap. */
   readonly leftBytes: number;
+  /** How many processes of this process's own group the kernel has killed for lack of memory. */
+  readonly kills: number;
 }
 
 /** Returns a function that reads the group that is nearest to its hard limit, or undefined if no group has one. */
@@ -78,6 +80,10 @@ export function containerMemory(root = "/"): (() => ContainerMemory | undefined)
     (folder) => (hardLimitIn(folder) ?? Infinity) < machineBytes,
   );
   if (limited.length === 0) return undefined;
+  const own = placesIn(root).map(({ folder, group }) => join(root, folder, group));
+  const killsFile = ["memory.events", "memory.oom_control"]
+    .flatMap((name) => own.map((folder) => join(folder, name)))
+    .find((file) => textOf(file) !== "");
   const read = (folder: string): ContainerMemory[] => {
     // A running container can be resized.
     const limitBytes = hardLimitIn(folder);
@@ -85,7 +91,8 @@ export function containerMemory(root = "/"): (() => ContainerMemory | undefined)
     const bytes = statOf(folder);
     const usedBytes = bytes("anon") + bytes("rss") + bytes("shmem");
     const leftBytes = limitBytes - usedBytes + swapLeftIn(folder, root, limitBytes, bytes("swap"));
-    return [{ limitBytes, usedBytes, leftBytes }];
+    const kills = Number(/^oom_kill (\d+)/m.exec(killsFile ? textOf(killsFile) : "")?.[1] ?? 0);
+    return [{ limitBytes, usedBytes, leftBytes, kills }];
   };
   return () => limited.flatMap(read).toSorted((a, b) => a.leftBytes - b.leftBytes)[0];
 }

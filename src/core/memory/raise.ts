@@ -18,7 +18,7 @@ import { memoryOf } from "./outgrown.ts";
 /** Fewer tasks than this may be outliers, even if none has succeeded yet. Replays depend on this. */
 const haltMin = 3;
 
-/** A kill by the kernel has another reason, because it may hit a task that kept within its memory. */
+/** An eviction earns none, because it may hit a task that kept within its memory. */
 export function earnsRaise(state: State, job: Job, reason: EndReason, worker: Worker): boolean {
   if (reason !== endReasons.outOfMemory || job.stopping !== null) return false;
   return nextMemory(state, job, worker) > memoryOf(job);

@@ -148,3 +148,26 @@ test("a gang outlives a neighbour that kills its worker", () => {
   fleet.wait(60_000);
   expect([fleet.letters(hog), fleet.letters(gang)]).toEqual(["F", "aa"]);
 });
+
+describe("a task that its worker evicts", () => {
+  const evict = (fleet: Fleet, worker: number, job: Job) =>
+    fleet.report(worker, job, [{ task: 0, code: endReasons.evicted.code }]);
+
+  test("uses no attempt, and waits for an empty worker from the third time on", () => {
+    const fleet = new Fleet();
+    const worker = fleet.start("w", 2);
+    const [other, large] = [fleet.submit(), fleet.submit()];
+    for (let i = 0; i < limits.deathsMax; i++) evict(fleet, worker, large);
+    expect(fleet.running(worker)).toEqual([[other, 0]]);
+    fleet.report(worker, other, [{ task: 0 }]);
+    expect([fleet.running(worker), large.tasks.run?.failures[0]]).toEqual([[[large, 0]], 0]);
+  });
+
+  test("runs out of memory in the end", () => {
+    const fleet = new Fleet();
+    const worker = fleet.start("w", 2);
+    const large = fleet.submit();
+    for (let i = 0; i < limits.deathsTotalMax; i++) evict(fleet, worker, large);
+    expect(large.tasks.run?.reason[0]).toBe(endReasons.outOfMemory.code);
+  });
+});

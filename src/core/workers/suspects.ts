@@ -5,11 +5,17 @@
 // poison, a task is a suspect: it shares a worker only with other suspects, and with fewer after each death. Going
 // straight to one task per worker would serialize all the healthy tasks of a large worker.
 //
+// A worker that survives evicts a task instead (W18), which counts as a death of that task.
+//
 // All of this follows from `job.deaths`, and only decisions depend on it. placement/isolate.ts assigns the suspects.
 
 import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
 import { slotCount } from "../accounting.ts";
 import { isEnded } from "../columns.ts";
+import type { CheckedItem } from "../data/absent.ts";
+import { noteSlotDeath, runsAlone } from "../jobs/suspects.ts";
+import { ownDeaths } from "../lean.ts";
 import type { Job, State, Worker } from "../state.ts";
 
 /** Each death divides a suspect's share of a worker by this, and multiplies its isolation's duration. */
@@ -36,6 +42,20 @@ export function suspectsMax(job: Job, task: number, worker: Worker): number {
 /** How long the suspect waits for an empty worker, and how long it then keeps other tasks off that worker. */
 export function isolationMs(job: Job, task: number): number {
   return limits.isolationMs * factor ** roundOf(job, task);
+}
+
+/** A gang or a replica cannot be isolated, and a task that wakes may never be alone. Their evictions use an attempt. */
+export function heedEviction(job: Job, item: CheckedItem): CheckedItem {
+  const isLast = (job.deaths.get(item.task)?.length ?? 0) + 1 >= limits.deathsTotalMax;
+  const isCharged = isLast || job.gang !== undefined || job.spec.serves !== undefined;
+  return isCharged ? { ...item, code: endReasons.outOfMemory.code } : item;
+}
+
+/** Only `apply` may call this. */
+export function noteEviction(state: State, job: Job, task: number, worker: Worker): void {
+  if (!runsAlone(job, task)) return noteSlotDeath(state, job, task);
+  ownDeaths(job).set(task, [...(job.deaths.get(task) ?? []), worker.number]);
+  indexSuspects(state, job);
 }
 
 /** Adds the job's suspects to the index. */

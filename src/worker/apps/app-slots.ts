@@ -127,7 +127,7 @@ export class AppSlots implements Executor, AppOffer {
   /** A team watches the output of its app's workers for errors, as it does with its servers. */
   #tellFailure({ given, code, value }: SlotOutcome): void {
     const reason = endReason(code & ~storedBit);
-    if (!reason.charged && reason !== endReasons.slotDied) return;
+    if (!reason.charged && reason !== endReasons.slotDied && reason !== endReasons.evicted) return;
     const error = errorText(Buffer.from(value).toString("utf8"));
     const failure = { ...appAttemptOf(given), reason: reason.name, error };
     if (this.#o.onFailure) this.#o.onFailure(failure);

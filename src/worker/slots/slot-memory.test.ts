@@ -2,7 +2,7 @@
 // tasks use Python.
 
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { Trial } from "./slot-trial.fixture.ts";
@@ -86,7 +86,7 @@ test("the memory of a function's detached child counts", async () => {
 
 describe.skipIf(process.platform !== "linux")("a container that is full (needs Linux)", () => {
   const grow = "const held = Buffer.alloc(200 << 20, 1); setInterval(() => held.length, 1000)";
-  const full = { limitBytes: 1_500 * mib, usedBytes: 200 * mib, leftBytes: 5 * mib };
+  const full = { limitBytes: 1_500 * mib, usedBytes: 200 * mib, leftBytes: 5 * mib, kills: 0 };
   const executor = { container: () => full };
   const message = expect.stringContaining("about to exceed its limit of 1500 MiB");
 
@@ -100,6 +100,45 @@ describe.skipIf(process.platform !== "linux")("a container that is full (needs L
     writeFileSync(done, "");
     await trial.until(() => trial.ends.length === 2);
     expect(trial.ends[1]).toMatchObject({ task: 0, reason: "succeeded" });
+  });
+
+  /** The kernel's count of kills rises when the file appears. */
+  const killed = (usedMiB: number, flag: string) => () => ({
+    ...full,
+    usedBytes: usedMiB * mib,
+    leftBytes: 1_000 * mib,
+    kills: Number(existsSync(flag)),
+  });
+
+  test.each([
+    { how: "kill -9 $$", usedMiB: 200, featureLevel: 12, reason: "out_of_memory" },
+    { how: "exit 137", usedMiB: 900, featureLevel: 12, reason: "evicted" },
+    { how: "kill -9 $$", usedMiB: 900, featureLevel: 11, reason: "out_of_memory" },
+  ])("blames the kernel's victim only if little else was in use: %j", async (one) => {
+    const job = { featureLevel: one.featureLevel };
+    let container = killed(0, "");
+    await using trial = new Trial({ command, job, executor: { container: () => container() } });
+    const [flag, started] = [join(trial.dataDir, "killed"), join(trial.dataDir, "started")];
+    container = killed(one.usedMiB, flag);
+    trial.give(`touch ${started}; sleep 600`);
+    await trial.until(() => existsSync(started));
+    trial.start();
+    expect(await trial.one(one.how)).toMatchObject({ reason: "exit" });
+    expect(await trial.one(`touch ${flag}; ${one.how}`)).toMatchObject({
+      reason: one.reason,
+      value: { message: expect.stringContaining("the kernel killed it") },
+    });
+  });
+
+  test("evicts the largest task without blame if others use much of it", async () => {
+    const crowded = { ...full, limitBytes: 600 * mib, usedBytes: 400 * mib };
+    const job = { featureLevel: 12 };
+    await using trial = new Trial({ command, job, executor: { container: () => crowded } });
+    trial.give("sleep 600");
+    trial.start();
+    expect(await trial.one(`'${process.execPath}' -e '${grow}'`)).toMatchObject({
+      reason: "evicted",
+    });
   });
 
   test("ends a large function", async () => {

@@ -112,8 +112,10 @@ function ended({
   // An end that a master has decided has neither a run time nor a size.
   const isKnown = micros > 0 || logBytes > 0 || code === endReasons.givenBack.code;
   const isLost = code === endReasons.workerLost.code || code === endReasons.poison.code;
-  const { crashed, outOfMemory, slotDied } = endReasons;
-  const hasCrashed = [crashed, outOfMemory, slotDied].some((reason) => reason.code === code);
+  const { crashed, outOfMemory, slotDied, evicted } = endReasons;
+  const hasCrashed = [crashed, outOfMemory, slotDied, evicted].some(
+    (reason) => reason.code === code,
+  );
   const end = { wall, logBytes: isKnown ? logBytes : undefined, isLost, hasCrashed };
   return { attempt, worker, end };
 }

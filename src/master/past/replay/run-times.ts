@@ -249,13 +249,14 @@ export class RunTimes {
   }
 }
 
-const { workerLost, givenBack, drained, slotDied } = endReasons;
+const { workerLost, givenBack, drained, slotDied, evicted } = endReasons;
 
 /** Whether something outside the task ended the attempt. A replay decides that again. */
 function isInterruption(code: number): boolean {
   const reason = endReason(code);
   return (
-    reason.state === "cancelled" || [workerLost, givenBack, drained, slotDied].includes(reason)
+    reason.state === "cancelled" ||
+    [workerLost, givenBack, drained, slotDied, evicted].includes(reason)
   );
 }
 

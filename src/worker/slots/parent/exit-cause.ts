@@ -1,6 +1,6 @@
 // Works out why a slot's process exited, which determines the outcome of the running attempt.
 
-import { type EndReason, endReasons } from "../../../protocol/model.ts";
+import { type EndReason, endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { SlotOutcome } from "../executor.ts";
 import { bystander, type SentAttempt } from "./attempt-queue.ts";
 import { errorItem, verdictItem } from "./outcome-items.ts";
@@ -85,4 +85,15 @@ export function exitText({ code, signal, problem }: ChildExit): string {
     return "was killed by SIGKILL (possibly by the kernel's OOM killer)";
   }
   return signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
+}
+
+/** Whether a command's error says that it died of SIGKILL. A shell reports that of its child as the exit code 137. */
+export function isKilledCommand(code: number, json: Uint8Array | string): boolean {
+  if (code !== endReasons.exit.code) return false;
+  try {
+    const { signal, exitCode } = JSON.parse(Buffer.from(json).toString()) as Partial<TaskError>;
+    return signal === "SIGKILL" || exitCode === 137;
+  } catch {
+    return false; // A task can write to its slot's pipe too.
+  }
 }

@@ -6,6 +6,7 @@ const container = (usedMiB: number, swapMiB = 0) => ({
   limitBytes: 1_000 * mib,
   usedBytes: usedMiB * mib,
   leftBytes: (1_000 - usedMiB + swapMiB) * mib,
+  kills: 0,
 });
 const slot = (usedMiB: number, reservedMiB = 0) => ({
   bytes: usedMiB * mib,

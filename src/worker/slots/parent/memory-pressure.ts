@@ -1,7 +1,8 @@
 // Decides when the worker's container is about to run out of memory, and which slot must go (W18). Otherwise the
 // kernel may kill the entire container, with the worker and all its tasks.
 //
-// A wrong kill fails a healthy task, whereas a missed one only restarts the tasks (W17). So in doubt, no slot goes.
+// A missed kill only restarts the tasks (W17), so in doubt, no slot goes. The largest task may be a healthy one beside
+// one that is still growing, so in doubt, it is not blamed either.
 
 import type { ContainerMemory } from "../../../lib/capacity.ts";
 
@@ -14,6 +15,8 @@ const floorShare = 0.25;
 const readingsAhead = 10;
 /** About the fastest that a process can fill memory. */
 const bytesPerMs = 2 * mib;
+/** If everything else in the container uses less than this share, it has left a task all the room that it could expect. */
+const othersShare = 0.25;
 const lookMs = { least: 50, most: 500 };
 
 export interface SlotMemory {
@@ -46,6 +49,11 @@ export function slotToEnd<Slot extends SlotMemory>(
   // Many small tasks are too much only together, so none of them is at fault.
   const large = slots.filter(({ bytes, reservedBytes }) => bytes > Math.max(margin, reservedBytes));
   return large.toSorted((a, b) => b.bytes - a.bytes)[0];
+}
+
+/** Whether a task that is killed had outgrown the container. `othersBytes` is what remains in use without it. */
+export function hasOutgrown(othersBytes: number, { limitBytes }: ContainerMemory): boolean {
+  return othersBytes < limitBytes * othersShare;
 }
 
 function marginOf({ limitBytes }: ContainerMemory): number {

@@ -8,12 +8,19 @@ import type { Log } from "../../../lib/log.ts";
 import { isLinux } from "../../../lib/platform.ts";
 import { statFields } from "../../../lib/proc.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
+import { endReasons, type EndReason } from "../../../protocol/model.ts";
 import { memoryOf, restFactor } from "../common/process-memory.ts";
 import { listPids, sliceSize, StrayFinder, treeOf } from "../common/process-tree.ts";
-import { isCritical, nextLookMs, slotToEnd } from "./memory-pressure.ts";
+import type { ExitCause } from "./exit-cause.ts";
+import { hasOutgrown, isCritical, nextLookMs, slotToEnd } from "./memory-pressure.ts";
 
 const lookMs = 500;
 const mib = 1_048_576;
+/** A process that the kernel has killed has exited, and its memory is free, within this time. */
+const killMs = 2_000;
+/** Masters of 0.11.0 do not know the end reason `evicted`. */
+export const evictionLevel = 12;
+const remedy = "Reserve what it needs (needs.memory), or give the worker more memory";
 
 export type ReadContainer = () => ContainerMemory | undefined;
 
@@ -22,12 +29,15 @@ export interface WatchedSlot {
   readonly limitMiB: number | undefined;
   /** What a slot without a limit has reserved. */
   readonly reservedMiB?: number | undefined;
+  /** Without this, it is blamed whenever it is killed for the container's memory. */
+  readonly mayBeEvicted?: boolean;
+  isIdle?(): boolean;
   slot(): { readonly pid: number | undefined; readonly cookie: string };
   /** The process group whose memory counts, along with its descendants and the slot's strays. 0 means none. */
   group(): number;
   onSampled?(bytes: number): void;
   /** `usage` completes the words "it used". */
-  onExceeded(usage: string): void;
+  onExceeded(usage: string, reason: EndReason): void;
 }
 
 export class MemoryWatch {
@@ -43,6 +53,8 @@ export class MemoryWatch {
   #hasWarned = false;
   /** Set while the container is being watched. */
   #cancelCheck: CancelTimer | undefined;
+  /** The kernel's count of kills, and when it was last seen to rise. */
+  #kills: { readonly count: number; readonly at: number } | undefined;
 
   /** `container` is undefined if the worker's memory has no limit but the machine's. */
   constructor(clock: Clock, log: Log, container: ReadContainer | undefined) {
@@ -53,7 +65,7 @@ export class MemoryWatch {
 
   add(watched: WatchedSlot): void {
     this.#watched.add(watched);
-    if (!this.#cancelCheck) this.#checkLater(this.#container?.());
+    if (!this.#cancelCheck) this.#checkLater(this.#read());
     if (watched.limitMiB === undefined) return;
     if (!isLinux) return this.#warnOnce();
     this.#limited.add(watched);
@@ -108,6 +120,7 @@ export class MemoryWatch {
     if (bytes <= limitMiB * mib) return;
     watched.onExceeded(
       `${Math.ceil(bytes / mib)} MiB, more than its ${limitMiB} MiB (needs.memory)`,
+      endReasons.outOfMemory,
     );
   }
 
@@ -127,13 +140,35 @@ export class MemoryWatch {
 
   // ── the container ──────────────────────────────────────────────────────────────────────
 
+  /** Call this when one of the slot's processes has died of SIGKILL. Returns the cause if the kernel has just killed one. */
+  kernelKill(watched: WatchedSlot): ExitCause | undefined {
+    const now = this.#read();
+    if (!now || this.#clock.now() - (this.#kills?.at ?? -Infinity) > killMs) return undefined;
+    const limitMiB = Math.floor(now.limitBytes / mib);
+    const message = `the kernel killed it, because its worker had reached its memory limit of ${limitMiB} MiB. ${remedy}`;
+    return { reason: this.#reasonFor(watched, now.usedBytes, now), message };
+  }
+
+  #read(): ContainerMemory | undefined {
+    const now = this.#container?.();
+    if (now && now.kills !== this.#kills?.count)
+      this.#kills = { count: now.kills, at: this.#kills ? this.#clock.now() : -Infinity };
+    return now;
+  }
+
+  #reasonFor(killed: WatchedSlot, othersBytes: number, now: ContainerMemory): EndReason {
+    const isAlone = [...this.#watched].every((one) => one === killed || one.isIdle?.());
+    const isBlamed = isAlone || hasOutgrown(othersBytes, now) || !killed.mayBeEvicted;
+    return isBlamed ? endReasons.outOfMemory : endReasons.evicted;
+  }
+
   #checkLater(before: ContainerMemory | undefined, restMs = 0): void {
     if (!before) return void (this.#cancelCheck = undefined);
     const check = async () => {
-      const now = this.#container?.();
+      const now = this.#read();
       const startedAt = this.#clock.now();
       const isFull = now !== undefined && isCritical(before, now);
-      const hasEnded = isFull && (await this.#endLargest());
+      const hasEnded = isFull && (await this.#endLargest(before));
       // The last slot has gone meanwhile, and a later one may have begun another series of checks.
       if (this.#cancelCheck !== cancel) return;
       const busyMs = this.#clock.now() - startedAt;
@@ -144,7 +179,7 @@ export class MemoryWatch {
   }
 
   /** Returns whether it has ended a slot. */
-  async #endLargest(): Promise<boolean> {
+  async #endLargest(before: ContainerMemory): Promise<boolean> {
     await this.#strays.scan();
     const table = await readProcessTable();
     const all = new Set(treeOf(process.pid));
@@ -154,16 +189,22 @@ export class MemoryWatch {
       const pids = this.#pidsOf(watched, group, table);
       for (const pid of pids) all.add(pid);
       const reservedBytes = (watched.limitMiB ?? watched.reservedMiB ?? 0) * mib;
-      slots.push({ watched, group, reservedBytes, bytes: await memoryOf(pids) });
+      slots.push({ watched, group, pids, reservedBytes, bytes: await memoryOf(pids) });
     }
     const ownBytes = await memoryOf([...all]);
-    const now = this.#container?.();
-    const largest = now && slotToEnd(slots, ownBytes, now);
-    if (!largest || !this.#stillRuns(largest.watched, largest.group)) return false;
-    const [usedMiB, limitMiB] = [Math.ceil(largest.bytes / mib), Math.floor(now.limitBytes / mib)];
+    const now = this.#read();
+    // The kernel was faster, and the memory of its victim still counts.
+    if (now?.kills !== before.kills) return false;
+    const largest = slotToEnd(slots, ownBytes, now);
+    if (!largest) return false;
+    // What it has grown since its measurement is in the reading, and must not count as another task's.
+    const bytes = Math.max(largest.bytes, await memoryOf(largest.pids));
+    if (!this.#stillRuns(largest.watched, largest.group)) return false;
+    const [usedMiB, limitMiB] = [Math.ceil(bytes / mib), Math.floor(now.limitBytes / mib)];
     this.#log.warn("ending the largest task, because memory is running out", { usedMiB, limitMiB });
     largest.watched.onExceeded(
-      `${usedMiB} MiB, and its worker was about to exceed its limit of ${limitMiB} MiB. Reserve what it needs (needs.memory), or give the worker more memory`,
+      `${usedMiB} MiB, and its worker was about to exceed its limit of ${limitMiB} MiB. ${remedy}`,
+      this.#reasonFor(largest.watched, now.usedBytes - bytes, now),
     );
     return true;
   }

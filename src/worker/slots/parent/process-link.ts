@@ -15,7 +15,7 @@ import type { FromSlot, SharedNews, ToSlot } from "../common/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { type ExitCause, exitCause, exitText, forcedCause, sharedExitItem } from "./exit-cause.ts";
 import { jobMessage } from "./give-message.ts";
-import { memoryLimitMiB, type WatchedSlot } from "./memory-watch.ts";
+import { evictionLevel, memoryLimitMiB, type WatchedSlot } from "./memory-watch.ts";
 import type { ChildExit } from "./slot-child.ts";
 import type { LinkedSlot, SlotLink } from "./slot-link.ts";
 import { SlotProcess } from "./slot-process.ts";
@@ -60,7 +60,7 @@ export class ProcessLink implements SlotLink {
     if (pid === undefined) return;
     this.#process.record(pid);
     support.use.add(pid, sampleKey(job), () => slot.open.size);
-    this.#watchMemory(pid, memoryLimitMiB(job));
+    this.#watchMemory(pid, job);
     void this.#prepare(job);
   }
 
@@ -97,10 +97,15 @@ export class ProcessLink implements SlotLink {
     return this.#slot.givenCount() === 1;
   }
 
-  #watchMemory(pid: number, limitMiB: number | undefined): void {
-    const onExceeded = (usage: string) =>
-      this.#kill({ reason: endReasons.outOfMemory, message: `its process used ${usage}` });
-    this.#watched = { limitMiB, slot: () => this.#process.child, group: () => pid, onExceeded };
+  #watchMemory(pid: number, job: JobDescriptor): void {
+    this.#watched = {
+      limitMiB: memoryLimitMiB(job),
+      mayBeEvicted: job.featureLevel >= evictionLevel,
+      isIdle: () => this.#slot.open.size === 0,
+      slot: () => this.#process.child,
+      group: () => pid,
+      onExceeded: (usage, reason) => this.#kill({ reason, message: `its process used ${usage}` }),
+    };
     this.#support.memory.add(this.#watched);
   }
 
@@ -272,7 +277,11 @@ export class ProcessLink implements SlotLink {
     const why = this.#retiring ?? `its process ${exitText(exit)}`;
     this.#retire(why);
     const loading = slot.isLoading();
-    const cause = this.#killedFor ?? exitCause({ exit, loading, stderr, heapMiB });
+    const killed = exit.signal === "SIGKILL" ? this.#watched : undefined;
+    const cause =
+      this.#killedFor ??
+      (killed && this.#support.memory.kernelKill(killed)) ??
+      exitCause({ exit, loading, stderr, heapMiB });
     this.#support.use.remove(this.pid ?? 0, cause.reason === endReasons.outOfMemory);
     const isAlone = this.#isAlone;
     for (const entry of slot.open.values())

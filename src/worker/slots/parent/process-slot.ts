@@ -17,7 +17,7 @@ import type { Row } from "../common/rows.ts";
 import type { FromSlot, SlotCode } from "../common/wire.ts";
 import { AttemptQueue, cancelVerdict, type SentAttempt } from "./attempt-queue.ts";
 import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
-import { exitItem, exitText } from "./exit-cause.ts";
+import { exitItem, exitText, isKilledCommand } from "./exit-cause.ts";
 import { memoryLimitMiB } from "./memory-watch.ts";
 import { giveMessage, jobMessage } from "./give-message.ts";
 import { rowItem, unstartedItem } from "./outcome-items.ts";
@@ -248,6 +248,7 @@ export class ProcessSlot implements Slot {
   #onRow(row: Row): void {
     const entry = this.#end(row.seq, row.micros);
     if (!entry) return;
+    if (isKilledCommand(row.code, row.value)) this.#killer.noteKilled(entry);
     this.#items.push(rowItem(entry, row));
     this.#process.services.followUps.ended(entry, row);
     this.#process.services.files.ended(entry);
@@ -297,6 +298,9 @@ export class ProcessSlot implements Slot {
 
   #onStored(message: Extract<FromSlot, { kind: "value" | "outputs" }>): void {
     const entry = this.#end(message.seq, message.micros);
+    const failure = message.kind === "outputs" ? message.failure : undefined;
+    if (entry && failure && isKilledCommand(failure.code, failure.error))
+      this.#killer.noteKilled(entry);
     const item = entry && this.#process.services.store(entry, message);
     if (item) this.#items.push(item);
   }
@@ -439,6 +443,8 @@ export class ProcessSlot implements Slot {
   }
 
   #blame(entry: SentAttempt, exit: ChildExit): SlotOutcome | undefined {
+    const isExpected = this.#leaving !== undefined || this.#killer.killedFor !== undefined;
+    if (exit.signal === "SIGKILL" && !isExpected) this.#killer.noteKilled(entry);
     return exitItem(entry, {
       exit,
       killedForMemory: this.#killer.killedFor !== undefined,

@@ -4,10 +4,9 @@
 
 import type { CancelTimer } from "../../../lib/clock.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import { endReasons } from "../../../protocol/model.ts";
 import { killGroup } from "../common/process-tree.ts";
 import type { AttemptQueue, SentAttempt, Verdict } from "./attempt-queue.ts";
-import type { WatchedSlot } from "./memory-watch.ts";
+import { evictionLevel, type WatchedSlot } from "./memory-watch.ts";
 import type { SlotChild } from "./slot-child.ts";
 import type { SlotStopper } from "./slot-stopper.ts";
 import type { SlotSupport } from "./slot-support.ts";
@@ -31,6 +30,7 @@ export class SlotKiller {
   readonly #queue: AttemptQueue;
   readonly #support: SlotSupport;
   readonly #runsCommands: boolean;
+  readonly #mayBeEvicted: boolean;
   #cancelKill: CancelTimer | undefined;
   /** The attempt whose grace period the kill timer measures. */
   #aborting: SentAttempt | undefined;
@@ -54,6 +54,7 @@ export class SlotKiller {
     this.#queue = queue;
     this.#support = support;
     this.#runsCommands = job.code.kind === "command";
+    this.#mayBeEvicted = job.featureLevel >= evictionLevel;
   }
 
   setCommandGroup(reported: number): void {
@@ -117,6 +118,8 @@ export class SlotKiller {
     const command = this.#runsCommands;
     this.#watched = {
       limitMiB,
+      mayBeEvicted: this.#mayBeEvicted,
+      isIdle: () => !this.#queue.head,
       slot: () => this.#child,
       // The slot's own memory does not count against a command.
       group: () => (command ? this.#commandGroup() : (this.#child.pid ?? 0)),
@@ -124,10 +127,9 @@ export class SlotKiller {
         const entry = this.#queue.head;
         if (entry) entry.watchedBytes = Math.max(entry.watchedBytes ?? 0, bytes);
       },
-      onExceeded: (usage) => {
+      onExceeded: (usage, { code }) => {
         const entry = this.#queue.head;
         const reason = `it used ${usage}`;
-        const code = endReasons.outOfMemory.code;
         // A command may have exited with 0 already, while the processes that write its output are killed here.
         if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: command };
         else onIdleKill(`while idle ${reason}`);
@@ -137,6 +139,19 @@ export class SlotKiller {
       },
     };
     this.#support.memory.add(this.#watched);
+  }
+
+  /** Call this when the attempt's process or command has died of SIGKILL, which may be the kernel's doing. */
+  noteKilled(entry: SentAttempt): void {
+    if (entry.verdict || !this.#watched) return;
+    const cause = this.#support.memory.kernelKill(this.#watched);
+    if (!cause) return;
+    entry.verdict = {
+      code: cause.reason.code,
+      reason: cause.message,
+      graceMs: 0,
+      overSuccess: false,
+    };
   }
 
   /** Cleans up after the slot's process has exited. */
