@@ -91,7 +91,7 @@ function checkAmounts(state: State, worker: Worker, name: string): void {
   const mayHaveWoken = () =>
     worker.loans !== undefined ||
     [...state.jobs.values()].some(
-      ({ flow, tasks }) => flow && (flow.hasSlept || tasks.terminating > 0),
+      (job) => job.flow && (job.flow.hasSlept || job.tasks.terminating > 0 || hasAwaitedRoom(job)),
     );
   holds(slots <= worker.slotsMax || mayHaveWoken(), `capacity: ${name} uses ${slots} slots`);
   same(worker.activeCount, active, `${name} activeCount`);
@@ -102,6 +102,12 @@ function checkAmounts(state: State, worker: Worker, name: string): void {
     holds(value <= (worker.total.get(amount) ?? 0), `capacity: ${name} uses ${value} ${amount}`);
   }
   for (const [amount, value] of used) same(worker.used.get(amount) ?? 0, value, `${name} used`);
+}
+
+/** Only a wait for room gives a named job a family without children. */
+function hasAwaitedRoom({ spec, flow }: Job): boolean {
+  const families = [...(flow?.families.values() ?? [])];
+  return spec.code.kind === "app" && families.some(({ children }) => children.size === 0);
 }
 
 function checkAhead(state: State, worker: Worker, name: string): void {

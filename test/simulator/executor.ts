@@ -58,6 +58,7 @@ export class SimExecutor implements Executor {
   readonly plan: WorkerPlan;
   readonly data: WorkerBlobs | undefined;
   onFollowUp: (followUp: FollowUp) => void = () => {};
+  onLoadChanged: () => void = () => {};
   /** Set if the worker is hosted. */
   host: HostProcess | undefined;
 
@@ -317,6 +318,7 @@ export class SimSlot implements Slot {
       process,
       code: this.#loaded?.version ?? "",
       followUp: (followUp) => this.#executor.onFollowUp(followUp),
+      loadChanged: () => this.#executor.onLoadChanged(),
       isRunning: () => this.#alive && this.running === running,
       done: (code, said) => void (running.cancelCode === undefined && this.#end(code, said)),
     });

@@ -103,6 +103,7 @@ function createLeadership(
     log,
     loop,
     identity: life.identity,
+    memory: () => world.apps?.rooms?.memory ?? [],
     look: (done) => lookNow(life, tail, done),
     headAt: () => tail.headAt,
     gaps: () => parts().repair.gaps,

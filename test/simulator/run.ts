@@ -97,7 +97,11 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     services: world.services?.counts ?? {},
     work: { ...world.work?.counts, ...world.builds?.counts, ...world.memory?.counts },
     sharing: world.sharing?.counts ?? {},
-    apps: { ...world.apps?.counts, ...world.apps?.undos?.checker.counts },
+    apps: {
+      ...world.apps?.counts,
+      ...world.apps?.undos?.checker.counts,
+      ...world.apps?.rooms?.counts,
+    },
     hosted: world.hosts?.counts ?? {},
     objects: world.objects?.counts ?? {},
     troubles: world.troubles?.counts ?? {},

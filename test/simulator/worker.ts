@@ -144,13 +144,23 @@ export class WorkerLife {
         send,
         close: (session, reason) => this.#sessions.get(session)?.end(reason),
         defer: (fire) => this.process.later(0, "agent turn", fire),
-        machine: () => ({ ...plenty, ...(app?.ailing !== undefined && { ailing: app.ailing }) }),
+        machine: () => this.#condition(app?.ailing),
         position: () => this.#seen.position,
         onExit: (reason) => this.#exited(reason),
       },
     );
     this.executor.onFollowUp = (followUp) => this.agent.followUp([followUp]);
+    this.executor.onLoadChanged = () => this.agent.loadChanged();
     for (const master of world.masters) this.#dial(master, 0);
+  }
+
+  #condition(ailing: string | undefined) {
+    const unstored = this.#world.apps?.rooms?.waitsIn(this.process) ?? [];
+    return {
+      ...plenty,
+      ...(ailing !== undefined && { ailing }),
+      ...(unstored.length > 0 && { unstored }),
+    };
   }
 
   #loadApp(): AppSlots | undefined {

@@ -6,6 +6,7 @@ import {
   firstOrderedKeySeed,
   firstParkingSeed,
   firstReuseSeed,
+  firstRoomSeed,
   firstUndoSeed,
 } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
@@ -38,6 +39,7 @@ export const firstSeeds = {
   undos: firstUndoSeed,
   "ordered keys": firstOrderedKeySeed,
   parking: firstParkingSeed,
+  "waits for room": firstRoomSeed,
   "the store": firstObjectSeed,
   "hosted workers": firstHostedSeed,
 };

@@ -10,9 +10,11 @@ import {
   firstAppSeed,
   firstOrderedKeySeed,
   firstReuseSeed,
+  firstRoomSeed,
   firstParkingSeed,
   firstUndoSeed,
   withApps,
+  withRooms,
 } from "./apps/knobs.ts";
 import { Checker } from "./checker.ts";
 import { SimClient } from "./clients.ts";
@@ -155,7 +157,8 @@ export class World {
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
-    const hasHosts = seed >= firstHostedSeed;
+    const hasRooms = seed >= firstRoomSeed && seed < firstObjectSeed;
+    const hasHosts = seed >= firstHostedSeed || (hasRooms && seed % 2 === 0);
     const hasObjects = seed >= firstObjectSeed && !hasHosts;
     const hasApp = seed >= firstAppSeed && !hasObjects;
     const shares = seed >= firstSharingSeed && seed < firstAppSeed;
@@ -177,6 +180,7 @@ export class World {
     else this.knobs = hasData ? withData(knobs, data) : knobs;
     if (shares) this.knobs = withSharing(this.knobs, this.random.sharing);
     if (hasHosts) this.knobs = withHosted(this.knobs, this.random.hosted);
+    if (hasRooms) this.knobs = withRooms(this.knobs, this.random.apps);
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
     this.network = new Network(this);
@@ -201,12 +205,7 @@ export class World {
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
     const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed;
     this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
-    if (this.apps) {
-      this.apps.usesOrderedKeys = seed >= firstOrderedKeySeed && seed < firstObjectSeed;
-      if (seed >= firstParkingSeed && seed < firstObjectSeed) this.apps.beginRefusals();
-      this.apps.reusesIds =
-        this.apps.usesOrderedKeys || (seed >= firstReuseSeed && seed < firstUndoSeed);
-    }
+    if (this.apps) varyApp(this.apps, seed);
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
     this.stalls = hasTroubles && seed >= firstStallSeed ? new SimStalls(this) : undefined;
@@ -460,4 +459,13 @@ function fieldsText(fields: LogFields | undefined): string {
   const { error } = fields;
   const text = error instanceof Error ? ` ${error.message}` : "";
   return JSON.stringify(fields) + text;
+}
+
+/** Adds what the seed's range has beyond the first seeds with an app. */
+function varyApp(apps: SimApps, seed: number): void {
+  const isIn = (first: number, next: number) => seed >= first && seed < next;
+  apps.usesOrderedKeys = isIn(firstOrderedKeySeed, firstObjectSeed);
+  if (isIn(firstParkingSeed, firstRoomSeed)) apps.beginRefusals();
+  if (isIn(firstRoomSeed, firstObjectSeed)) apps.beginWaitsForRoom();
+  apps.reusesIds = apps.usesOrderedKeys || isIn(firstReuseSeed, firstUndoSeed);
 }

@@ -7,6 +7,7 @@ import {
   firstOrderedKeySeed,
   firstParkingSeed,
   firstReuseSeed,
+  firstRoomSeed,
   firstUndoSeed,
 } from "./knobs.ts";
 
@@ -34,6 +35,7 @@ describe("the simulator with an app", () => {
     ["reused ids", firstReuseSeed, ofReuse],
     ["ordered keys", firstOrderedKeySeed, ["keysAfterUndos", "idsAfterUndos"]],
     ["parked jobs", firstParkingSeed, ofParking],
+    ["waits for room", firstRoomSeed, ["fullQueues", "fullMemories", "roomSleeps", "followUps"]],
   ])(
     "finds nothing wrong in as many seeds with %s as it takes to meet their situations",
     async (_, from, situations) => {

@@ -12,6 +12,7 @@ import { AppChecker } from "./checker.ts";
 import { SimFlow, type FlowOptions } from "./flow.ts";
 import { hasTask, undoVersions, versions } from "./knobs.ts";
 import { SimProducer } from "./producer.ts";
+import { SimRooms } from "./rooms.ts";
 import { SimUndos } from "./undos.ts";
 import { present } from "../../../src/core/invariants.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
@@ -47,6 +48,7 @@ export class SimApps {
   /** Only the seeds with `reuseId` draw for it, so the others keep their course. */
   reusesIds = false;
   usesOrderedKeys = false;
+  rooms: SimRooms | undefined;
   #hasRefusals = false;
   readonly versions: readonly Manifest[];
   readonly undos: SimUndos | undefined;
@@ -108,6 +110,11 @@ export class SimApps {
         }
       }
     });
+  }
+
+  beginWaitsForRoom(): void {
+    const rooms = (this.rooms = new SimRooms(this));
+    this.#repeat(1_500, () => this.world.calm || rooms.changeLimits());
   }
 
   // ── the user ───────────────────────────────────────────────────────────────────────────

@@ -49,6 +49,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     blobs: { isBlob: () => false },
     usage: () => ({ share: 0 }),
     memory: { isCongested: () => false, masters: () => [] },
+    troubles: { progress: { advanced: ignore } },
     metrics: { enqueued: ignore, lookedUpIds: ignore },
   };
   const poisoned = { check: ignore, note: ignore };

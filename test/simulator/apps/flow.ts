@@ -40,6 +40,7 @@ export interface FlowOptions {
   readonly code: string;
   readonly isRunning: () => boolean;
   readonly followUp: (followUp: FollowUp) => void;
+  readonly loadChanged: () => void;
   /** `value` is the JSON of an error or a suspension. */
   readonly done: (code: number, value?: string) => void;
 }
@@ -141,6 +142,8 @@ export class SimFlow {
     // The job of a hook has no plan of its own.
     const stages = drawStages(input.flow ?? given.job.id, input.isChild ?? !input.flow);
     await this.#pause(this.#apps.random.float() * 50);
+    const { rooms } = this.#apps;
+    if (rooms) await rooms.feed(this.#o, (ms) => this.#pause(ms));
     this.#bursts.open();
     const steps: Promise<void>[] = [];
     for (const { acts, isRace, isCaught } of stages) {

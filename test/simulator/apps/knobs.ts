@@ -15,6 +15,8 @@ export const firstUndoSeed = 6_500_001;
 export const firstOrderedKeySeed = 6_600_001;
 /** From this seed on, and until the next range, some attempts also refuse their workflows. */
 export const firstParkingSeed = 6_700_001;
+/** From this seed on, and until the next range, attempts wait for room instead. The even seeds have hosted workers. */
+export const firstRoomSeed = 6_800_001;
 
 /** Ended jobs retire soon, so that most repeated ids must be looked up in the archive. */
 export function withApps(knobs: Knobs, random: Random): Knobs {
@@ -43,6 +45,12 @@ export function withApps(knobs: Knobs, random: Random): Knobs {
       refusalDelayMs: 3_000,
     },
   };
+}
+
+/** So few sleepers make a crowd that the tasks of a full queue soon cannot start. The faults are short, as refused calls pile up. */
+export function withRooms(knobs: Knobs, random: Random): Knobs {
+  const limits = { ...knobs.limits, asleepMax: random.pick([1, 2]) };
+  return { ...knobs, faultsMs: random.between(8, 16) * 1_000, limits };
 }
 
 const { needs, timeouts, onFailure } = plainSpec;

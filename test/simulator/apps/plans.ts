@@ -26,8 +26,27 @@ export const eventNames = ["paid", "packed", "signed"] as const;
 /** The seed of a function that returns at once. */
 export const emptyFlow = "empty";
 
+/** Each generation of enqueued jobs adds this to the seed. They have no steps. */
+const hop = ">";
+const hopsMax = 2;
+
+export interface PlannedJob {
+  readonly task: string;
+  readonly flow: string;
+}
+
+/** The jobs that a function enqueues before its first step, in the seeds with waits for room. */
+export function drawFollowUps(seed: string): PlannedJob[] {
+  if (seed === emptyFlow || seed.split(hop).length > hopsMax) return [];
+  const random = new Random(`${seed} enqueues`);
+  return Array.from({ length: random.pick([0, 1, 1, 2]) }, (_, i) => ({
+    task: random.pick(["order", "mail", "invoice"]),
+    flow: `${seed}${hop}${i}`,
+  }));
+}
+
 export function drawStages(seed: string, isChild: boolean): Stage[] {
-  if (seed === emptyFlow) return [];
+  if (seed === emptyFlow || seed.includes(hop)) return [];
   const random = new Random(seed);
   const events: string[] = [...eventNames];
   let n = 0;

@@ -33,16 +33,17 @@ export class SimProducer {
   readonly #apps: SimApps;
   readonly #name: string;
   readonly #caller: SimCaller;
+  readonly #pause: (ms: number) => Promise<void>;
   #n = 0;
 
   constructor(apps: SimApps, name: string) {
     const { timeline } = apps.world;
     this.#apps = apps;
     this.#name = name;
-    const pause = (ms: number) =>
+    this.#pause = (ms: number) =>
       new Promise<void>((resolve) => void timeline.after(ms, `${name} goes on`, resolve));
     // The faults cut off the machines of clients.
-    this.#caller = new SimCaller(apps, name === "shop1" ? "client0" : name, pause);
+    this.#caller = new SimCaller(apps, name === "shop1" ? "client0" : name, this.#pause);
   }
 
   act(): void {
@@ -136,7 +137,10 @@ export class SimProducer {
       world.check(isRepeated(item.problem), `an enqueue gets ${item.problem.code}`);
       return true;
     });
-    if (open.length > 0) await this.#enqueue(open);
+    if (open.length === 0) return;
+    // A queue stays full for long.
+    if (this.#apps.rooms) await this.#pause(2_000);
+    await this.#enqueue(open);
   }
 
   /** Nobody asks again after `not_found`, so it must be true. */
