@@ -186,7 +186,7 @@ export const jobLimits = {
   /**
    * Fraction of the state limit up to which the backlog of a queue or a task counts as small. Its size is estimated from
    * the number of its jobs and the input of the new one.
-   * @reached Its jobs cannot use `smallQueueShare` or `finishingShare`.
+   * @reached Its jobs cannot use `smallQueueShare`, and a task that adds to it waits from `followUpShare` on.
    * @user
    */
   smallBacklogShare: 0.025,
@@ -204,7 +204,7 @@ export const jobLimits = {
   throttleShare: 1.25,
   /**
    * Fraction of the state limit for the jobs that accepted work needs in order to finish: those of hooks, and those that a
-   * task enqueues for itself or for a task with a small backlog.
+   * task adds to a large backlog which it holds up, such as its own.
    * @reached The hook or the task waits for room. So does a parent, while many similar children are ready.
    * @user
    */
