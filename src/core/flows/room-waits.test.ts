@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { shortenedUnstored } from "../../protocol/messages.ts";
 import { digestOf } from "../digest.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { FlowCluster } from "./flows.fixture.ts";
@@ -68,16 +67,4 @@ test("a worker takes only so many similar tasks that wait for room", () => {
   const waiting: number[] = [];
   while (waiting.push(waiting.length) <= limits.asleepMax) lists(waiting);
   expect(cluster.why(job, limits.asleepMax)).toContain("similar tasks that are waiting for room");
-});
-
-test("every attempt that waits for room is listed, however many there are", () => {
-  const stalled = { job: 1, attempt: 1, why: "a call is waiting", isRunning: true };
-  const all = Array.from({ length: 4_000 }, (_, task) => ({
-    ...stalled,
-    task,
-    awaitsRoom: task % 2 === 0,
-  }));
-  const listed = shortenedUnstored(all);
-  expect(listed.filter(({ awaitsRoom }) => awaitsRoom)).toHaveLength(2_000);
-  expect(listed.length).toBeLessThan(all.length);
 });

@@ -129,6 +129,14 @@ describe("a full queue", () => {
     expect(cluster.tryChild(child, job).ok).toBe(true);
   });
 
+  test("makes no task wait for jobs that come after one that is like it", () => {
+    const { cluster, enqueue } = running();
+    const { id } = cluster.submit({ spec: { task: "campaign" } });
+    cluster.submit({ spec: { ...other, after: [{ job: id, mode: "all" }] } });
+    cluster.setQueue({ queuedMax: 1 }, false, other.queue);
+    expect(enqueue({ ...mail, queue: other.queue }).ok).toBe(true);
+  });
+
   test("makes no task wait that cannot release its place", () => {
     const { cluster, enqueue, to } = full({}, () => other);
     cluster.state.featureLevel = 11;

@@ -4,6 +4,7 @@
 // The graph's nodes are backlogs and not attempts, so one refusal also lets all later tasks on the other side of a cycle
 // through. Only the leader has the graph. A new one learns it again, because refused calls are repeated.
 
+import type { JobPhase } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
 import { frontOf } from "../job-line.ts";
 import { mayWrite } from "../masters/level-table.ts";
@@ -67,10 +68,13 @@ function heldUpBy(turn: Turn, sender: Job): Set<string> | undefined {
 /** The kinds of jobs that may come after this one, or need its key (F6) or an amount that it does not lend. */
 function* followersOf(state: State, job: Job): Generator<JobSettings> {
   const key = job.spec.concurrency?.key ?? "";
-  // These lines may be very long, so any job that waits for another is assumed to be in them.
-  if (job.dependents.size > 0 || (state.orderedKeys.get(key)?.size ?? 0) > 1) {
-    for (const kind of state.kinds.byNumber.values())
-      if (jobsInPhase(kind, "blocked", false) > 0) yield kind.spec;
+  // Lines of blocked jobs may be very long, so they are not searched. One that stands still may wait for this job
+  // indirectly, behind a job that is like it, or behind one whose child needs its key.
+  const hasLine = job.dependents.size > 0 || (state.orderedKeys.get(key)?.size ?? 0) > 1;
+  for (const kind of state.kinds.byNumber.values()) {
+    const count = (phase: JobPhase) => jobsInPhase(kind, phase, false);
+    if (count("blocked") > 0 && (hasLine || count("ready") + count("running") === 0))
+      yield kind.spec;
   }
   for (const line of state.keyLines.get(key)?.values() ?? []) {
     const front = frontOf(line);

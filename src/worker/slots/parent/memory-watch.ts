@@ -11,7 +11,6 @@ import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons, type EndReason } from "../../../protocol/model.ts";
 import { memoryOf, restFactor } from "../common/process-memory.ts";
 import { listPids, sliceSize, StrayFinder, treeOf } from "../common/process-tree.ts";
-import type { ExitCause } from "./exit-cause.ts";
 import { hasOutgrown, isCritical, nextLookMs, slotToEnd } from "./memory-pressure.ts";
 
 const lookMs = 500;
@@ -141,7 +140,7 @@ export class MemoryWatch {
   // ── the container ──────────────────────────────────────────────────────────────────────
 
   /** Call this when one of the slot's processes has died of SIGKILL. Returns the cause if the kernel has just killed one. */
-  kernelKill(watched: WatchedSlot): ExitCause | undefined {
+  kernelKill(watched: WatchedSlot): { reason: EndReason; message: string } | undefined {
     const now = this.#read();
     if (!now || this.#clock.now() - (this.#kills?.at ?? -Infinity) > killMs) return undefined;
     const limitMiB = Math.floor(now.limitBytes / mib);
