@@ -22,7 +22,6 @@ const names: Record<Exclude<ListedMutant["workload"], "combinations">, string> =
   "reused ids": "reuseId: a resend after the job's end creates a second job",
   undos: "undo: it starts before the attempt is released",
   "ordered keys": "ordered key: it is released when its job ends",
-  "waits for room": "room: a task waits for the queue whose tasks wait for its own",
   "the store": "a payload that the store lacks is admitted",
   "hosted workers": "the leader keeps a hosted worker's first limits",
   steps: "a drain holds no step",

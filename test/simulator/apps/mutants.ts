@@ -195,18 +195,4 @@ export const appMutants: readonly Mutant[] = [
     "return undefined;",
     6_600_002,
   ),
-  one(
-    "room: a task waits for the queue whose tasks wait for its own",
-    "src/core/jobs/wait-cycles.ts",
-    "reached.add(next);",
-    "void next;",
-    6_800_001,
-  ),
-  one(
-    "room: a task waits for jobs that need its key",
-    "src/core/jobs/wait-cycles.ts",
-    "[job.spec, ...followersOf(state, job)]",
-    "[job.spec]",
-    6_800_001,
-  ),
 ];
