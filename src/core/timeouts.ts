@@ -169,6 +169,11 @@ function endWaitsByWall(turn: Turn): boolean {
 function endTimeOf(job: ScannedJob, task: number | undefined, wall: number): number {
   if (job.ended !== "" || isStopping(job)) return 0;
   if (task === undefined) return delayEndWall(job) === wall ? job.wakeTime : 0;
+  // A row's deadlines can be read without decoding the entire job.
+  if (isPacked(job))
+    return job.phase === "retrying"
+      ? (job.deadlines.find((one) => one.wall === wall)?.time ?? 0)
+      : 0;
   if (job.backoffWalls?.get(task) !== wall) return 0;
   return sinceOf(job, task);
 }

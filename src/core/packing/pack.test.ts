@@ -2,7 +2,7 @@ import { encode } from "@msgpack/msgpack";
 import { describe, expect, test } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { JobPhase, JobSpec } from "../../protocol/model.ts";
+import { taskState, type JobPhase, type JobSpec } from "../../protocol/model.ts";
 import { lines, masterWithRoom, plainSpec } from "../cluster.fixture.ts";
 import { createDigestMemory, digest, digestOf, renewDigestMemory } from "../digest.ts";
 import { attempts } from "../flows/flows.fixture.ts";
@@ -336,6 +336,23 @@ describe("a backlog", () => {
     expect([...timers.heap, ...wallTimers.heap].filter((one) => typeof one !== "number")).toEqual(
       [],
     );
+  });
+
+  test("ends a backoff that is over by the wall clock alone, and no sooner", () => {
+    const cluster = new WaitingCluster();
+    const { state } = cluster;
+    const retry = { attempts: 2, backoffMs: day, backoffMaxMs: day, finalErrors: [] };
+    const job = cluster.submit({ spec: { retry } });
+    cluster.end(job, 1);
+    cluster.packAll();
+    const readyAfter = (ms: number) => {
+      expire({ ...openTurn(state, 1, state.time, state.wall + ms), wallGainMax: Infinity });
+      return cluster.job(job.number).tasks.counts[taskState.ready];
+    };
+    expect(readyAfter(60_000)).toBe(0);
+    cluster.packAll();
+    expect(state.jobs.isPacked(job.number)).toBe(true);
+    expect(readyAfter(2 * day)).toBe(1);
   });
 
   test("is scanned in the order of its numbers, whichever jobs are packed", () => {
