@@ -67,8 +67,10 @@ function watchForTheEnd(): void {
   watching = true;
   process.once("exit", endEverything);
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-    process.once(signal, () => {
+    process.on(signal, function end() {
+      // The listener stays until the end, because `timeout` sends its signal twice.
       endEverything();
+      process.off(signal, end);
       // If no other listener handles the signal, raise it again for its default effect.
       if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
     });
