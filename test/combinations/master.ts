@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { featureLevels } from "../../src/core/masters/feature-level.ts";
+import { MemorySpill } from "../../src/core/packing/spill.ts";
 import { decodeState, encodeState } from "../../src/core/snapshot.ts";
 import type { Journal } from "../../src/journal/journal.ts";
 import { systemClock } from "../../src/lib/clock.ts";
@@ -87,7 +88,9 @@ function wireMaster({ id, journal, report }: MasterPlan): Promise<Master> {
       const wanted = { ...stores, log, incarnation, snapshot: async () => undefined };
       const loaded = await onceEngineAnswers(() => loadState(wanted), { log });
       // A restart then loses whatever either a replay or a snapshot would lose.
-      return { ...loaded, state: decodeState(encodeState(loaded.state)) };
+      // A spill without room for objects packs every job that waits, however briefly.
+      const spill = new MemorySpill(0);
+      return { ...loaded, state: decodeState(encodeState(loaded.state), { spill }) };
     },
     halt: (error) => log.error("halted", { error }),
   });

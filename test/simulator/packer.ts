@@ -24,6 +24,7 @@ export class Packer {
 
   pack(state: State): void {
     const before = state.jobs.packedCount;
+    state.jobs.markDueAfter(-1, Infinity);
     packPages(state, Infinity, () => this.#world.random.packing.chance(0.9));
     this.count += state.jobs.packedCount - before;
   }
