@@ -439,6 +439,8 @@ export interface PackedJob extends Readonly<Pick<Job, PackedField>> {
   /** Whether the text occurs in its ids, or in the JSON of its labels or rare fields. */
   mentions(text: string): boolean;
   toJob(): Job;
+  /** Like `toJob`, for reading. It holds no long input, so a request can look at thousands of jobs. */
+  toCopy(): Job;
 }
 
 // oxfmt-ignore

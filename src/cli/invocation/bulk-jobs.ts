@@ -1,8 +1,9 @@
 // Applies one change to all jobs that match a filter. Only --expect ties it to a count, because the count of a
 // flood is never the same twice.
 
-import { refusalText } from "../../client/bulk-parts.ts";
+import { inParts, refusalText } from "../../client/bulk-parts.ts";
 import type { BulkView } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { BulkItem } from "../../protocol/routes/bulk-view.ts";
 import type { Cli } from "./cli.ts";
 import { usageError } from "../text/errors.ts";
@@ -23,7 +24,8 @@ interface Change {
   readonly ask: (body: {
     filter: string;
     expectedCount?: number;
-    upTo?: number;
+    upTo?: number | undefined;
+    limit?: number;
     dryRun: boolean;
   }) => Promise<BulkView>;
 }
@@ -53,7 +55,12 @@ export async function changeMatching(
 ): Promise<void> {
   const { expect, dryRun = false, json = false } = options;
   const selection = { filter, ...(expect !== undefined && { expectedCount: expect }) };
-  const plan = await change.ask({ ...selection, dryRun: true });
+  const plan = await change.ask({ ...selection, dryRun: true }).catch((error: unknown) => {
+    if (error instanceof SkeinError && error.code === "too_large") return undefined;
+    throw error;
+  });
+  if (!plan)
+    return showChange(await changeInParts(filter, options, change, cli), options, change, cli);
   if (plan.note !== undefined && !json) cli.say(plan.note);
   const { upTo } = plan;
   const view =
@@ -63,6 +70,27 @@ export async function changeMatching(
   showChange(view, options, change, cli);
   if (json) return;
   if (view.note !== undefined && view.note !== plan.note) cli.say(view.note);
+}
+
+/** For more jobs than one request takes. */
+async function changeInParts(
+  filter: string,
+  { expect, dryRun = false, json }: BulkOptions,
+  { ask }: Change,
+  cli: Cli,
+): Promise<BulkView> {
+  // The count and the change have the same bound, so the change takes no job that was created after the count.
+  const { upTo, note } = await ask({ filter, dryRun: true, limit: 1 });
+  if (note !== undefined && !json) cli.say(note);
+  const pass = async (isDry: boolean): Promise<BulkView> => {
+    const { items, done } = await inParts((part) => ask({ filter, upTo, dryRun: isDry, ...part }));
+    return { matched: items.length, done, dryRun: isDry, note, items };
+  };
+  if (expect === undefined) return pass(dryRun);
+  const plan = await pass(true);
+  if (plan.matched === expect) return dryRun ? plan : pass(false);
+  const message = `${plan.matched} jobs match, not ${expect}. Nothing was changed.`;
+  throw new SkeinError("count_differs", message, { hint: "List them with --dry-run." });
 }
 
 /** Prints a response or its dry run, except for the note, and sets the exit code. */

@@ -151,6 +151,34 @@ test("a dry run lists and counts only the jobs that would change", async () => {
   });
 });
 
+test("a change of too many jobs for one request is counted first, and then made in parts", async () => {
+  const cancelled: number[] = [];
+  await using cluster = await fakeCluster({
+    "POST /v1/jobs:cancel": ({ body }) => {
+      const {
+        limit,
+        dryRun,
+        upTo = 450,
+      } = JSON.parse(body) as { limit?: number; dryRun: boolean; upTo?: number };
+      if (limit === undefined) return problem("too_large", "Too many jobs match.");
+      const numbers = Array.from({ length: Math.min(limit, upTo) }, (_, i) => upTo - i);
+      if (!dryRun) cancelled.push(...numbers);
+      const items = numbers.map((number) => ({ id: `${number}`, ok: true }));
+      const next = upTo > limit ? upTo - limit : undefined;
+      return { matched: items.length, done: dryRun ? 0 : items.length, dryRun, items, upTo, next };
+    },
+  });
+  const cancel = (more: string) => cluster.run(`job cancel --filter queue:mail ${more}`);
+  expect((await cancel("--dry-run")).stderr).toBe("Would cancel 450 jobs.\n");
+  expect((await cancel("--expect 449")).stderr).toContain("450 jobs match, not 449.");
+  expect(cancelled).toEqual([]);
+  expect(await cancel("--expect 450")).toMatchObject({
+    code: 0,
+    stderr: "✔ 450 jobs cancelled.\n",
+  });
+  expect(cancelled).toEqual(Array.from({ length: 450 }, (_, i) => 450 - i));
+});
+
 test("a deletion by id names the other runs and the id that go with the job", async () => {
   const runs = [{ id: "5eed000000000000", relation: "retry", state: "succeeded" }];
   await using cluster = await fakeCluster({

@@ -14,7 +14,7 @@ import { isEligible } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";
 import { allowancesOf, type Allowance } from "../placement/gang-room.ts";
 import { perSlotOf } from "../sharing.ts";
-import type { Job, State, Worker } from "../state.ts";
+import type { Job, ScannedJob, State, Worker } from "../state.ts";
 import { occupantsOf, type Occupant, type Situation } from "./occupants.ts";
 
 export interface Forecast {
@@ -109,16 +109,16 @@ function unmeasured(job: Job): Forecast {
 }
 
 /** The mean run time of this job's attempts or, if it has none, of another job of the same task. */
-function meanMicros(job: Job, known: RunTimes): number | undefined {
-  return job.runCount > 0 ? ownMean(job) : known.get(job.spec.task);
+function meanMicros(job: ScannedJob, known: RunTimes): number | undefined {
+  return job.runCount > 0 ? ownMean(job) : known.get(job.kind.spec.task);
 }
 
-/** Computed once per forecast, because 100,000 jobs may be ahead of the task. */
+/** Computed once per forecast, because thousands of jobs ahead of the task need it. */
 function runTimes(state: State, workers: readonly Worker[]): RunTimes {
   const known = new Map<string, number>();
   const add = (number: number) => {
-    const job = state.jobs.get(number);
-    if (job && job.runCount > 0) known.set(job.spec.task, ownMean(job));
+    const job = state.jobs.peek(number);
+    if (job && job.runCount > 0) known.set(job.kind.spec.task, ownMean(job));
   };
   // In a flood, the newest jobs are all still waiting. Later ones replace the times of earlier ones.
   for (const number of state.finished) add(number);
@@ -128,7 +128,7 @@ function runTimes(state: State, workers: readonly Worker[]): RunTimes {
   return known;
 }
 
-function ownMean({ runMicros, runCount }: Job): number {
+function ownMean({ runMicros, runCount }: ScannedJob): number {
   return Math.ceil(runMicros / runCount);
 }
 

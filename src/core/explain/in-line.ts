@@ -1,27 +1,37 @@
 // Counts the tasks that go before a ready task: higher-priority, deeper, and earlier tasks in its queue that compete
 // for the same workers. Placement itself never uses this count.
+//
+// A million jobs may be ahead. The counts are exact, and come from the numbers and tickets in the lines that placement
+// serves. Only a sample of those jobs is read.
 
+import type { JobNumber } from "../../protocol/ids.ts";
 import { taskState } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
 import { stateOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { competeOn } from "../hosted/places.ts";
-import { couldEverRun, isOvertakenBy } from "../placement/filters.ts";
-import type { Job, State, TaskClass, Worker } from "../state.ts";
-import { byTicket, frontOf, jobsIn } from "../job-line.ts";
+import { couldEverRun } from "../placement/filters.ts";
+import type { Job, JobLine, KeyLine, ScannedJob, State, TaskClass, Worker } from "../state.ts";
+import { present } from "../invariants.ts";
+import { byTicket, firstOf, frontOf } from "../job-line.ts";
 
-/** Ready tasks of one job that go first. */
+/** Ready tasks that go first. In a long line, `job` also stands for its neighbors in the same class. */
 export interface Before {
-  readonly job: Job;
+  readonly job: ScannedJob;
   readonly tasks: number;
 }
 
 export interface InLine {
   readonly before: readonly Before[];
   readonly tasks: number;
-  /** The number of other jobs in `before`. */
+  /** The number of other jobs that these tasks belong to. */
   readonly jobs: number;
+  /** Whether any belong to the task's own job. */
+  readonly hasOwn: boolean;
 }
+
+/** About this many jobs with one ready task are read. */
+const samplesMax = 2_000;
 
 /** The budget of worker checks per call. Once it is spent, the remaining classes are assumed to compete. */
 const looksMax = 20_000;
@@ -29,39 +39,80 @@ const looksMax = 20_000;
 export function inLine(state: State, job: Job, task: number, takers: readonly Worker[]): InLine {
   const before: Before[] = [];
   const older = readyBelow(job, task);
-  let looks = looksMax;
-  for (const own of state.classes.values()) {
-    const lead = own.priority - job.spec.priority || own.depth - (job.spec.childOf?.depth ?? 0);
-    if (own.queue !== job.spec.queue || lead < 0) continue;
-    if (own.key !== keyOfClass(job) && looks > 0) {
-      looks -= takers.length;
-      if (!wantsOneOf(state, own, job, takers)) continue;
-    }
-    for (const other of jobsIn(own)) {
-      if (other === job || isOvertakenBy(state, other, job)) continue;
-      const ready = other.tasks.counts[taskState.ready] ?? 0;
-      const tasks = lead > 0 ? ready : Math.min(ready, ticketsBefore(other, job, older));
-      if (tasks > 0) before.push({ job: other, tasks });
+  const rivals = rivalsOf(state, job, takers);
+  const stride = Math.ceil(rivals.reduce((sum, { size }) => sum + size, 0) / samplesMax);
+  const walk = new Walk(state, job);
+  const add = (number: JobNumber, tasks: number) =>
+    before.push({ job: present(state.jobs.peek(number), "a job of a line"), tasks });
+  let jobs = 0;
+  for (const own of rivals) {
+    const leads = leadOf(own, job) > 0;
+    const roomOf = (other: Place) => (leads ? Infinity : ticketsBefore(other, job, older));
+    // A key's rate counts only that key's tasks, so no sample mixes them with others.
+    for (const sharesKey of [true, false]) {
+      let [last, unread] = [0, 0];
+      walk.visit(
+        own,
+        sharesKey,
+        (other) => roomOf(other) > 0,
+        (other) => {
+          jobs++;
+          const tasks = Math.min(readyIn(state, other.number), roomOf(other));
+          if (tasks > 1) return void add(other.number, tasks);
+          last = other.number;
+          if (++unread < stride) return;
+          add(last, unread);
+          unread = 0;
+        },
+      );
+      if (unread > 0) add(last, unread);
     }
   }
   if (older > 0) before.push({ job, tasks: older });
-  const tasks = before.reduce((sum, one) => sum + one.tasks, 0);
-  return { before, tasks, jobs: before.filter((one) => one.job !== job).length };
+  return {
+    before,
+    tasks: before.reduce((sum, one) => sum + one.tasks, 0),
+    jobs,
+    hasOwn: older > 0,
+  };
+}
+
+function rivalsOf(state: State, job: Job, takers: readonly Worker[]): TaskClass[] {
+  let looks = looksMax;
+  return [...state.classes.values()].filter((own) => {
+    if (own.queue !== job.spec.queue || leadOf(own, job) < 0) return false;
+    if (own.key === keyOfClass(job) || looks <= 0) return true;
+    looks -= takers.length;
+    return wantsOneOf(state, own, job, takers);
+  });
+}
+
+function leadOf({ priority, depth }: TaskClass, { spec }: Job): number {
+  return priority - spec.priority || depth - (spec.childOf?.depth ?? 0);
 }
 
 /** The most tasks of `other` that go before the task which has `place` ready ones of its own job before it. */
-function ticketsBefore(other: Job, job: Job, place: number): number {
+function ticketsBefore(other: Place, job: Job, place: number): number {
   const isOlder = other.number < job.number;
   if (job.ticket === 0) return isOlder ? Infinity : 0;
   return job.ticket + place - other.ticket + Number(isOlder);
 }
 
+function readyIn({ jobs }: State, number: JobNumber): number {
+  return jobs.isPacked(number) ? 1 : (jobs.get(number)?.tasks.counts[taskState.ready] ?? 0);
+}
+
 /** The sentence about the job's place among those of its class. */
 export function orderText(state: State, own: TaskClass, job: Job): string {
   let before = 0;
-  for (const other of jobsIn(own)) {
-    if (byTicket(other, job) && !isOvertakenBy(state, other, job)) before++;
-  }
+  const walk = new Walk(state, job);
+  for (const sharesKey of [true, false])
+    walk.visit(
+      own,
+      sharesKey,
+      (other) => byTicket(other, job),
+      () => before++,
+    );
   const queue = `queue "${job.spec.queue}"`;
   if (before === 0) return `It is next in ${queue}.`;
   const [jobs, are] = before === 1 ? ["job", "is"] : ["jobs", "are"];
@@ -69,6 +120,72 @@ export function orderText(state: State, own: TaskClass, job: Job): string {
   return job.ticket === 0
     ? `${before} older ${first}.`
     : `Tenants are served round-robin, and ${before} ${first}.`;
+}
+
+type Place = Pick<Job, "number" | "ticket">;
+
+/** Visits the other jobs that are ahead of one job. It overtakes those that wait for another key which is full. */
+class Walk {
+  readonly #state: State;
+  readonly #job: Job;
+  readonly #ownLines: readonly KeyLine[];
+  #byFront: Map<JobNumber, KeyLine> | undefined;
+
+  constructor(state: State, job: Job) {
+    const { concurrency } = job.spec;
+    this.#state = state;
+    this.#job = job;
+    this.#ownLines = [...((concurrency && state.keyLines.get(concurrency.key))?.values() ?? [])];
+  }
+
+  /** Visits either the jobs of the class that have the job's key, or the rest. */
+  visit(
+    own: TaskClass,
+    sharesKey: boolean,
+    isAhead: (other: Place) => boolean,
+    see: (other: Place) => void,
+  ): void {
+    const seeOther = (other: Place) => other.number !== this.#job.number && see(other);
+    const ownLines = this.#ownLines.filter((line) => line.own === own);
+    if (sharesKey) {
+      for (const line of ownLines) visitWhile(line, isAhead, seeOther);
+      return;
+    }
+    const ownFronts = ownLines.map(firstOf);
+    visitWhile(own.open, isAhead, (front) => {
+      if (ownFronts.includes(front.number)) return;
+      const behind = own.open.size < own.size && this.#lineBehind(front.number);
+      if (behind) visitWhile(behind, isAhead, seeOther);
+      else seeOther(front);
+    });
+  }
+
+  /** A key with room has only its first job in `open`. */
+  #lineBehind(front: JobNumber): KeyLine | undefined {
+    if (!this.#byFront) {
+      this.#byFront = new Map();
+      for (const lines of this.#state.keyLines.values()) {
+        for (const line of lines.values())
+          if (line.shown !== 0 && line.size > 1) this.#byFront.set(line.shown, line);
+      }
+    }
+    return this.#byFront.get(front);
+  }
+}
+
+function visitWhile(
+  { blocks, tickets }: JobLine,
+  isAhead: (other: Place) => boolean,
+  see: (other: Place) => void,
+): void {
+  for (const [at, block] of blocks.entries()) {
+    const own = tickets?.[at];
+    for (let i = 0; i < block.length; i++) {
+      const place = { number: block[i] ?? 0, ticket: own?.[i] ?? 0 };
+      if (!isAhead(place)) return;
+      see(place);
+    }
+  }
 }
 
 function wantsOneOf(state: State, own: TaskClass, job: Job, takers: readonly Worker[]): boolean {

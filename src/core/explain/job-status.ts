@@ -3,6 +3,7 @@
 import { taskState, type JobState, type TaskCounts } from "../../protocol/model.ts";
 import { isDormant, unended } from "../columns.ts";
 import { isPacked } from "../packing/scanned.ts";
+import { hasStarted } from "../packing/started.ts";
 import type { Job, ScannedJob } from "../state.ts";
 
 export function countsOf(job: Job): TaskCounts {
@@ -20,7 +21,8 @@ export function countsOf(job: Job): TaskCounts {
 
 export function jobStateOf(job: ScannedJob): JobState {
   if (job.ended !== "") return job.ended;
-  if (isPacked(job) || isDormant(job)) return "waiting";
+  if (isPacked(job)) return hasStarted(job) ? "running" : "waiting";
+  if (isDormant(job)) return "waiting";
   if (job.startedWall !== 0) return job.open && unended(job) === 0 ? "open" : "running";
   return job.open ? "open" : "waiting";
 }

@@ -1,7 +1,6 @@
 // The sentences about tasks that are parked, or that wait for a parked job.
 
 import { shortId } from "../../protocol/text.ts";
-import { isPacked } from "../packing/scanned.ts";
 import { parkedIn } from "../parking/parking.ts";
 import type { Job, State } from "../state.ts";
 
@@ -16,7 +15,7 @@ export const parkedText =
 export function parkedBelowText(state: State, job: Job, task: number): string | undefined {
   const children = job.flow?.families.get(task)?.children;
   if (!children || state.parking.byName.size === 0) return undefined;
-  const parked = state.jobs.read(() => firstParked(state, children.keys()));
+  const parked = firstParked(state, children.keys());
   if (!parked?.parking) return undefined;
   const which = children.has(parked.number) ? "child" : "descendant";
   const [cause = ""] = parked.parking.cause.message.split("\n", 1);
@@ -31,9 +30,9 @@ function firstParked({ jobs }: State, children: Iterable<number>): Job | undefin
   for (const list of lists) {
     for (const number of list) {
       if (visits++ === visitsMax) return undefined;
-      const job = jobs.peek(number);
       // A packed job is neither parked nor a parent.
-      if (!job || isPacked(job) || job.ended !== "") continue;
+      const job = jobs.isPacked(number) ? undefined : jobs.get(number);
+      if (job?.ended !== "") continue;
       if (parkedIn(job) > 0) return job;
       for (const family of job.flow?.families.values() ?? []) lists.push(family.children.keys());
     }

@@ -5,7 +5,7 @@ import { lasting, plural } from "../../protocol/text.ts";
 import { present } from "../invariants.ts";
 import { nextStartAt } from "../rates/pace.ts";
 import { keyPaceOf } from "../rates/rates.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, ScannedJob, State } from "../state.ts";
 import type { Pace } from "../rates/pace-state.ts";
 import { type Forecast } from "./forecast.ts";
 import type { InLine } from "./in-line.ts";
@@ -15,7 +15,7 @@ interface Limit {
   readonly text: string;
   readonly pace: Pace;
   /** Whether the starts of another job in the same queue count, too. */
-  readonly counts: (other: Job) => boolean;
+  readonly counts: (other: ScannedJob) => boolean;
 }
 
 /** One sentence for each rate that allows no start at `time`. */
@@ -54,7 +54,7 @@ function limitsOf(state: State, job: Job): Limit[] {
   };
   const { queue, concurrency } = job.spec;
   add(`Queue "${queue}"`, present(state.queues.get(queue), "queue").pace, () => true);
-  const sharesKey = ({ spec }: Job) => spec.concurrency?.key === concurrency?.key;
+  const sharesKey = ({ spec }: ScannedJob) => spec.concurrency?.key === concurrency?.key;
   if (concurrency) add(`Key ${JSON.stringify(concurrency.key)}`, keyPaceOf(state, job), sharesKey);
   return limits;
 }

@@ -5,7 +5,7 @@ import { jobNumbered } from "../invariants.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { orderedKeyOf, keyBlockerOf } from "../settling/ordered-keys.ts";
 import { holderAheadOf } from "../settling/key-sharing.ts";
-import { isSettled, outstandingBelow } from "../settling/settled.ts";
+import { isSettled } from "../settling/settled.ts";
 import { awaitedUndoIn } from "../settling/successors.ts";
 import type { Job, State } from "../state.ts";
 
@@ -40,9 +40,13 @@ export function sharedKeyText(state: State, job: Job): string | undefined {
 /** The job that keeps this one from being settled. */
 function causeIn(state: State, job: Job): Job {
   if (job.ended === "") return job;
-  const below = [...outstandingBelow(state, job)].filter((one) => !isSettled(state, one));
-  const [oldest] = below.sort((a, b) => a.number - b.number);
-  return oldest ? causeIn(state, oldest) : job;
+  let oldest = Infinity;
+  for (const number of state.outstanding.get(job.id) ?? []) {
+    if (number > oldest) continue;
+    if (state.jobs.isPacked(number) || !isSettled(state, jobNumbered(state, number)))
+      oldest = number;
+  }
+  return oldest === Infinity ? job : causeIn(state, jobNumbered(state, oldest));
 }
 
 function nameOf({ id, spec }: Job): string {

@@ -19,6 +19,7 @@ interface Numbered {
 interface Row<Job> extends Numbered {
   /** Builds a new object each time. */
   toJob(): Job;
+  toCopy(): Job;
 }
 
 /** The packed jobs of one page. */
@@ -28,6 +29,7 @@ export interface PageRows<Job, Packed> {
   find(number: JobNumber): Packed | undefined;
   /** In the order of their numbers. */
   jobs(phases?: readonly JobPhase[]): Packed[];
+  mayHave(hints: RowHints): boolean;
   /** Removes the job's row, and returns the job as an object. */
   unpack(number: JobNumber): Job;
   /** Packs those objects of the same page that are `wanted` and allow it. */
@@ -39,7 +41,19 @@ interface Page<Job, Packed> {
   rows: PageRows<Job, Packed> | undefined;
 }
 
-export interface ScanOrder {
+/** What a scan looks for. It leaves out the rows of the pages that have none of it, and returns all rows of the others. */
+export interface RowHints {
+  /** Jobs for which `hasStarted` is true. */
+  readonly started?: boolean;
+  /** The union of `bitOfKind`. */
+  readonly kinds?: number;
+}
+
+export function bitOfKind({ number }: { readonly number: number }): number {
+  return 1 << (number % 30);
+}
+
+export interface ScanOrder extends RowHints {
   readonly newestFirst?: boolean;
   /** The scan begins after this number. */
   readonly beyond?: JobNumber | undefined;
@@ -162,7 +176,7 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
       if (beyond !== undefined && (newestFirst ? key > pageOf(beyond) : key < pageOf(beyond)))
         continue;
       const { rows } = page;
-      const jobs: (Job | Packed)[] = rows?.jobs(packed) ?? [];
+      const jobs: (Job | Packed)[] = rows?.mayHave(order) ? rows.jobs(packed) : [];
       if (page.objects > 0) {
         const isMixed = jobs.length > 0;
         jobs.push(...this.objectsIn(key));
@@ -251,7 +265,7 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
   }
 
   #copyOf(rows: PageRows<Job, Packed>, number: JobNumber): Job | undefined {
-    const copy = this.#copies.get(number) ?? rows.find(number)?.toJob();
+    const copy = this.#copies.get(number) ?? rows.find(number)?.toCopy();
     if (copy) this.#copies.set(number, copy);
     return copy;
   }

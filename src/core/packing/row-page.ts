@@ -12,9 +12,10 @@ import { countJob } from "../footprint.ts";
 import { present } from "../invariants.ts";
 import { noteUnderway } from "../jobs/underway.ts";
 import type { Job, PackedJob, State } from "../state.ts";
-import { jobsPerPage, pageOf, type PageRows } from "./job-table.ts";
+import { bitOfKind, jobsPerPage, pageOf, type PageRows, type RowHints } from "./job-table.ts";
 import { mayPack } from "./packable.ts";
 import { Row, rowsIn, skipRow } from "./rows.ts";
+import { countStarted, hasStarted } from "./started.ts";
 import { bytesOfWaiting, writeRow } from "./write-row.ts";
 
 /** The jobs that were unpacked last stay objects, up to this much memory. */
@@ -30,6 +31,8 @@ export class RowPage implements PageRows<Job, PackedJob> {
   readonly #bits = Array.from({ length: jobsPerPage / bitsPerWord }, () => 0);
   /** One bit for each phase that it may have. */
   #phases = 0;
+  #kinds = 0;
+  #hasStarted = false;
   /** The place and the offset of the row that was found last. Most look-ups go through a page in order. */
   #lastPlace = 0;
   #lastOffset = 0;
@@ -39,9 +42,11 @@ export class RowPage implements PageRows<Job, PackedJob> {
     this.#key = key;
     this.#address = state.packing.spill.put(rows, key);
     this.#length = rows.length;
-    for (const { number, phase } of rowsIn(state, rows)) {
-      this.#flip(number);
-      this.#phases |= bitOf(phase);
+    for (const row of rowsIn(state, rows)) {
+      this.#flip(row.number);
+      this.#phases |= bitOf(row.phase);
+      this.#kinds |= bitOfKind(row.kind);
+      this.#hasStarted ||= hasStarted(row);
       this.size++;
     }
   }
@@ -49,6 +54,10 @@ export class RowPage implements PageRows<Job, PackedJob> {
   has(number: JobNumber): boolean {
     const place = number % jobsPerPage;
     return ((this.#bits[Math.floor(place / bitsPerWord)] ?? 0) & (1 << place)) !== 0;
+  }
+
+  mayHave({ started, kinds = -1 }: RowHints): boolean {
+    return (this.#kinds & kinds) !== 0 && (!started || this.#hasStarted);
   }
 
   find(number: JobNumber): Row | undefined {
@@ -76,6 +85,7 @@ export class RowPage implements PageRows<Job, PackedJob> {
     if (--this.size === 0) this.free();
     state.packing.bytes -= row.bytes;
     if (row.phase === "suspended") state.packing.suspended--;
+    countStarted(state, row, -1);
     countJob(state, job, 1);
     noteUnderway(state, job);
     noteRecent(state, number, row.bytes);
@@ -145,6 +155,7 @@ function packJob(state: State, job: Job): boolean {
   if (!writeRow(writer, job, state.packing.spill)) return false;
   state.packing.bytes += bytesOfWaiting(job);
   if (isDormant(job)) state.packing.suspended++;
+  countStarted(state, job, 1);
   countJob(state, job, -1);
   state.underway.delete(job);
   return true;
@@ -168,6 +179,7 @@ export class PageLoader {
       row.spillTo(this.#rows, bytes, keep);
       this.#state.packing.bytes += bytes;
       if (row.phase === "suspended") this.#state.packing.suspended++;
+      countStarted(this.#state, row, 1);
     }
   }
 

@@ -30,6 +30,7 @@ import type { Deadline, Job, PackedJob, State } from "../state.ts";
 import { nothing, type OpenWait, type TaskSteps } from "../steps/steps.ts";
 import { recomputeSums } from "../sums.ts";
 import { mixHash } from "./job-index.ts";
+import { isPacked } from "./scanned.ts";
 
 /** A load reads the first four, so they come first. */
 // oxfmt-ignore
@@ -114,6 +115,7 @@ export class Row implements PackedJob {
   readonly #restAt: number;
   readonly #bodyAt: number;
   #copy: Job | undefined;
+  #spec: Job["spec"] | undefined;
 
   /** Moves the reader to the next row. */
   constructor(state: State, rows: Uint8Array, reader: ByteReader) {
@@ -183,7 +185,7 @@ export class Row implements PackedJob {
   }
 
   get spec() {
-    return withRare(this.kind.spec, this.#rare());
+    return (this.#spec ??= withRare(this.kind.spec, this.#rare()));
   }
 
   get payloads() {
@@ -299,14 +301,25 @@ export class Row implements PackedJob {
   }
 
   toJob(): Job {
+    return this.#build(true);
+  }
+
+  toCopy(): Job {
+    if (this.#address === 0) return this.toJob();
+    const job = this.#build(false);
+    deferInput(this.#state, job);
+    return job;
+  }
+
+  #build(withInput: boolean): Job {
     const reader = this.#atNumber(0);
     const numbers = numberNames.map(() => reader.zigzag());
-    const body = new ByteReader(this.#body());
+    const body = new ByteReader(withInput || this.#has(traits.whole) ? this.#body() : noBytes);
     const job = this.#has(traits.whole)
       ? decodeWaiting(this.#state, readText(body))
       : this.#simpleJob(reader);
     const part = present(job.parts[0], "the part of a row");
-    Object.assign(part, keepLines(job, body.bytes(body.left), 1));
+    if (withInput) Object.assign(part, keepLines(job, body.bytes(body.left), 1));
     const writable: Record<(typeof numberNames)[number], number> = job;
     for (const [i, name] of numberNames.entries()) writable[name] = numbers[i] ?? 0;
     job.ticket = this.ticket;
@@ -367,7 +380,7 @@ export class Row implements PackedJob {
   }
 
   #whole(): Job | undefined {
-    return this.#has(traits.whole) ? (this.#copy ??= this.toJob()) : undefined;
+    return this.#has(traits.whole) ? (this.#copy ??= this.toCopy()) : undefined;
   }
 
   #keys() {
@@ -418,6 +431,18 @@ export class Row implements PackedJob {
     reader.skip(place);
     return reader;
   }
+}
+
+const noBytes = new Uint8Array(0);
+
+/** A copy may outlive its row, so it looks the job up again whenever its input is read. */
+function deferInput({ jobs }: State, { number, parts: [part] }: Job): void {
+  const current = () => {
+    const job = jobs.peek(number);
+    return job && (isPacked(job) ? job.toJob() : job).parts[0];
+  };
+  for (const name of ["bytes", "offsets"] as const)
+    Object.defineProperty(part, name, { enumerable: true, get: () => current()?.[name] ?? null });
 }
 
 /** The fields are in the order of `noSteps`, so that V8 gives all steps one shape. */

@@ -10,7 +10,12 @@ export function isPacked(job: ScannedJob): job is PackedJob {
 
 /** The job with all its fields, for reading. A packed job stays packed. */
 export function wholeJob(job: ScannedJob): Job {
-  return isPacked(job) ? job.toJob() : job;
+  return isPacked(job) ? job.toCopy() : job;
+}
+
+/** Unlike `tasks`, it never reads a row's body. */
+export function taskCountOf(job: ScannedJob): number {
+  return isPacked(job) ? 1 : job.tasks.count;
 }
 
 export function isChild(job: ScannedJob): boolean {
@@ -19,6 +24,11 @@ export function isChild(job: ScannedJob): boolean {
 
 export function isReady(job: ScannedJob): boolean {
   return isPacked(job) ? job.phase === "ready" : (job.tasks.counts[taskState.ready] ?? 0) > 0;
+}
+
+/** It spares most rows the parsing of their rare fields. */
+export function retryOfJob(job: ScannedJob): string | null {
+  return isPacked(job) && !job.mentions("retryOf") ? null : job.spec.retryOf;
 }
 
 export function isStopping(job: ScannedJob): boolean {

@@ -59,6 +59,8 @@ export interface Packing {
   suspended: number;
   /** The page at which the search for overlooked jobs has stopped, and when it may continue (see pack.ts). */
   readonly sweep: { page: number; nextTime: number };
+  /** By kind, for started.ts. */
+  readonly started: Map<object, number[]>;
 }
 
 export function createPacking(spill: Spill): Packing {
@@ -67,6 +69,7 @@ export function createPacking(spill: Spill): Packing {
     bytes: 0,
     unpackedBytes: 0,
     recent: new Map(),
+    started: new Map(),
     recentBytes: 0,
     suspended: 0,
     sweep: { page: -1, nextTime: 0 },

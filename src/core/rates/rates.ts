@@ -30,7 +30,7 @@ export function isThrottled({ pace }: Queue, { spec }: Job): boolean {
   return pace !== null || spec.concurrency !== null;
 }
 
-export function keyPaceOf(state: State, { spec }: Job): KeyPace | undefined {
+export function keyPaceOf(state: State, { spec }: Pick<Job, "spec">): KeyPace | undefined {
   return spec.concurrency === null ? undefined : state.keyPaces.get(spec.concurrency.key);
 }
 

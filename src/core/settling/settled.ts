@@ -69,7 +69,7 @@ export function undoingIn(state: State, job: Job): Job | undefined {
 
 function firstUndoing(state: State, job: Job): Job | undefined {
   if (hasPendingUndo(job) || (job.ended === "" && hasUndo(state, job))) return job;
-  // The end of each child repeats this search, so it reads no rows in vain.
+  // The end of each child repeats this search, so it reads only the rows that it needs.
   const mayBePacked = state.jobs.packedCount > 0 && mayChildHaveUndo(state);
   for (const below of (mayBePacked ? scanBelow : unpackedBelow)(state, job)) {
     if (isLeftRunning(below, job) || (isPacked(below) && !hasUndo(state, below))) continue;

@@ -357,6 +357,12 @@ export const jobLimits = {
    */
   valuesPageBytesMax: 4 * mib,
   /**
+   * Maximum number of unfinished jobs that one request without `limit` can cancel or delete. Its response lists them all.
+   * @reached `too_large`. The CLI and the SDK change more jobs in parts.
+   * @user
+   */
+  bulkJobsMax: 100_000,
+  /**
    * Maximum body size of a request that enqueues jobs or sets a schedule. The largest input fits even if a client
    * escapes all non-ASCII characters.
    * @reached `too_large`. The producer sends another request.

@@ -5,7 +5,7 @@ import { shownState } from "../../../core/workers/worker.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import { activeOn } from "../../../core/explain/running.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
-import { isPacked } from "../../../core/packing/scanned.ts";
+import { retryOfJob } from "../../../core/packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { iso } from "../../../lib/clock.ts";
@@ -172,17 +172,20 @@ function callerIdOf({ callerId }: ScannedJob): { callerId?: string } {
 }
 
 function failingJobs({ jobs, nextJob }: State) {
-  const found: { job: ScannedJob; isReplaced: boolean }[] = [];
-  const retried = new Set<string | null>();
-  const last = Math.max(0, nextJob - 1 - jobsLooked);
-  for (let number = nextJob - 1; number > last && found.length < failingMax; number--) {
-    const job = jobs.peek(number);
-    if (!job) continue;
-    if (!isPacked(job)) retried.add(job.spec.retryOf);
-    if (failedIn(job.tasks) > 0)
-      found.push({ job, isReplaced: job.retriedBy !== undefined || retried.has(job.id) });
+  const found: ScannedJob[] = [];
+  // No packed job has a failed task.
+  for (const job of jobs.scan({ newestFirst: true, packed: [] })) {
+    if (job.number < nextJob - jobsLooked || found.length === failingMax) break;
+    if (failedIn(job.tasks) > 0) found.push(job);
   }
-  return found;
+  const oldest = found.findLast(({ retriedBy }) => retriedBy === undefined);
+  const retried = new Set<string | null>();
+  for (const job of oldest ? jobs.scan({ beyond: oldest.number }) : [])
+    retried.add(retryOfJob(job));
+  return found.map((job) => ({
+    job,
+    isReplaced: job.retriedBy !== undefined || retried.has(job.id),
+  }));
 }
 
 function failedIn({ counts }: Job["tasks"]): number {

@@ -3,7 +3,7 @@
 import { peekFirstReady } from "../../../core/columns.ts";
 import { outlook } from "../../../core/explain/outlook.ts";
 import { stuckTasks } from "../../../core/explain/stuck.ts";
-import { isPacked } from "../../../core/packing/scanned.ts";
+import { retryOfJob } from "../../../core/packing/scanned.ts";
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { shortId } from "../../../protocol/text.ts";
@@ -80,7 +80,7 @@ function jobStates(state: State, ids: ReadonlySet<string>): Now["jobs"] {
   if (ids.size === 0) return states;
   for (const job of state.jobs.scan()) {
     const own = shortId(job.id);
-    const retried = isPacked(job) ? "" : shortId(job.spec.retryOf ?? "");
+    const retried = shortId(retryOfJob(job) ?? "");
     if (job.ended === "" && ids.has(own)) states.set(own, "unfinished");
     if (ids.has(retried)) states.set(retried, "retried");
   }

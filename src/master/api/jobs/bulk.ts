@@ -4,12 +4,15 @@
 // That holds for named jobs too, so that a person's "cancel everything" spares the app. The note counts the others.
 // The jobs of services never match, so that a script that cancels everything keeps working beside them.
 
-import { isPacked } from "../../../core/packing/scanned.ts";
+import { setImmediate } from "node:timers/promises";
+import { isStopping, type JobTest } from "../../../core/packing/scanned.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
+import type { State } from "../../../core/state.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs, holds, parseFilter, type IsTerm, type Term } from "../../../protocol/filter.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import { plural } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -43,6 +46,8 @@ export interface Eligible {
   readonly terms: readonly Term[];
   /** These jobs are unfinished, but a filter on `ended` treats them as if they had just ended. */
   readonly endsNow?: boolean;
+  /** A further condition on unfinished jobs. */
+  readonly where?: JobTest;
 }
 
 interface Candidates {
@@ -105,9 +110,11 @@ export async function handleCancelJobs(
   if (isPart) return view;
   // The cancel itself has started the undos.
   const submitted = { eligible: unfinished, narrow: withoutUndos.bind(null, context) };
-  const now = await fittingJobs(context, actor, { filter: body.filter }, submitted);
   const [newest] = fitting;
-  const later = newest ? now.fitting.filter(({ number }) => number > newest.number) : [];
+  const since = { filter: body.filter, after: newest?.number, limit: limits.bulkJobsMax };
+  const later = newest
+    ? (await fittingJobs(context, actor, since, submitted)).fitting.toReversed()
+    : [];
   return { ...view, note: joined(note, stillComing(later)) };
 }
 
@@ -120,17 +127,13 @@ export function isUndo({ task }: Pick<Match, "task">): boolean {
  * repeated cancel would otherwise stop the refunds that it has started.
  */
 async function withoutUndos(context: ApiContext, matches: readonly Match[]): Promise<Match[]> {
-  const { master } = context;
-  const unclear = await readState(master, (state) =>
-    matches.flatMap((match) => {
-      const job = state.jobs.peek(match.number);
-      const spec = job && !isPacked(job) ? job.spec : undefined;
-      const line = spec ? [spec, ...jobsAbove(state, spec).map((one) => one.spec)] : [];
-      if (isUndo(match) || line.some(({ undoOf }) => undoOf)) return [];
-      // The state may lack the original of a retry, and the parent of a job that has ended.
-      return { match, isInDoubt: match.mayHaveParent || line.some(({ retryOf }) => retryOf) };
-    }),
-  );
+  const unclear = await readEach(context, matches, (match, state) => {
+    const spec = state.jobs.peek(match.number)?.spec;
+    const line = spec ? [spec, ...jobsAbove(state, spec).map((one) => one.spec)] : [];
+    if (isUndo(match) || line.some(({ undoOf }) => undoOf)) return [];
+    // The state may lack the original of a retry, and the parent of a job that has ended.
+    return [{ match, isInDoubt: match.mayHaveParent || line.some(({ retryOf }) => retryOf) }];
+  });
   const kept: Match[] = [];
   for (const { match, isInDoubt } of unclear)
     if (!isInDoubt || !(await isBelowUndo(context, match))) kept.push(match);
@@ -148,16 +151,38 @@ async function isBelowUndo(context: ApiContext, { number }: Match): Promise<bool
 }
 
 /** Also drops the calling task's job and its ancestors, because that task would never send the remaining parts. */
-function withoutStopping({ master }: ApiContext, { pass }: Bearer, jobs: readonly Match[]) {
-  return readState(master, (state) => {
+function withoutStopping(context: ApiContext, { pass }: Bearer, jobs: readonly Match[]) {
+  return readEach(context, jobs, (match, state) => {
     const caller = pass && state.jobs.get(pass.job);
     const spared = caller ? [caller, ...jobsAbove(state, caller.spec)] : [];
-    return jobs.filter(({ number }) => {
-      if (spared.some((one) => one.number === number)) return false;
-      const job = state.jobs.peek(number);
-      return !job || isPacked(job) || job.ended !== "" || job.stopping === null;
-    });
+    const job = state.jobs.peek(match.number);
+    const isSpared = spared.some(({ number }) => number === match.number);
+    return isSpared || (job?.ended === "" && isStopping(job)) ? [] : [match];
   });
+}
+
+/** The jobs that one turn of the event loop looks up. */
+const readAtOnce = 5_000;
+
+/** Like `flatMap`, with the state. */
+async function readEach<Item extends Pick<Match, "number">, Seen>(
+  { master }: ApiContext,
+  items: readonly Item[],
+  see: (item: Item, state: State) => readonly Seen[],
+): Promise<Seen[]> {
+  const all: Seen[] = [];
+  for (let first = 0; first < items.length; first += readAtOnce) {
+    if (first > 0) await setImmediate();
+    const some = items.slice(first, first + readAtOnce);
+    // A page finds its rows several times faster in order.
+    const inOrder = some.toSorted((a, b) => a.number - b.number);
+    const seen = await readState(
+      master,
+      (state) => new Map(inOrder.map((item) => [item, see(item, state)])),
+    );
+    all.push(...some.flatMap((item) => seen.get(item) ?? []));
+  }
+  return all;
 }
 
 function leftFailed(jobs: number): string | undefined {
@@ -209,11 +234,11 @@ export async function fittingJobs(
   // A job that ends between two lists is in both.
   const found = new Map<number, Match>();
   const byEnd = asked.filter(({ field }) => field === "ended");
-  for (const { states, terms, endsNow } of eligible) {
+  for (const { states, terms, endsNow, where } of eligible) {
     if (endsNow && !holds(byEnd, () => now)) continue;
     const left = endsNow ? asked.filter((term) => !byEnd.includes(term)) : asked;
     const whole = [...left, ...ordinary, ...terms];
-    for (const job of await matchingJobs(context, whole, states, { upTo, after, limit }))
+    for (const job of await matchingJobs(context, whole, states, { upTo, after, limit, where }))
       found.set(job.number, job);
   }
   // Without a limit, the response lists the jobs of each eligible kind together.
@@ -297,14 +322,13 @@ function leftAlone({ items: [first], total }: ListPage<JobView>): string | undef
 
 /** The items of a dry run. A filter may select the jobs of more tenants than its author thinks. */
 export function withTenants(
-  { master }: ApiContext,
+  context: ApiContext,
   jobs: readonly Pick<Match, "id" | "number" | "tenant">[],
 ): Promise<BulkItem[]> {
-  return readState(master, (state) =>
-    jobs.map(({ id, number, tenant = state.jobs.peek(number)?.spec.tenant }) => {
-      return { id, ok: true, ...(tenant !== undefined && { tenant }) };
-    }),
-  );
+  return readEach(context, jobs, ({ id, number, tenant: known }, state) => {
+    const tenant = known ?? state.jobs.peek(number)?.spec.tenant;
+    return [{ id, ok: true, ...(tenant !== undefined && { tenant }) }];
+  });
 }
 
 export function planned(items: BulkItem[]): BulkView {

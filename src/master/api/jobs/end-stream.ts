@@ -112,8 +112,10 @@ export class EndStream {
     if (!job) return this.#read(id, this.#findRetired(id));
     const { number, ended } = job;
     if (ended !== "") return this.#tell({ id, number, state: ended, tasks: job.tasks.count });
+    // Only an open job grows. Any other may be packed, and the wait must not keep its input in memory.
+    const growing = job.open ? job : { tasks: { count: job.tasks.count } };
     this.#listen(number, job, id, (state) =>
-      this.#tell({ id, number, state, tasks: job.tasks.count }),
+      this.#tell({ id, number, state, tasks: growing.tasks.count }),
     );
   }
 

@@ -1,20 +1,24 @@
 // GET /v1/jobs: jobs ordered by number. The archive has every job and the final state of those that ended.
 // Only the state knows whether an unfinished job is open, waiting or running.
 
+import { setImmediate } from "node:timers/promises";
 import { labelsOf } from "../../../core/jobs/kinds.ts";
 import { jobsInPhase, noPhaseCounts, phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
-import { isBeyond, type ScanOrder } from "../../../core/packing/job-table.ts";
+import { bitOfKind, isBeyond, pageOf, type ScanOrder } from "../../../core/packing/job-table.ts";
 import { isChild, isPacked, mayHaveLabel, mayHaveValue } from "../../../core/packing/scanned.ts";
-import { mayMention, wholeJob, type JobTest } from "../../../core/packing/scanned.ts";
+import { mayMention, taskCountOf, wholeJob, type JobTest } from "../../../core/packing/scanned.ts";
+import { startedRows } from "../../../core/packing/started.ts";
 import type { JobSettings, Kind, ScannedJob, State } from "../../../core/state.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs, holds, labelOf, type FieldValue, type Term } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
+import { count } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsPage, JobsQuery } from "../../storage/archive/archive.ts";
 import { checkErrorGroup } from "../../storage/archive/job-summaries.ts";
@@ -115,12 +119,20 @@ export function orderOf({ after }: MatchRange): (a: Match, b: Match) => number {
 /** The jobs that one read of the archive returns to `matchingJobs`. */
 const matchesAtOnce = 4_000;
 
-/** Returns the jobs that match. Without a limit, that is all of them, however many they are. */
+/**
+ * Returns the jobs that match. Without a limit, that is all of them.
+ * @throws SkeinError `too_large` if too many of those are unfinished
+ */
 export async function matchingJobs(
   context: ApiContext,
   filter: readonly Term[],
   only: readonly JobState[],
-  { upTo = Number.MAX_SAFE_INTEGER - 1, after, limit = Infinity }: MatchRange = {},
+  {
+    upTo = Number.MAX_SAFE_INTEGER - 1,
+    after,
+    limit = Infinity,
+    where,
+  }: MatchRange & Pick<Among, "where"> = {},
 ): Promise<Match[]> {
   const { master } = context;
   const { terms, states } = splitStates(await resolveTerms(context, filter), only);
@@ -128,14 +140,14 @@ export async function matchingJobs(
   const among = states.some((one) => !isEndState(one))
     ? await indexedJobs(context, terms)
     : undefined;
-  const asked = { terms, limit, order, beyond: after ?? upTo + 1, among } as const;
-  const live = await readState(master, (state) =>
-    livePage(state, asked, states).map((job) => {
-      const { id, number, tasks } = job;
-      const { spec } = job.kind;
-      return { id, number, task: spec.task, tasks: tasks.count, by: spec.by, stage: phaseOf(job) };
-    }),
-  );
+  const asked = { terms, order, beyond: after ?? upTo + 1, among, where } as const;
+  const page = { ...asked, limit: Math.min(limit, limits.bulkJobsMax + 1) };
+  const live = await livePage(context, page, states, (job) => {
+    const { id, number, kind } = job;
+    const { task, by } = kind.spec;
+    return { id, number, task, tasks: taskCountOf(job), by, stage: phaseOf(job) };
+  });
+  if (live.length > limits.bulkJobsMax) throw tooMany();
   // A job that ends meanwhile is in the archive too.
   const found = new Map<number, Match>(live.map((job) => [job.number, job]));
   const atOnce = Math.min(limit, matchesAtOnce);
@@ -150,6 +162,13 @@ export async function matchingJobs(
   }
   const inRange = [...found.values()].filter(({ number }) => number <= upTo);
   return inRange.sort(orderOf({ after })).slice(0, limit);
+}
+
+function tooMany(): SkeinError {
+  const message = `The filter matches more than ${count(limits.bulkJobsMax)} unfinished jobs, which is too many for one request. Nothing was changed.`;
+  return new SkeinError("too_large", message, {
+    hint: "Use the `skein job` command of this release, which works in parts. Or pass `limit`, and then each response's `next` as `upTo`.",
+  });
 }
 
 export function matchOf(view: JobView): Match {
@@ -232,6 +251,8 @@ type StatelessQuery = Omit<JobsQuery, "states">;
 interface Among {
   /** The numbers of the only jobs that can match, oldest first. */
   readonly among?: readonly number[] | undefined;
+  /** A condition that no term expresses. */
+  readonly where?: JobTest | undefined;
 }
 
 type LiveQuery = StatelessQuery & Among;
@@ -287,70 +308,84 @@ async function archivedJobs(
   return { items: rows.map((row, i) => live[i] ?? viewOfRow(row)), total };
 }
 
-function liveJobs(
-  { master }: ApiContext,
+async function liveJobs(
+  context: ApiContext,
   asked: LiveQuery,
   states: readonly JobState[],
 ): Promise<JobMatches> {
-  return readState(master, (state) => {
-    const counts = phasesByKind(state, asked.terms, states);
-    if (!counts) return countedPage(state, asked, states);
-    const total = jobPhases.reduce((sum, phase) => sum + counts[phase], 0);
-    const page = livePage(state, { ...asked, limit: Math.min(asked.limit, total) }, states);
-    return { items: page.map((job) => currentView(state, wholeJob(job))), total };
-  });
+  const { terms, among } = asked;
+  const view = (job: ScannedJob, state: State) => currentView(state, wholeJob(job));
+  // Both begin in the same turn, so the total of a small state fits its page.
+  const [counts, items] = await Promise.all([
+    countLive(context, { terms, states, among }),
+    livePage(context, asked, states, view),
+  ]);
+  return { items, total: jobPhases.reduce((sum, phase) => sum + counts[phase], 0) };
 }
 
-/** Visits all jobs, for a filter whose total is not known from the kinds. */
-function countedPage(state: State, asked: LiveQuery, states: readonly JobState[]): JobMatches {
-  const { limit, order, beyond, terms, among } = asked;
-  const newestFirst = order === "newest";
-  const items: JobView[] = [];
-  let total = 0;
-  for (const job of fittingIn(state, terms, states, { newestFirst, among })) {
-    total++;
-    if (items.length < limit && isBeyond(job, { newestFirst, beyond }))
-      items.push(currentView(state, wholeJob(job)));
-  }
-  return { items, total };
+/** Counts the unfinished jobs that match. It visits them only if the filter needs more than their kinds. */
+export async function countLive(context: ApiContext, search: Search): Promise<PhaseCounts> {
+  const { terms, states } = search;
+  if (terms.every(isOnKindOrPhase) && liveStates.every((one) => states.includes(one)))
+    return readState(context.master, (state) => countKinds(state, terms));
+  const counts = noPhaseCounts();
+  for await (const phases of inSlices(context, search, phaseOf))
+    for (const phase of phases) if (phase) counts[phase]++;
+  return counts;
 }
 
 /** Stops at the end of the page, so the jobs after it are not visited. */
-function livePage(state: State, asked: LiveQuery, states: readonly JobState[]): ScannedJob[] {
-  const { limit, order, beyond, terms, among } = asked;
-  const newestFirst = order === "newest";
-  const page: ScannedJob[] = [];
-  if (limit === 0) return page;
-  for (const job of fittingIn(state, terms, states, { newestFirst, beyond, among }))
-    if (page.push(job) === limit) break;
-  return page;
+async function livePage<T>(
+  context: ApiContext,
+  { order, ...rest }: LiveQuery,
+  states: readonly JobState[],
+  see: (job: ScannedJob, state: State) => T,
+): Promise<T[]> {
+  const search = { ...rest, states, newestFirst: order === "newest" };
+  return (await Array.fromAsync(inSlices(context, search, see))).flat();
 }
 
-/** The unfinished jobs that match. By default, the oldest comes first. */
-export function* fittingIn(
-  state: State,
-  terms: readonly Term[],
-  states: readonly JobState[],
-  { among, ...order }: ScanOrder & Among = {},
-): Generator<ScannedJob> {
-  const { fits, mayWait, packed } = matcherOf(state, terms, states);
-  if (among) {
-    for (const number of order.newestFirst ? among.toReversed() : among) {
-      const job = state.jobs.peek(number);
-      if (job && isBeyond(job, order) && fits(job)) yield job;
+interface Search extends Pick<ScanOrder, "newestFirst" | "beyond">, Among {
+  readonly terms: readonly Term[];
+  readonly states: readonly JobState[];
+  readonly limit?: number;
+}
+
+/** The pages of packed jobs that one turn of the event loop reads. */
+const pagesAtOnce = 128;
+
+/**
+ * Yields what `see` says of the unfinished jobs that match, by default oldest first. A scan of a backlog takes several
+ * turns, so it sees each job at most once, but not all at the same moment.
+ */
+export async function* inSlices<T>(
+  { master }: ApiContext,
+  search: Search,
+  see: (job: ScannedJob, state: State) => T,
+): AsyncGenerator<T[]> {
+  const readSlice = (state: State, beyond: number | undefined, limit: number) => {
+    const { fits, candidates } = matcherOf(state, { ...search, beyond });
+    const seen: T[] = [];
+    const pages = new Set<number>();
+    let last = 0;
+    for (const job of candidates) {
+      if (isPacked(job) && pages.add(pageOf(job.number)).size > pagesAtOnce) return { seen, last };
+      last = job.number;
+      if (fits(job) && search.where?.(job) !== false && seen.push(see(job, state)) === limit) break;
     }
-    return;
+    return { seen };
+  };
+  for (let { beyond, limit = Infinity } = search; limit > 0; await setImmediate()) {
+    const { seen, last } = await readState(master, (state) => readSlice(state, beyond, limit));
+    yield seen;
+    if (last === undefined) return;
+    [beyond, limit] = [last, limit - seen.length];
   }
-  if (mayWait) {
-    for (const job of state.jobs.scan({ ...order, packed })) if (fits(job)) yield job;
-    return;
-  }
-  const underway = findUnderway(state, (job) => isBeyond(job, order) && fits(job));
-  yield* order.newestFirst ? underway.reverse() : underway;
 }
 
 /** Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind. */
-function matcherOf(state: State, terms: readonly Term[], states: readonly JobState[]) {
+function matcherOf(state: State, search: Search) {
+  const { terms, states } = search;
   const onPhase = terms.filter(isOnPhase);
   const onKind = terms.filter(({ field }) => kindFields.has(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
@@ -371,38 +406,67 @@ function matcherOf(state: State, terms: readonly Term[], states: readonly JobSta
     if (!phase || !phases.includes(phase) || !states.includes(jobStateOf(job))) return false;
     return others.length === 0 || fitsOthers(job);
   };
-  const mayWait = states.includes("waiting") && phases.some((one) => !underwayPhases.has(one));
   const onState = terms.filter(({ field }) => field === "state");
-  const mayBePacked = (phase: JobPhase) =>
-    phases.includes(phase) && holds(onState, () => stateWords("waiting", phase));
-  return {
-    fits,
-    mayWait,
-    packed: phases.filter(mayBePacked),
-  };
+  const allows = (one: JobState, phase: JobPhase) =>
+    states.includes(one) &&
+    !underwayPhases.has(phase) &&
+    holds(onState, () => stateWords(one, phase));
+  const mayWait = phases.some((phase) => allows("waiting", phase));
+  const started = countKinds(state, [...onPhase, ...onKind], startedRows.bind(null, state));
+  const packed = phases.filter(
+    (phase) => allows("waiting", phase) || (allows("running", phase) && started[phase] > 0),
+  );
+  let kindBits = 0;
+  for (const kind of packed.length > 0 ? state.kinds.byNumber.values() : [])
+    if (holds(onKind, (field) => kindFields.get(field)?.(kind.spec))) kindBits |= bitOfKind(kind);
+  const rows = { packed, started: !mayWait, kinds: kindBits };
+  return { fits, candidates: candidatesIn(state, search, rows) };
+}
+
+function* candidatesIn(
+  state: State,
+  { among, newestFirst = false, beyond }: Search,
+  rows: Required<Pick<ScanOrder, "packed" | "started" | "kinds">>,
+): Generator<ScannedJob> {
+  const order = { newestFirst, beyond };
+  if (among) {
+    for (const number of newestFirst ? among.toReversed() : among) {
+      const job = isBeyond({ number }, order) && state.jobs.peek(number);
+      if (job) yield job;
+    }
+  } else if (rows.packed.length > 0) yield* state.jobs.scan({ ...order, ...rows });
+  else {
+    const underway = findUnderway(state, (job) => isBeyond(job, order));
+    yield* newestFirst ? underway.reverse() : underway;
+  }
 }
 
 /** All jobs in these phases are in `state.underway`. */
 const underwayPhases = new Set<JobPhase>(["running", "held", "parked", "open"]);
 
-/** Counts the unfinished jobs that match without visiting any. Returns undefined if the filter needs more than their kinds. */
-export function phasesByKind(
-  state: State,
-  terms: readonly Term[],
-  states: readonly JobState[],
-): PhaseCounts | undefined {
-  const isKnown = (term: Term) =>
-    kindFields.has(term.field) || term.field === "child" || isOnPhase(term);
-  if (!terms.every(isKnown) || liveStates.some((one) => !states.includes(one))) return undefined;
-  return countKinds(state, terms);
+/** Counts the unfinished jobs by state, and visits only those under way. Undefined if the filter needs more than kinds. */
+export function statesByKind(state: State, terms: readonly Term[]) {
+  if (!terms.every(isOnKindOrPhase)) return undefined;
+  const sum = (counts: PhaseCounts) => jobPhases.reduce((all, phase) => all + counts[phase], 0);
+  const counts = { open: 0, running: sum(countKinds(state, terms, startedRows.bind(null, state))) };
+  const fits = testOfTerms(terms);
+  for (const job of state.underway) {
+    const own = jobStateOf(job);
+    if ((own === "open" || own === "running") && fits(job)) counts[own]++;
+  }
+  return { ...counts, waiting: sum(countKinds(state, terms)) - counts.open - counts.running };
 }
 
-function countKinds({ kinds }: State, terms: readonly Term[]): PhaseCounts {
+function isOnKindOrPhase(term: Term): boolean {
+  return kindFields.has(term.field) || term.field === "child" || isOnPhase(term);
+}
+
+function countKinds({ kinds }: State, terms: readonly Term[], jobsIn = jobsInPhase): PhaseCounts {
   const counts = noPhaseCounts();
   for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
     for (const phase of jobPhases) {
       for (const areChildren of [false, true]) {
-        const jobs = jobsInPhase(kind, phase, areChildren);
+        const jobs = jobsIn(kind, phase, areChildren);
         if (jobs === 0) continue;
         const own: Record<string, FieldValue> = { ...inPhase(phase), child: String(areChildren) };
         if (holds(terms, (field) => own[field] ?? kindFields.get(field)?.(kind.spec)))

@@ -1,6 +1,7 @@
 // Finds a job by its id or a unique prefix, first in the state and then in the archive.
 
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
+import type { ScanOrder } from "../../../core/packing/job-table.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
@@ -23,7 +24,11 @@ export async function findJob(context: ApiContext, ref: string): Promise<number>
 }
 
 async function numberOf({ master }: ApiContext, ref: string): Promise<number> {
-  const live = await readState(master, (state) => matchesIn(state, ref));
+  // The archive finds a prefix by an index, so a backlog is scanned only if it may lack jobs.
+  const isArchived = master.archive.lacks.length === 0 && !master.archive.trouble;
+  const live = await readState(master, (state) =>
+    matchesIn(state, ref, isArchived ? { packed: [] } : {}),
+  );
   if (ref.length === idLength && live.size > 0) return [...live.values()][0] ?? 0;
   // The archive also knows the jobs that are in the state.
   const all = new Map(live);
@@ -43,7 +48,7 @@ export function ambiguousJob(ref: string, ids: readonly string[]): SkeinError {
   return new SkeinError("ambiguous", `${ref} is ambiguous: it matches ${shown}${more}.`);
 }
 
-export function matchesIn(state: State, ref: string): Map<string, number> {
+export function matchesIn(state: State, ref: string, among: ScanOrder = {}): Map<string, number> {
   const found = new Map<string, number>();
   if (ref.length === idLength) {
     const number = state.jobNumbers.get(ref);
@@ -51,7 +56,7 @@ export function matchesIn(state: State, ref: string): Map<string, number> {
     return found;
   }
   const mayMatch = mayMention(ref);
-  for (const job of state.jobs.scan()) {
+  for (const job of state.jobs.scan(among)) {
     if (!mayMatch(job) || !job.id.startsWith(ref)) continue;
     found.set(job.id, job.number);
     if (found.size >= matchesMax) break;

@@ -1,6 +1,7 @@
 // POST /v1/jobs:release: lets every version try the parked tasks of many jobs again, as bulk.ts describes (Q31).
 
 import { parkedIn } from "../../../core/parking/parking.ts";
+import type { ScannedJob } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
@@ -22,6 +23,7 @@ const eligible = [
   {
     states: liveStates,
     terms: [{ ...fieldIs("phase", "parked"), values: ["parked", "running", "ready"] }],
+    where: (job: ScannedJob) => parkedIn(job) > 0,
   },
 ];
 

@@ -1,28 +1,25 @@
 // GET /v1/jobs:counts, /v1/jobs:errors and /v1/queues:activity: what the archive can say about many jobs at once.
 
-import { setImmediate } from "node:timers/promises";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
-import { noPhaseCounts, phaseOf, workInQueue } from "../../../core/jobs/phases.ts";
-import type { ScannedJob, State } from "../../../core/state.ts";
+import { workInQueue } from "../../../core/jobs/phases.ts";
+import type { State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { fieldIs, parseFilter, type Term } from "../../../protocol/filter.ts";
-import { endStates, jobStates, type JobState, type PhaseCounts } from "../../../protocol/model.ts";
+import { endStates, jobStates, type JobState } from "../../../protocol/model.ts";
 import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { fittingIn, liveStates, ofArchive, phasesByKind, resolveTerms } from "./list.ts";
-import { splitStates, testOfTerms } from "./list.ts";
+import { indexedJobs } from "./indexed-jobs.ts";
+import { countLive, inSlices, liveStates, ofArchive, resolveTerms } from "./list.ts";
+import { splitStates, statesByKind } from "./list.ts";
 import { lackingPart } from "./lookup.ts";
 
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
 const lookMax = 10_000;
 const queuesMax = 200;
-/** Up to this many unfinished jobs are found by the archive's indexes instead of a scan. */
-const lookUpMax = 1_000;
-const scannedAtOnce = 10_000;
 
 export async function handleJobCounts(
   context: ApiContext,
@@ -33,13 +30,26 @@ export async function handleJobCounts(
   const ended = ofArchive(terms, states);
   // Millions of jobs may wait, so the archive counts those if it can, and the loop matches only the others.
   const isKnown = ended.terms.length === terms.length && master.archive.lacks.length === 0;
-  const counts = await readState(master, (state) =>
-    liveCounts(state, terms, isKnown ? ["open", "running"] : liveStates),
-  );
+  const byKind = await readState(master, (state) => statesByKind(state, terms));
+  const among = byKind ? undefined : await indexedJobs(context, terms);
+  const counts = {
+    open: 0,
+    waiting: 0,
+    running: 0,
+    succeeded: 0,
+    failed: 0,
+    cancelled: 0,
+    ...byKind,
+  };
+  if (!byKind) {
+    const visited: readonly JobState[] = isKnown ? ["open", "running"] : liveStates;
+    for await (const found of inSlices(context, { terms, states: visited, among }, jobStateOf))
+      for (const state of found) counts[state]++;
+  }
   const stored = await context.searches.run(() => master.archive.jobCounts(ended.terms));
-  const isFew = isKnown && stored.unfinished <= lookUpMax;
-  const phases = query.phases && (await phaseCounts(context, { terms, states }, isFew));
-  if (isKnown) counts.waiting = Math.max(0, stored.unfinished - counts.open - counts.running);
+  const phases = query.phases && (await countLive(context, { terms, states, among }));
+  if (isKnown && !byKind)
+    counts.waiting = Math.max(0, stored.unfinished - counts.open - counts.running);
   for (const state of endStates) counts[state] = ended.states.includes(state) ? stored[state] : 0;
   for (const state of jobStates) if (!states.includes(state)) counts[state] = 0;
   const total = jobStates.reduce((sum, state) => sum + counts[state], 0);
@@ -57,56 +67,6 @@ export async function countStillFailed(
   const replaced = { ...fieldIs("replaced", "true"), not: true };
   const counts = await searches.run(() => master.archive.jobCounts([...terms, replaced]));
   return Math.min(failed, counts.failed);
-}
-
-function liveCounts(state: State, terms: readonly Term[], states: readonly JobState[]) {
-  const counts: Record<JobState, number> = {
-    open: 0,
-    waiting: 0,
-    running: 0,
-    succeeded: 0,
-    failed: 0,
-    cancelled: 0,
-  };
-  for (const job of fittingIn(state, terms, states)) counts[jobStateOf(job)]++;
-  return counts;
-}
-
-/** A page repeats this request, so it must not scan millions of waiting jobs to find a few, nor in one turn. */
-async function phaseCounts(
-  { master, searches }: ApiContext,
-  { terms, states }: ReturnType<typeof splitStates>,
-  isFew: boolean,
-): Promise<PhaseCounts> {
-  const known = await readState(master, (state) => phasesByKind(state, terms, states));
-  if (known) return known;
-  const counts = noPhaseCounts();
-  const add = (job: ScannedJob | undefined) => {
-    const phase = job && phaseOf(job);
-    if (phase && states.includes(jobStateOf(job))) counts[phase]++;
-  };
-  if (isFew) {
-    const query = { terms, states: ["unfinished"], order: "newest", limit: lookUpMax } as const;
-    const { items } = await searches.run(() => master.archive.jobs(query));
-    await readState(master, ({ jobs }) => {
-      for (const { number } of items) add(jobs.peek(number));
-    });
-    return counts;
-  }
-  const fits = testOfTerms(terms);
-  /** Returns the number after which to continue, or 0 at the end. */
-  const scanSlice = ({ jobs }: State, beyond: number) => {
-    let left = scannedAtOnce;
-    for (const job of jobs.scan({ beyond })) {
-      if (job.ended === "" && fits(job)) add(job);
-      if (--left === 0) return job.number;
-    }
-    return 0;
-  };
-  for (let beyond = 0; ; await setImmediate()) {
-    beyond = await readState(master, (state) => scanSlice(state, beyond));
-    if (beyond === 0) return counts;
-  }
 }
 
 export async function handleJobErrors(

@@ -98,6 +98,15 @@ export class TaskFilter {
     return length === statesOnWorker.length && this.#others.length === 0 ? "all" : "some";
   }
 
+  /** The phases of the packed jobs that match. Such a job has one task, which only waits. */
+  get packedPhases(): JobPhase[] {
+    const isFit = (phase: JobPhase, name: TaskState) =>
+      this.#fits[taskState[name]] !== "none" && (name === "ready" || this.#phases.includes(phase));
+    return taskStates.flatMap((name) =>
+      (name === "ready" ? [name] : (phasesOf[name] ?? [])).filter((phase) => isFit(phase, name)),
+    );
+  }
+
   /** Whether any task of the job can match, judging by its counters. */
   mayFit(job: ScannedJob): boolean {
     const { tasks } = job;

@@ -1,9 +1,12 @@
 // GET /v1/tasks: tasks across all jobs in the state, newest job first. `partial` reports what was not
 // searched.
 
+import { phaseOf, workIn } from "../../../core/jobs/phases.ts";
+import type { ScanOrder } from "../../../core/packing/job-table.ts";
 import type { ScannedJob, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
+import type { JobPhase } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -41,17 +44,19 @@ export function readSearch(query: ListQuery, wall: number): Listing {
 
 export function foundPage(sight: TaskSight, state: State, listing: Listing): ListPage<TaskView> {
   const filter = new TaskFilter(sight, state, listing.terms);
-  const jobs = () => candidates(state, filter, listing.terms);
-  const { items, nextCursor } = itemsIn(sight, state, jobs(), filter, listing);
+  const [packed, after] = [filter.packedPhases, listing.place?.split(".")[0]];
+  const beyond = after === undefined ? undefined : Number(after) + 1;
+  const jobs = (order: ScanOrder) => candidates(state, filter, listing.terms, order);
+  const { items, nextCursor } = itemsIn(sight, state, jobs({ packed, beyond }), filter, listing);
   const said: string[] = [];
   if (filter.mayFitEnded) {
     said.push("Finished tasks are shown only for jobs that are not yet retired.");
   } else if (filter.leavesOutEnded) {
     said.push("A search by worker omits finished tasks. To see them, list the tasks of one job.");
   }
-  let total = 0;
+  let total = packedIn(state, packed);
   let left = liveScanMax;
-  for (const job of jobs()) {
+  for (const job of jobs({ packed: [] })) {
     const counted = filter.count(job, left);
     total += counted.total;
     left -= counted.looked;
@@ -62,10 +67,21 @@ export function foundPage(sight: TaskSight, state: State, listing: Listing): Lis
   return { items, total, nextCursor, ...(said.length > 0 && { partial: said.join(" ") }) };
 }
 
+/** The counters include all jobs, so those of the rows follow from the objects. */
+function packedIn(state: State, phases: readonly JobPhase[]): number {
+  if (phases.length === 0 || state.jobs.packedCount === 0) return 0;
+  const counts = workIn(state, [...state.kinds.byQueue.keys()]).jobs;
+  for (const job of state.jobs.unpacked()) {
+    const phase = phaseOf(job);
+    if (phase) counts[phase]--;
+  }
+  return phases.reduce((sum, phase) => sum + counts[phase], 0);
+}
+
 /** Yields the jobs to search, newest first. A worker filter narrows them to jobs with tasks on that worker. */
-function* candidates(state: State, filter: TaskFilter, terms: readonly Term[]) {
+function* candidates(state: State, filter: TaskFilter, terms: readonly Term[], order: ScanOrder) {
   const numbers = jobsOnWorkers(state, terms);
-  for (const job of state.jobs.scan({ newestFirst: true }))
+  for (const job of state.jobs.scan({ ...order, newestFirst: true }))
     if (numbers?.has(job.number) !== false && filter.mayFit(job)) yield job;
 }
 
@@ -91,7 +107,6 @@ function itemsIn(
   const items: TaskView[] = [];
   let looked = 0;
   for (const job of jobs) {
-    if (job.number > fromJob) continue;
     const search = filter.search(job);
     let task = search.next(job.number === fromJob ? fromTask : 0);
     for (; task < job.tasks.count; task = search.next(task + 1)) {

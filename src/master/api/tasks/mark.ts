@@ -2,7 +2,7 @@
 
 import { endedText } from "../../../core/jobs/mark.ts";
 import { blockingLoss } from "../../../core/losses/exposure.ts";
-import { isLeftRunning, outstandingBelow } from "../../../core/settling/settled.ts";
+import { isLeftRunning } from "../../../core/settling/settled.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -37,16 +37,21 @@ export async function handleMarkTask(
 function warningsOf(state: State, number: number, task: number): string[] {
   const job = state.jobs.get(number);
   if (!job) return [];
-  const children = [...outstandingBelow(state, job)]
-    .filter((child) => child.spec.childOf?.task === task && isLeftRunning(child, job))
-    .toSorted((a, b) => a.number - b.number);
+  const children: string[] = [];
+  let isHeldBack = false;
+  for (const below of [...(state.outstanding.get(job.id) ?? [])].sort((a, b) => a - b)) {
+    const child = state.jobs.peek(below);
+    if (child?.spec.childOf?.task !== task || !isLeftRunning(child, job)) continue;
+    children.push(shortId(child.id));
+    isHeldBack ||= blockingLoss(state, child) !== undefined;
+  }
   if (children.length === 0) return [];
-  const ids = listed(children.map(({ id }) => shortId(id)));
+  const ids = listed(children);
   const continuing =
     children.length === 1
       ? `Its child ${ids} has not finished, and continues.`
       : `Its children ${ids} have not finished, and continue.`;
-  if (!children.some((child) => blockingLoss(state, child))) return [continuing];
+  if (!isHeldBack) return [continuing];
   return [
     continuing,
     "Acknowledging the loss starts the children, even if they ran in the lost span. First mark each one that has had its effect.",

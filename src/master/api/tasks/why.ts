@@ -241,10 +241,10 @@ function journalReason(master: Master, { state }: Live): Reason | undefined {
   return text === undefined ? undefined : { rule: "journal", text, workers: [] };
 }
 
-function lineText({ before, tasks, jobs }: InLine): string {
+function lineText({ tasks, jobs, hasOwn }: InLine): string {
   if (tasks === 0) return "Nothing is ahead of it.";
   const whose = jobs > 0 ? [plural(jobs, "other job")] : [];
-  if (before.length > jobs) whose.push(jobs > 0 ? "its own" : "its own job");
+  if (hasOwn) whose.push(jobs > 0 ? "its own" : "its own job");
   return `${plural(tasks, "task")} ${tasks === 1 ? "is" : "are"} ahead of it, from ${whose.join(" and ")}.`;
 }
 

@@ -16,7 +16,8 @@ export class ChangeDetector {
   readonly #newVersions: NewVersion[] = [];
 
   begin({ jobs }: State): void {
-    for (const { kind } of jobs.scan()) this.#isNew(kind.spec.task, kind.spec.code);
+    const kinds = new Set(jobs.scan().map(({ kind }) => kind));
+    for (const { spec } of kinds) this.#isNew(spec.task, spec.code);
   }
 
   /** Call this before the entry is applied. */

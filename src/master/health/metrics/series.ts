@@ -9,7 +9,7 @@ import { onNextTick } from "../../../lib/deadline.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { SeriesView } from "../../../protocol/picture-views.ts";
-import { frontOf, jobsIn } from "../../../core/job-line.ts";
+import { frontOf, scanLine } from "../../../core/job-line.ts";
 import { placesInUse } from "../../../core/hosted/places.ts";
 import { countPlaces } from "../../../protocol/apps/places.ts";
 import { workIn, type Work } from "../../../core/jobs/phases.ts";
@@ -189,7 +189,7 @@ const resumedJobsMax = 100;
 /** A job that resumes or retries keeps its place in line, so one behind it may have waited longer. */
 export function waitingSince(line: JobLine): number {
   let since = Infinity;
-  for (const job of jobsIn(line, resumedJobsMax)) {
+  for (const job of scanLine(line).take(resumedJobsMax)) {
     const isResumed = job.tasks.count === 1 && attemptOf(job.tasks, 0) > 0;
     if (!isResumed) return Math.min(since, Math.max(job.createdTime, job.wakeTime));
     since = Math.min(since, sinceOf(job, 0));

@@ -107,7 +107,7 @@ export class LineClocks {
   #run(clock: LineClock, front: Front | undefined, way: InTheWay, look: Look): void {
     const verdict = front && way.graph.verdictOf(front.node);
     const isRunning = isDue(clock.line, verdict);
-    const isAdvance = verdict?.is === "moving" || hasOwnAdvance(clock, isRunning, look.advanced);
+    const isAdvance = verdict?.is === "moving" || hasOwnAdvance(clock, isRunning, look);
     clock.front = front ?? clock.front;
     heedBound(clock, look);
     clock.verdict = isRunning && !isAdvance ? verdict : undefined;
@@ -248,10 +248,12 @@ function isDue({ kind }: Line, verdict: Verdict<Node> | undefined): boolean {
 }
 
 /** The graph no longer shows work that has finished, nor anything about a line that is empty or not due. */
-function hasOwnAdvance(clock: LineClock, isRunning: boolean, { jobs, groups }: Advanced): boolean {
+function hasOwnAdvance(clock: LineClock, isRunning: boolean, { waits, advanced }: Look): boolean {
+  const { jobs, groups } = advanced;
   const cause = clock.verdict?.node;
-  if (cause && cause.kind !== "group" && cause.job.ended !== "" && jobs.has(cause.job.number))
-    return true;
+  // The verdict is from an earlier look, and its object of a job that has been packed never ends.
+  const blamed = cause && cause.kind !== "group" ? cause.job.number : 0;
+  if (jobs.has(blamed) && waits.state.jobs.peek(blamed)?.ended !== "") return true;
   const { number, spec } = clock.front.node.job;
   const { kind } = clock.line;
   if (kind === "key") return groups.has(`key ${spec.concurrency?.key}`);

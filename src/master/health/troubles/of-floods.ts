@@ -1,13 +1,12 @@
 // Finds queues that fill much faster than they empty, and who fills them. That may be meant, so it is a line of
 // the status and never a trouble (X13). It visits thousands of jobs, so only a request may call it.
 
-import type { Queue, ScannedJob, State } from "../../../core/state.ts";
+import type { JobLine, Queue, ScannedJob, State } from "../../../core/state.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { lasting } from "../../../protocol/text.ts";
 import { warn, type Problem } from "./problem.ts";
-import { lastToFirst } from "../../../core/job-line.ts";
 
 /** A flood is this many waiting jobs that came within this time. */
 const floodJobs = 1_000;
@@ -58,7 +57,7 @@ function newestReady(state: State, queue: Queue, wall: number) {
     // The children of a flow are one piece of work. A job with a delay is meant to wait, and is in no class yet.
     if (own.depth > 0) continue;
     let left = own.size;
-    for (const job of lastToFirst(own)) {
+    for (const job of newestFirst(own)) {
       if (wall - job.createdWall > floodMs) break;
       if (looks-- <= 0) {
         unseen += left;
@@ -69,6 +68,12 @@ function newestReady(state: State, queue: Queue, wall: number) {
     }
   }
   return { waiting, unseen };
+}
+
+/** Each block is read in order, because a page finds its rows several times faster that way. */
+function* newestFirst({ jobs, blocks }: JobLine): Generator<ScannedJob> {
+  for (const block of blocks.toReversed())
+    yield* block.flatMap((number) => jobs.peek(number) ?? []).reverse();
 }
 
 function busiest(jobs: readonly ScannedJob[]): [by: string, count: number] {

@@ -5,7 +5,7 @@ import { shellOperand } from "../../../protocol/command-line.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
 import { stallAfterMs } from "../../../core/jobs/queue.ts";
-import { isPacked } from "../../../core/packing/scanned.ts";
+import { jobNumbered } from "../../../core/invariants.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { lossPausing, noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import { oldestUnfinishedRun, runAllowanceMs, stallOf } from "../../../core/schedules/progress.ts";
@@ -135,11 +135,7 @@ function levelOf(
   const timeouts = outstanding?.timeouts ?? 0;
   // The progress of runs that keep timing out or replacing each other is lost, and runs that expire in their queue make none.
   if (timeouts > 1 || settings.overlap === "replace") return utmost;
-  const expires =
-    run &&
-    !isPacked(run) &&
-    run.startedWall === 0 &&
-    policyOf(state, run.spec).timeouts.queuedMs > 0;
+  const expires = run && run.startedWall === 0 && policyOf(state, run.spec).timeouts.queuedMs > 0;
   if (run ? expires && run.id !== outstanding?.job : timeouts === 0) return utmost;
   const clock = clocks?.ofSchedule(name);
   // Only the leader sees progress, and only since its election.
@@ -196,7 +192,8 @@ function causeOf(state: State, schedule: Schedule): { text: string; job?: string
 
 /** A run that waits for an undo or an ordered key is not at fault, and the next run may soon replace it. */
 function blockerOf(state: State, run: ScannedJob): Job | undefined {
-  if (isPacked(run) || phaseOf(run) !== "blocked") return undefined;
-  const blocker = undoingPredecessorsOf(state, run)[0] ?? keyBlockerOf(state, run);
+  if (phaseOf(run) !== "blocked") return undefined;
+  const job = jobNumbered(state, run.number);
+  const blocker = undoingPredecessorsOf(state, job)[0] ?? keyBlockerOf(state, job);
   return blocker && unfinishedIn(state, blocker);
 }

@@ -8,6 +8,7 @@ import { endReasons, stepsLabel } from "../../../../protocol/model.ts";
 import { stepLabel } from "../../../../protocol/model/steps.ts";
 import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
+import { packAll, stateOf } from "../backlog.fixture.ts";
 import { fail, jobsThat, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
 import { firstPauseMs } from "./stopping.ts";
 
@@ -54,6 +55,18 @@ const why = async (id: string) => (await world.get(`/v1/jobs/${id}/tasks/0/why`)
 const undoOf = async (id: string) => String((await jobsThat(world, `undoOf:${id}`))[0]);
 const originOf = (id = "") =>
   world.master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0)?.spec.origin);
+
+test("a bulk cancel spares the packed child of an undo", async () => {
+  const undo = await undoOf(await failed("order"));
+  await running(world, undo);
+  await world.call("PATCH", "/v1/queues/default", { body: '{"paused":true}' });
+  await invoked(undo, "mail");
+  const other = await enqueue("mail");
+  packAll(stateOf(world));
+  expect(stateOf(world).jobs.packedCount).toBe(2);
+  const { json } = await world.post("/v1/jobs:cancel", { filter: "task:mail" });
+  expect(json["items"]).toEqual([{ id: other, ok: true }]);
+});
 
 test("concurrent bulk retries count each job once between them", async () => {
   for (let i = 0; i < 3; i++) await failed("mail");
