@@ -13,14 +13,14 @@ export type Plain =
 
 export type Loose = Record<string, unknown>;
 
-/** `ofBytes` replaces the bytes of each typed array. */
-export function plain(value: unknown, ofBytes?: (bytes: Uint8Array) => Plain): Plain {
+export function plain(value: unknown): Plain {
   if (value === null || typeof value !== "object") return scalar(value);
-  if (ArrayBuffer.isView(value)) return ofBytes ? ofBytes(bytesOf(value)) : bytesOf(value);
-  if (value instanceof Map || value instanceof Set) return plain([...value], ofBytes);
-  if (Array.isArray(value)) return value.map((item) => plain(item, ofBytes));
+  if (ArrayBuffer.isView(value)) return bytesOf(value);
+  if (value instanceof Map) return [...value].map(([key, item]) => [plain(key), plain(item)]);
+  if (value instanceof Set) return [...value].map(plain);
+  if (Array.isArray(value)) return value.map(plain);
   const result: Record<string, Plain> = {};
-  for (const [name, item] of Object.entries(value)) result[name] = plain(item, ofBytes);
+  for (const [name, item] of Object.entries(value)) result[name] = plain(item);
   return result;
 }
 

@@ -422,7 +422,7 @@ export interface Job {
 /**
  * A waiting job that is stored as a row of bytes (see packing/packable.ts). Every read of a field decodes it. Prefer
  * `kind.spec` to `spec`, which may have to parse the rare fields, and `phase` to `tasks` and `steps`, which may have to
- * read the input.
+ * build a copy of the job.
  */
 export interface PackedJob extends Readonly<Pick<Job, PackedField>> {
   readonly phase: JobPhase;

@@ -56,7 +56,7 @@ const derived = new Set<string>([
 ] satisfies (keyof Job)[]);
 
 export function encodeJob(job: Job): Plain {
-  const { kind, labels, delayMs } = job;
+  const { kind, labels, delayMs, data, flow } = job;
   const rare = job.spec === kind.spec ? null : rareOf(job.spec);
   const [part] = job.parts;
   if (part && fitsInRow(job)) {
@@ -75,22 +75,6 @@ export function encodeJob(job: Job): Plain {
     const past = [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount];
     return [row, ...dormancyOf(job), ...past, encodeSteps(job), ...restrictionsOf(job)];
   }
-  return plain(fieldsOf(job));
-}
-
-/** A job with one task as JSON, without its input. It is for a row that cannot hold all of the job otherwise. */
-export function encodeWaiting(job: Job): string {
-  const parts = job.parts.map((part) => ({ ...part, bytes: "", offsets: null }));
-  return JSON.stringify(plain({ ...fieldsOf(job), parts }, (bytes) => [...bytes]));
-}
-
-export function decodeWaiting(state: State, json: string): Job {
-  return decodeWhole(state, JSON.parse(json) as Loose);
-}
-
-function fieldsOf(job: Job): Loose {
-  const { kind, labels, delayMs, data, flow } = job;
-  const rare = job.spec === kind.spec ? null : rareOf(job.spec);
   const stored: Loose = {
     ...job,
     tasks: isDormant(job) ? dormancyOf(job) : encodeColumns(job.tasks),
@@ -109,7 +93,7 @@ function fieldsOf(job: Job): Loose {
   else delete stored["flow"];
   // A kind without a number is stored nowhere else.
   stored["spec"] = kind.number === 0 ? wholeSpec(job) : [kind.number, labels, delayMs, rare];
-  return stored;
+  return plain(stored);
 }
 
 /** Whether the job is still as its submit made it, so that a row says all about it. */
@@ -277,5 +261,5 @@ function decodeColumns({ count, state, run, readyFrom, counts, held }: Loose): C
 }
 
 function asBytes(value: unknown): Uint8Array {
-  return value instanceof Uint8Array ? value : new Uint8Array(Array.isArray(value) ? value : []);
+  return value instanceof Uint8Array ? value : new Uint8Array(0);
 }

@@ -7,29 +7,29 @@
 //              Snapshots below level 12 have no prefix, and only delayed and suspended jobs.
 //   head       number, kind, dormancy (the attempt + 1 if it is suspended, or else 0), failures, the sizes of the rest
 //   deadlines  the cluster time and the wall-clock time of each. They repeat other fields, to arm timers cheaply.
-//   texts      id, caller's id, labels, rare fields as JSON, and the key of its class if that is split off
-//   rest       the `numberNames`, the steps of a suspended job, the input's checksum, and since level 9 `restrictionsOf`
-//   body       the input line. If the other sections cannot hold all of the job, the JSON of `encodeWaiting` comes first.
+//   texts      id, caller's id, labels, rare fields as JSON, and what a split adds to the key of its class
+//   rest       the `numberNames`, the steps of a suspended job, the input's checksum, its past if it has one
+//              (see row-fields.ts), and since level 9 `restrictionsOf`
+//   body       the input line
 //
 // A long body is stored apart from its page, so that a scan does not read it and packing does not copy it. Snapshots
 // have all bodies in their rows. All but the input are varints. A string is its length and its UTF-16 code units,
 // which preserves lone surrogates (J9).
 
 import { jobPhases, type JobPhase } from "../../protocol/model.ts";
-import type { WaitType } from "../../protocol/model/steps.ts";
 import { ByteReader, type ByteWriter } from "../../protocol/varint.ts";
 import { oneTask, dormantColumns } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { hasJob } from "../job-line.ts";
-import { decodeRow, decodeWaiting, makeDormant, restrict } from "../jobs/job-snapshot.ts";
+import { decodeRow, makeDormant, restrict } from "../jobs/job-snapshot.ts";
 import { keysOf, kindNumbered } from "../jobs/kind-table.ts";
 import { noLabels, withRare } from "../jobs/kinds.ts";
 import type { RareFields } from "../jobs/rare-fields.ts";
 import { keepLines } from "../parts.ts";
 import type { Deadline, Job, PackedJob, State } from "../state.ts";
-import { nothing, type OpenWait, type TaskSteps } from "../steps/steps.ts";
 import { recomputeSums } from "../sums.ts";
 import { mixHash } from "./job-index.ts";
+import { readPast, readSteps, readText } from "./row-fields.ts";
 import { isPacked } from "./scanned.ts";
 
 /** A load reads the first four, so they come first. */
@@ -47,7 +47,7 @@ export const noWall = -1;
 
 /** The bits above those of the phase. */
 export const traits = {
-  whole: 16,
+  past: 16,
   child: 32,
   pinned: 64,
   split: 128,
@@ -178,7 +178,7 @@ export class Row implements PackedJob {
 
   /** Parents are set apart all at once. Their rows would have to be rewritten, so only their line says so. */
   get apartKey() {
-    if (this.#has(traits.split)) return this.#text("splitKey");
+    if (this.#has(traits.split)) return this.parentKey + this.#text("splitKey");
     if (this.phase !== "ready") return null;
     const own = this.#state.classes.get(this.parentKey);
     return own && hasJob(own, this.number) ? own.key : null;
@@ -198,8 +198,8 @@ export class Row implements PackedJob {
   }
 
   get steps() {
-    if (this.#has(traits.whole)) return this.#whole()?.steps;
-    return this.#dormancy > 0 ? readSteps(this.#atNumber(numberNames.length)) : undefined;
+    if (this.#dormancy === 0) return this.#whole()?.steps;
+    return readSteps(this.#atNumber(numberNames.length), true);
   }
 
   get ignoresWall() {
@@ -314,12 +314,9 @@ export class Row implements PackedJob {
   #build(withInput: boolean): Job {
     const reader = this.#atNumber(0);
     const numbers = numberNames.map(() => reader.zigzag());
-    const body = new ByteReader(withInput || this.#has(traits.whole) ? this.#body() : noBytes);
-    const job = this.#has(traits.whole)
-      ? decodeWaiting(this.#state, readText(body))
-      : this.#simpleJob(reader);
+    const job = this.#withoutInput(reader);
     const part = present(job.parts[0], "the part of a row");
-    if (withInput) Object.assign(part, keepLines(job, body.bytes(body.left), 1));
+    if (withInput) Object.assign(part, keepLines(job, this.#body(), 1));
     const writable: Record<(typeof numberNames)[number], number> = job;
     for (const [i, name] of numberNames.entries()) writable[name] = numbers[i] ?? 0;
     job.ticket = this.ticket;
@@ -362,8 +359,8 @@ export class Row implements PackedJob {
   }
 
   /** The reader is past the numbers. */
-  #simpleJob(reader: ByteReader): Job {
-    const steps = this.#dormancy > 0 && readSteps(reader);
+  #withoutInput(reader: ByteReader): Job {
+    const steps = this.#dormancy > 0 && readSteps(reader, true);
     const { createdTime: time, createdWall: wall, delayMs } = this;
     // oxfmt-ignore
     const job = decodeRow(this.#state, [
@@ -374,13 +371,14 @@ export class Row implements PackedJob {
       makeDormant(job, this.#dormancy - 1, this.#failures);
       job.steps = steps;
     }
+    if (this.#has(traits.past)) readPast(reader, job);
     const next = () => (reader.offset < this.#bodyAt ? reader.zigzag() : 0);
     restrict(job, next(), next());
     return job;
   }
 
   #whole(): Job | undefined {
-    return this.#has(traits.whole) ? (this.#copy ??= this.toCopy()) : undefined;
+    return this.#has(traits.past) ? (this.#copy ??= this.toCopy()) : undefined;
   }
 
   #keys() {
@@ -433,8 +431,6 @@ export class Row implements PackedJob {
   }
 }
 
-const noBytes = new Uint8Array(0);
-
 /** A copy may outlive its row, so it looks the job up again whenever its input is read. */
 function deferInput({ jobs }: State, { number, parts: [part] }: Job): void {
   const current = () => {
@@ -443,50 +439,4 @@ function deferInput({ jobs }: State, { number, parts: [part] }: Job): void {
   };
   for (const name of ["bytes", "offsets"] as const)
     Object.defineProperty(part, name, { enumerable: true, get: () => current()?.[name] ?? null });
-}
-
-/** The fields are in the order of `noSteps`, so that V8 gives all steps one shape. */
-function readSteps(reader: ByteReader): TaskSteps {
-  const next = () => reader.zigzag();
-  // oxfmt-ignore
-  const steps: TaskSteps = {
-    task: 0, count: next(), used: next(), bytes: next(), attempt: next(), request: next(), lastEnd: next(),
-    isSuspended: true, confirmBy: next(), waits: nothing, events: nothing, missed: nothing, unstarted: next(),
-    undo: undefined,
-  };
-  steps.waits = readList(reader, readWait);
-  steps.events = readList(reader, readText);
-  steps.missed = readList(reader, readText);
-  return steps;
-}
-
-function readWait(reader: ByteReader): OpenWait {
-  return {
-    type: readText(reader) as WaitType, // `writeSteps` wrote it
-    name: readText(reader),
-    time: reader.zigzag(),
-    wall: reader.zigzag(),
-    byWall: reader.zigzag() === 1,
-    child: reader.zigzag(),
-  };
-}
-
-function readList<T>(reader: ByteReader, readItem: (reader: ByteReader) => T): readonly T[] {
-  const length = reader.varint();
-  if (length === 0) return nothing;
-  // A literal and `concat` make arrays without spare room.
-  let items = [readItem(reader)];
-  while (items.length < length) items = items.concat([readItem(reader)]);
-  return items;
-}
-
-/** A start reads millions of short strings, so there is one reusable array for each length. */
-const shortUnits = Array.from({ length: 64 }, (_, length) => Array.from({ length }, () => 0));
-
-function readText(reader: ByteReader): string {
-  const length = reader.varint();
-  if (length === 0) return "";
-  const units = shortUnits[length] ?? [];
-  for (let i = 0; i < length; i++) units[i] = reader.varint();
-  return String.fromCharCode.apply(null, units);
 }

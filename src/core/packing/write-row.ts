@@ -1,49 +1,23 @@
 // Writes a job as a row of bytes, in the layout that rows.ts defines.
 
 import { jobPhases } from "../../protocol/model.ts";
-import { ByteWriter } from "../../protocol/varint.ts";
+import type { ByteWriter } from "../../protocol/varint.ts";
 import { bytesOfColumns, bytesOfJob, bytesOfPart, bytesPerLaterRetries } from "../columns.ts";
 import { bytesPerUse, isDormant, sinceOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { encodeWaiting, restrictionsOf } from "../jobs/job-snapshot.ts";
+import { restrictionsOf } from "../jobs/job-snapshot.ts";
 import { noLabels, rareOf } from "../jobs/kinds.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { bytesOfRetries } from "../retries/records.ts";
 import type { Job, Part } from "../state.ts";
-import { bytesOfSteps, stepsOf, type TaskSteps } from "../steps/steps.ts";
+import { bytesOfSteps, stepsOf } from "../steps/steps.ts";
 import { delayEndWall } from "../wall-waits.ts";
+import { hasPast, SectionWriter, writePast, writeSteps } from "./row-fields.ts";
 import { inlineBytesMax, noWall, numberNames, traits, writePrefix } from "./rows.ts";
 import type { Spill } from "./spill.ts";
 
 /** A longer row, apart from its body, would make its page expensive to read and to rewrite. */
 const rowBytesMax = 8_192;
-/** A text is read back as the arguments of one call. */
-const jsonCharsMax = 32_768;
-
-class SectionWriter extends ByteWriter {
-  /** Whether everything that was written can be read back. */
-  isExact = true;
-
-  reset(): void {
-    this.length = 0;
-    this.isExact = true;
-  }
-
-  integer(value: number): void {
-    if (Number.isInteger(value) && Math.abs(value) < 2 ** 52) this.zigzag(value);
-    else this.isExact = false;
-  }
-
-  text(text: string): void {
-    this.varint(text.length);
-    for (let i = 0; i < text.length; i++) this.varint(text.charCodeAt(i));
-  }
-
-  texts(texts: readonly string[]): void {
-    this.varint(texts.length);
-    for (const text of texts) this.text(text);
-  }
-}
 
 const deadlines = new SectionWriter();
 const texts = new SectionWriter();
@@ -55,17 +29,15 @@ const sections = [deadlines, texts, rest, body];
 export function writeRow(out: ByteWriter, job: Job, spill: Spill): boolean {
   const part = present(job.parts[0], "the part of a waiting job");
   const own = traitsOf(job);
-  const json = own & traits.whole ? encodeWaiting(job) : "";
   for (const section of sections) section.reset();
   writeDeadlines(job);
   writeTexts(job);
-  if (own & traits.split) texts.text(job.apartKey ?? "");
+  if (own & traits.split) texts.text(job.apartKey?.slice(job.parentKey.length) ?? "");
   for (const name of numberNames) rest.integer(job[name]);
-  if (json === "") writeRest(job, part);
+  writeRest(job, part, (own & traits.past) !== 0);
   const bytes = deadlines.length + texts.length + rest.length;
-  if (!rest.isExact || !deadlines.isExact || bytes > rowBytesMax || json.length > jsonCharsMax)
-    return false;
-  writeBody(json, part);
+  if (!rest.isExact || !deadlines.isExact || bytes > rowBytesMax) return false;
+  writeBody(part);
   const address = body.length > inlineBytesMax ? spill.put(body.view(), job.number) : 0;
   writePrefix(out, { traits: own, ticket: job.ticket, bytes: bytesOfWaiting(job), address });
   const run = isDormant(job) ? job.tasks.run : null;
@@ -94,10 +66,8 @@ export function bytesOfWaiting(job: Job): number {
 
 function traitsOf(job: Job): number {
   const { spec, apartKey } = job;
-  const hasPast = !isDormant(job) && (job.tasks.run !== null || job.steps !== undefined);
   let all = jobPhases.indexOf(present(phaseOf(job), "the phase of a waiting job"));
-  if (hasPast || (job.retries ?? job.laterRetries ?? job.backoffWalls ?? job.ignoresWall))
-    all |= traits.whole;
+  if (hasPast(job)) all |= traits.past;
   if (spec.childOf) all |= traits.child;
   if (job.versionRank !== undefined) all |= traits.pinned;
   if (apartKey !== null && apartKey !== job.parentKey) all |= traits.split;
@@ -130,29 +100,15 @@ function writeTexts(job: Job): void {
   texts.text(rare ? JSON.stringify(rare) : "");
 }
 
-function writeRest(job: Job, part: Part): void {
-  if (isDormant(job)) writeSteps(present(stepsOf(job, 0), "the steps of a dormant job"));
+function writeRest(job: Job, part: Part, withPast: boolean): void {
+  if (isDormant(job)) writeSteps(rest, present(stepsOf(job, 0), "the steps of a dormant job"));
   rest.integer(part.sum);
+  if (withPast) writePast(rest, job);
   for (const one of restrictionsOf(job)) rest.integer(one);
 }
 
-function writeBody(json: string, { bytes }: Part): void {
+function writeBody({ bytes }: Part): void {
   const line = present(bytes, "the input of a waiting job");
-  if (json !== "") body.text(json);
   if (typeof line !== "string") body.bytes(line);
   else for (let i = 0; i < line.length; i++) body.byte(line.charCodeAt(i));
-}
-
-function writeSteps(steps: TaskSteps): void {
-  const { count, used, bytes, attempt, request, lastEnd, confirmBy, unstarted } = steps;
-  for (const one of [count, used, bytes, attempt, request, lastEnd, confirmBy, unstarted])
-    rest.integer(one);
-  rest.varint(steps.waits.length);
-  for (const { type, name, time, wall, byWall, child } of steps.waits) {
-    rest.text(type);
-    rest.text(name);
-    for (const one of [time, wall, Number(byWall), child]) rest.integer(one);
-  }
-  rest.texts(steps.events);
-  rest.texts(steps.missed);
 }
