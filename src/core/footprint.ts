@@ -8,7 +8,6 @@ import { limits } from "../protocol/limits.ts";
 import { offsetBytesPerTask, runBytesPerTask, stateBytesPerTask } from "./columns.ts";
 import { spillsBacklog } from "./masters/old-rules.ts";
 import type { ClientKeys, Footprint, Job, Part, State } from "./state.ts";
-import type { Timers } from "./timers.ts";
 
 /** The memory of one master. */
 export interface MasterMemory {
@@ -68,7 +67,7 @@ export function memoryUse(
   growth = noGrowth,
 ): MemoryUse {
   const bytes = bytesOfState(state) + growth.bytes;
-  const offHeap = bytesOffHeap(state);
+  const offHeap = state.jobs.packedCount === 0 ? state.footprint.offHeap : bytesOffHeap(state);
   const inHeap = bytes - offHeap - growth.offHeap;
   let use: MemoryUse = { bytes, bytesMax: limits.stateBytesMax, bound: "ceiling", master: "" };
   for (const { master, bytes: memoryBytes } of masters) {
@@ -103,6 +102,7 @@ export function fitsTwice(state: State, memoryBytes: number): boolean {
 
 export function bytesOfState(state: State): number {
   const { packing, jobs } = state;
+  if (jobs.packedCount === 0) return bytesUnpacked(state);
   const rows = spillsBacklog(state)
     ? jobs.packedCount * bytesPerRow + jobs.packedPages * bytesPerPage + packing.spill.heldBytes
     : packing.bytes - jobs.packedCount * bytesSavedPerOldRow;
@@ -125,8 +125,9 @@ export function bytesOfObjects({ bytes, packing, footprint }: State): number {
 
 /** The estimate without the jobs that are packed. It differs between masters. */
 export function bytesUnpacked(state: State): number {
-  let timers = bytesOfTimers(state.timers) + bytesOfTimers(state.wallTimers);
-  for (const line of state.overdueDelays.values()) timers += bytesOfTimers(line);
+  let timers = state.timers.heap.length + state.wallTimers.heap.length;
+  for (const { heap } of state.overdueDelays.values()) timers += heap.length;
+  const timerObjects = state.timers.objects + state.wallTimers.objects + state.overdue.length;
   const entries = state.keyPaces.size + state.keyPauses.size + state.kept.size;
   const settling = state.outstanding.size + state.predecessors.size + state.orderedKeys.size;
   return (
@@ -136,13 +137,9 @@ export function bytesUnpacked(state: State): number {
     state.classes.size * bytesPerClass +
     state.unique.size * bytesPerUniqueName +
     (entries + settling) * bytesPerMapEntry +
-    state.overdue.length * bytesPerTimerObject +
-    timers
+    timers * bytesPerTimer +
+    timerObjects * bytesPerTimerObject
   );
-}
-
-function bytesOfTimers({ heap, objects }: Timers): number {
-  return heap.length * bytesPerTimer + objects * bytesPerTimerObject;
 }
 
 /** The memory of parts that are not in the state yet, once their tasks have run. */

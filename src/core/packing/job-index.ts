@@ -12,20 +12,16 @@ const loadMax = 0.75;
 
 export class JobIndex {
   readonly seed: number;
+  size = 0;
   #hashes = new Int32Array(slotsMin);
   /** No job has the number 0, so it marks a free slot. The numbers take four bytes each for as long as they fit. */
   #numbers: Uint32Array | Float64Array = new Uint32Array(slotsMin);
-  #size = 0;
   readonly #keyOf: (number: JobNumber) => string | undefined;
 
   /** Callers choose their ids, so `salt` makes the keys that collide differ between clusters. */
   constructor(salt: string, keyOf: (number: JobNumber) => string | undefined) {
     this.seed = hashOf(salt, 0x811c9dc5);
     this.#keyOf = keyOf;
-  }
-
-  get size(): number {
-    return this.#size;
   }
 
   get(key: string): JobNumber | undefined {
@@ -68,10 +64,10 @@ export class JobIndex {
   #fill(slot: number, hash: number, number: JobNumber): void {
     if (number > 0xffff_ffff && this.#numbers instanceof Uint32Array)
       this.#numbers = Float64Array.from(this.#numbers);
-    if (this.#numbers[slot] === 0) this.#size++;
+    if (this.#numbers[slot] === 0) this.size++;
     this.#hashes[slot] = hash;
     this.#numbers[slot] = number;
-    if (this.#size > loadMax * this.#numbers.length) this.#resize(2 * this.#numbers.length);
+    if (this.size > loadMax * this.#numbers.length) this.#resize(2 * this.#numbers.length);
   }
 
   /** Makes room for this many keys in one step. The table shrinks again as keys are deleted. */
@@ -96,7 +92,7 @@ export class JobIndex {
       free = slot;
     }
     numbers[free] = 0;
-    if (--this.#size < numbers.length / 8 && numbers.length > slotsMin)
+    if (--this.size < numbers.length / 8 && numbers.length > slotsMin)
       this.#resize(numbers.length / 2);
   }
 
