@@ -233,7 +233,7 @@ export class SnapshotKeeper implements AsyncDisposable {
         // The backlog may have changed meanwhile, and no further batch need follow.
         const next = this.#loop?.durableIndex ?? 0;
         const backlog = this.#loop?.peek(backlogOf) ?? noBacklog;
-        if (next > index && this.#pace.hasBacklogChanged(backlog)) this.#begin(next);
+        if (next > index && this.#pace.isOutdated(backlog)) this.#begin(next);
       });
   }
 

@@ -43,6 +43,8 @@ export class SnapshotPace {
   #base: Backlog = { bytes: 0, packed: 0 };
   /** The files of the two snapshots that are kept, newest first. */
   #kept: readonly { readonly fileBytes: number; readonly stateBytes: number }[] = [];
+  /** The factors by which the intervals exceed those of a small state. */
+  #stretch = { all: 1, turnover: 1 };
   #restsUntil = -Infinity;
   #isUnwritten = false;
 
@@ -54,6 +56,7 @@ export class SnapshotPace {
   /** `olderBytes` is the size of the other snapshot on disk. */
   loaded(backlog: Backlog, fileBytes: number, olderBytes: number): void {
     this.#base = backlog;
+    this.#stretchFor(fileBytes);
     this.#kept = [
       { fileBytes, stateBytes: backlog.bytes },
       { fileBytes: olderBytes, stateBytes: olderBytes },
@@ -68,8 +71,16 @@ export class SnapshotPace {
   written(fileBytes: number, beganAt: number, now: number): void {
     this.#isUnwritten = false;
     this.#kept = [{ fileBytes, stateBytes: this.#base.bytes }, ...this.#kept.slice(0, 1)];
+    this.#stretchFor(fileBytes);
     const isLarge = fileBytes > limits.snapshotBytes;
     this.#restsUntil = isLarge ? now + (now - beganAt) * restPerSnapshot : -Infinity;
+  }
+
+  #stretchFor(fileBytes: number): void {
+    const units = fileBytes / limits.snapshotBytes;
+    const all = Math.min(this.#stretchMax, Math.max(1, units / 2));
+    const turnover = Math.min(all, Math.max(stretchMaxOnEtcd, units * turnoverShare));
+    this.#stretch = { all, turnover };
   }
 
   /** A history that is smaller than the backlog would otherwise request one snapshot after another. */
@@ -83,19 +94,15 @@ export class SnapshotPace {
     this.#batches++;
     const { everyBytes = limits.snapshotBytes, everyBatches = limits.snapshotBatches } =
       this.#options;
-    const units = (this.#kept[0]?.fileBytes ?? 0) / limits.snapshotBytes;
-    const stretch = Math.min(this.#stretchMax, Math.max(1, units / 2));
-    const forTurnover = Math.min(stretch, Math.max(stretchMaxOnEtcd, units * turnoverShare));
     const turnover = this.#bytes - Math.max(0, backlog.bytes - this.#base.bytes);
-    return (
-      this.#bytes >= everyBytes * stretch ||
-      turnover >= everyBytes * forTurnover ||
-      this.#batches >= everyBatches * forTurnover ||
-      this.hasBacklogChanged(backlog)
-    );
+    const share = Math.max(turnover / everyBytes, this.#batches / everyBatches);
+    return share >= this.#stretch.turnover || this.isOutdated(backlog);
   }
 
-  hasBacklogChanged({ bytes, packed }: Backlog): boolean {
+  /** Whether the backlog has changed so much that a snapshot is due even if no further batch follows. */
+  isOutdated({ bytes, packed }: Backlog): boolean {
+    const { everyBytes = limits.snapshotBytes } = this.#options;
+    if (this.#bytes >= everyBytes * this.#stretch.all) return true;
     if (packed < this.#base.packed) this.#base = { bytes: this.#base.bytes, packed };
     const least = this.#base.packed;
     if (packed - least >= (this.#options.everyPacked ?? Math.max(packedGrowthMin, least / 2)))
