@@ -257,7 +257,8 @@ test("a master without memory for a second state postpones its snapshots, and sa
 test("a standby makes snapshots, and appends nothing", async () => {
   await world.submit([1]);
   // The keeper only uses these members of the loop.
-  const standby = { leads: false, request: () => expect.unreachable(), peek: () => 0 };
+  const { loop } = world.master;
+  const standby = { leads: false, request: () => expect.unreachable(), peek: loop.peek.bind(loop) };
   keeper.serve(standby as unknown as Loop);
   const { index } = await world.journal.head();
   const bytes = new Uint8Array(1);

@@ -170,11 +170,9 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** Takes the snapshot that the history asks for, without waiting for another batch. */
   takeIfWanted(): void {
     const index = this.#loop?.durableIndex ?? 0;
-    if (index > this.newest && this.#isWanted()) this.#begin(index);
-  }
-
-  #isWanted(): boolean {
-    return this.#options.history.wantsSnapshot && !this.#pace.isResting(this.#clock.now());
+    const isWanted =
+      this.#options.history.wantsSnapshot && !this.#pace.isResting(this.#clock.now());
+    if (index > this.newest && isWanted) this.#begin(index);
   }
 
   /** Takes a snapshot of all that is durable now. */
@@ -268,7 +266,8 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (index - this.#triedAt < reviewBatches) return false;
     if (this.#failure instanceof EngineUnavailable) return true;
     const trimmed = this.#loop?.peek(({ trimIndex }) => trimIndex) ?? 0;
-    return trimmed > this.newest || this.#isWanted();
+    if (trimmed > this.newest) return true;
+    return this.#options.history.wantsSnapshot && !this.#pace.isResting(this.#clock.now());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
