@@ -171,12 +171,23 @@ function hashJob(job: Job): readonly [number, number] {
   ];
   for (const count of tasks.counts) numbers.push(count);
   if (job.holdsKey) numbers.push(-1);
-  if (job.ticket > 0) numbers.push(job.ticket);
   for (const number of numbers) {
     a = Math.imul(a ^ (a >>> 15) ^ number, 0x2c1b3c6d);
     b = Math.imul(b ^ (b >>> 13) ^ a, 0x85ebca6b);
   }
-  return [a, b];
+  return job.ticket > 0 ? withTicket(a, b, job.ticket) : [a, b];
+}
+
+/** The ticket is mixed in last, so that the hash of a packed job can follow its first ticket. */
+export function withTicket(a: number, b: number, ticket: number): readonly [number, number] {
+  const mixed = Math.imul(a ^ (a >>> 15) ^ ticket, 0x2c1b3c6d);
+  return [mixed, Math.imul(b ^ (b >>> 13) ^ mixed, 0x85ebca6b)];
+}
+
+/** Called when a packed job without a ticket gets one. */
+export function addTicketToSums({ sums }: State, { hashA, hashB }: PackedJob, ticket: number) {
+  addHash(sums, [hashA, hashB], -1);
+  addHash(sums, withTicket(hashA, hashB, ticket), 1);
 }
 
 function replace<Key>(

@@ -40,6 +40,21 @@ export function* numbersIn({ blocks }: JobLine): Generator<JobNumber> {
   for (const block of blocks) yield* block;
 }
 
+export function sortedNumbersIn(lines: readonly JobLine[]): Float64Array {
+  const numbers = new Float64Array(lines.reduce((sum, { size }) => sum + size, 0));
+  let at = 0;
+  for (const block of lines.flatMap(({ blocks }) => blocks)) {
+    numbers.set(block, at);
+    at += block.length;
+  }
+  return numbers.sort();
+}
+
+/** The new tickets must keep the line's order. */
+export function setTickets(line: JobLine, ticketOf: (number: JobNumber) => number): void {
+  line.tickets = line.blocks.map((block) => block.map(ticketOf));
+}
+
 /** The first jobs, in order. It unpacks each one, so use `scanLine` unless only a few are taken. */
 export function* jobsIn({ jobs, blocks }: JobLine, most = Infinity): Generator<Job> {
   let left = most;

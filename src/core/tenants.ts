@@ -5,12 +5,12 @@
 // - A tenant is known only while it has ready jobs. A job that waits in any other way gets its ticket later.
 // - Tickets are part of the state. So they never depend on a class's `open` line, which follows the leader's timers.
 
+import type { JobNumber } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { countTenant } from "./footprint.ts";
-import { numbersIn, peekFront } from "./job-line.ts";
-import { closeJob, openJob } from "./open-jobs.ts";
+import { peekFront, setTickets, sortedNumbersIn } from "./job-line.ts";
 import { pairs, type Loose } from "./plain.ts";
 import type { Job, Queue, State, TaskClass, Tenant, Tickets } from "./state.ts";
 
@@ -32,21 +32,50 @@ export function takeTicket(state: State, job: Job, ready: number, isBack: boolea
   state.touched.jobs.add(job.number);
 }
 
-/** The jobs that are ready get their tickets by age, so their order stays the same. */
+/**
+ * The jobs that are ready get their tickets by age, so every line stays sorted. There may be a million, and the leader
+ * must keep its lease meanwhile, so none is unpacked.
+ */
 function beginTickets(state: State, queue: Queue, priority: number): Tickets {
   const tickets: Tickets = { serving: 0, tenants: new Map() };
   (queue.tickets ??= new Map()).set(priority, tickets);
-  const numbers = classesAt(state, queue, priority).flatMap((own) => [...numbersIn(own)]);
-  state.jobs.update(Float64Array.from(numbers).sort(), (job) => {
-    const own = present(state.classes.get(job.apartKey ?? job.classKey), "class of a ready job");
-    const tenant = join(state, tickets, job);
-    closeJob(state, own, job);
-    job.ticket = tenant.last + 1;
-    openJob(state, own, job);
-    tenant.last += job.tasks.counts[taskState.ready] ?? 0;
-    state.touched.jobs.add(job.number);
+  const classes = classesAt(state, queue, priority);
+  const numbers = sortedNumbersIn(classes);
+  if (numbers.length === 0) return tickets;
+  // None of them has a tenant, or the tickets would have begun with it.
+  const own = { last: 0, jobs: numbers.length };
+  tickets.tenants.set("", own);
+  countTenant(state, "", 1);
+  const given = numbers.map((number) => {
+    const job = state.jobs.ifUnpacked(number);
+    const ticket = own.last + 1;
+    own.last += job ? (job.tasks.counts[taskState.ready] ?? 0) : 1;
+    if (job) {
+      job.ticket = ticket;
+      state.touched.jobs.add(number);
+    }
+    return ticket;
   });
+  const ticketOf = (number: JobNumber) => given[indexIn(numbers, number)] ?? 0;
+  state.jobs.giveTickets(numbers, ticketOf);
+  for (const { open } of classes) setTickets(open, ticketOf);
+  for (const line of [...state.keyLines.values()].flat()) {
+    if (line.own.queue !== queue.name || line.own.priority !== priority) continue;
+    setTickets(line, ticketOf);
+    line.shownTicket = ticketOf(line.shown);
+  }
   return tickets;
+}
+
+/** Returns -1 if the number is missing. */
+function indexIn(sorted: Float64Array, number: number): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((sorted[middle] ?? 0) < number) low = middle + 1;
+    else high = middle;
+  }
+  return sorted[low] === number ? low : -1;
 }
 
 function classesAt(state: State, queue: Queue, priority: number): TaskClass[] {

@@ -31,7 +31,7 @@ export const limitsSlots = from(7);
 // ── level 8 ──────────────────────────────────────────────────────────────────────────────
 
 /** Delayed and suspended jobs may be packed, because snapshots can store their rows. */
-export const storesRows = from(8);
+export const countsPackedRows = from(8);
 
 /** The end of a wait resets the task's count of failures. */
 export const resetsFailuresAfterWait = from(8);
@@ -124,6 +124,3 @@ export const joinsUniqueScopes = from(12);
 
 /** The strictest limit and rate among the tasks of a concurrency key hold. Before, its newest job set them. */
 export const keepsStrictestLimit = from(12);
-
-/** Any job that only waits may be packed, and its row is on disk. Before, masters kept fewer rows, all in memory. */
-export const spillsBacklog = from(12);

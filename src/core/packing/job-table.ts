@@ -34,6 +34,8 @@ export interface PageRows<Job, Packed> {
   unpack(number: JobNumber): Job;
   /** Packs those objects of the same page that are `wanted` and allow it. */
   repack(wanted: (job: Job) => boolean): void;
+  /** Replaces these rows with ones that have their first tickets. A job for which `ticketOf` returns 0 stays as it is. */
+  giveTickets(ticketOf: (number: JobNumber) => number): void;
 }
 
 interface Page<Job, Packed> {
@@ -149,6 +151,16 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
       if (job) change(job);
     }
     repack();
+  }
+
+  /** Gives the packed ones among these jobs, which are in ascending order, their first tickets without unpacking them. */
+  giveTickets(numbers: Iterable<JobNumber>, ticketOf: (number: JobNumber) => number): void {
+    let key = -1;
+    for (const number of numbers) {
+      if (pageOf(number) === key || !this.isPacked(number)) continue;
+      key = pageOf(number);
+      this.rowsIn(key)?.giveTickets(ticketOf);
+    }
   }
 
   /** No later page may have a job yet. */

@@ -355,6 +355,30 @@ describe("a backlog", () => {
     expect(readyAfter(2 * day)).toBe(1);
   });
 
+  test("gets its tickets without being unpacked when a tenant arrives, which then need not wait for it", () => {
+    const [plain, packed] = [new WaitingCluster(), new WaitingCluster()];
+    for (const cluster of [plain, packed]) {
+      cluster.lose(1);
+      for (let n = 0; n < 3 * jobsPerPage; n++) {
+        const concurrency = n % 3 === 0 ? { key: `k${n % 2}`, limit: 1 } : null;
+        cluster.submit({
+          spec: { concurrency, priority: n % 5 === 4 ? -1 : 0 },
+          tasks: n === 7 ? 3 : 1,
+        });
+      }
+    }
+    packed.packAll();
+    const memory = renewDigestMemory(packed.state);
+    for (const cluster of [plain, packed]) cluster.enqueue("small", { tenant: "t" });
+    expect(packed.state.jobs.packedCount).toBeGreaterThan(3 * jobsPerPage - 10);
+    expect(digest(packed.state, memory)).toBe(digestOf(plain.state));
+    packed.state = reloaded(packed.state);
+    expect(digest(packed.state, createDigestMemory())).toBe(digestOf(plain.state));
+    assertState(packed.state);
+    const worker = packed.join("other", { cpu: 2_000 });
+    expect([...packed.workerOf(worker).active.keys()]).toEqual([1, 3 * jobsPerPage + 1]);
+  });
+
   test("is scanned in the order of its numbers, whichever jobs are packed", () => {
     const cluster = new WaitingCluster();
     const { jobs } = cluster.state;

@@ -4,7 +4,8 @@ import { taskState } from "../../protocol/model.ts";
 import { isDormant, isLean } from "../columns.ts";
 import { isSimple } from "../jobs/job-snapshot.ts";
 import { phaseOf } from "../jobs/phases.ts";
-import { spillsBacklog, storesRows } from "../masters/old-rules.ts";
+import { countsPackedRows } from "../masters/old-rules.ts";
+import { spillsBacklog } from "./spill.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
 
@@ -34,7 +35,7 @@ const residentNames = Object.keys({
 
 export function mayPack(state: State, job: Job): boolean {
   if (!hasOneIdleTask(job) || isReferenced(state, job) || !hasOneSortOfTimer(job)) return false;
-  return spillsBacklog(state) || (storesRows(state) && fitsOldRow(job));
+  return spillsBacklog(state) || (countsPackedRows(state) && fitsOldRow(job));
 }
 
 function hasOneIdleTask(job: Job): boolean {

@@ -7,7 +7,7 @@ import type { JobNumber } from "../../protocol/ids.ts";
 import { jobPhases, type JobPhase } from "../../protocol/model.ts";
 import { ByteReader, ByteWriter } from "../../protocol/varint.ts";
 import { isDormant } from "../columns.ts";
-import { settleHash } from "../digest.ts";
+import { addTicketToSums, settleHash } from "../digest.ts";
 import { countJob } from "../footprint.ts";
 import { present } from "../invariants.ts";
 import { noteUnderway } from "../jobs/underway.ts";
@@ -94,6 +94,21 @@ export class RowPage implements PageRows<Job, PackedJob> {
 
   repack(wanted: (job: Job) => boolean): void {
     packPage(this.#state, this.#key, wanted);
+  }
+
+  giveTickets(ticketOf: (number: JobNumber) => number): void {
+    const state = this.#state;
+    writer.length = 0;
+    for (const row of this.jobs()) {
+      const ticket = ticketOf(row.number);
+      if (ticket === 0) row.copyTo(writer);
+      else {
+        row.copyWithTicket(writer, ticket);
+        addTicketToSums(state, row, ticket);
+      }
+    }
+    this.free();
+    state.jobs.setRows(this.#key, new RowPage(state, this.#key, writer.view()));
   }
 
   /** The bodies of its rows stay. */

@@ -19,6 +19,7 @@
 import { jobPhases, type JobPhase } from "../../protocol/model.ts";
 import { ByteReader, type ByteWriter } from "../../protocol/varint.ts";
 import { oneTask, dormantColumns } from "../columns.ts";
+import { withTicket } from "../digest.ts";
 import { present } from "../invariants.ts";
 import { hasJob } from "../job-line.ts";
 import { decodeRow, makeDormant, restrict } from "../jobs/job-snapshot.ts";
@@ -54,6 +55,8 @@ export const traits = {
   unique: 256,
   holdsKey: 512,
   hasTurn: 1_024,
+  /** The stored hash is from before the job had its ticket. */
+  lateTicket: 2_048,
 } as const;
 const phaseBits = 15;
 
@@ -256,11 +259,11 @@ export class Row implements PackedJob {
   }
 
   get hashA() {
-    return this.#integer("hashA");
+    return this.#hash()[0];
   }
 
   get hashB() {
-    return this.#integer("hashB");
+    return this.#hash()[1];
   }
 
   get runMicros() {
@@ -320,6 +323,7 @@ export class Row implements PackedJob {
     const writable: Record<(typeof numberNames)[number], number> = job;
     for (const [i, name] of numberNames.entries()) writable[name] = numbers[i] ?? 0;
     job.ticket = this.ticket;
+    if (this.#has(traits.lateTicket)) [job.hashA, job.hashB] = this.#hash();
     job.apartKey = this.apartKey;
     if (this.#has(traits.holdsKey)) job.holdsKey = true;
     if (this.#has(traits.hasTurn)) job.hasUpstreamEnded = true;
@@ -330,6 +334,14 @@ export class Row implements PackedJob {
   /** Appends the row as it is. */
   copyTo(out: ByteWriter): void {
     out.bytes(this.#rows.subarray(this.#start, this.#end));
+  }
+
+  /** Appends the row of a job that has had no ticket. */
+  copyWithTicket(out: ByteWriter, ticket: number): void {
+    const { bytes } = this;
+    const own = this.#traits | traits.lateTicket;
+    writePrefix(out, { traits: own, ticket, bytes, address: this.#address });
+    out.bytes(this.#rows.subarray(this.#headAt, this.#end));
   }
 
   /** Appends the row with its body, as a snapshot has it. */
@@ -379,6 +391,12 @@ export class Row implements PackedJob {
 
   #whole(): Job | undefined {
     return this.#has(traits.past) ? (this.#copy ??= this.toCopy()) : undefined;
+  }
+
+  #hash(): readonly [number, number] {
+    const reader = this.#atNumber(0);
+    const [a, b] = [reader.zigzag(), reader.zigzag()];
+    return this.#has(traits.lateTicket) ? withTicket(a, b, this.ticket) : [a, b];
   }
 
   #keys() {

@@ -101,7 +101,7 @@ describe("what the digest does not cover", () => {
     const { state } = fold("counts-packed-rows");
     const bytes = bytesOfState(state);
     packPages(state, Infinity, () => true);
-    expect(state.jobs.packedCount).toBe(3);
+    expect([state.jobs.size, state.jobs.packedCount]).toEqual([3, 0]);
     expect([bytesOfState(state), encodeJobs(state).count]).toEqual([bytes, 3]);
   });
 
