@@ -6,7 +6,7 @@
 
 import { limits } from "../protocol/limits.ts";
 import { offsetBytesPerTask, runBytesPerTask, stateBytesPerTask } from "./columns.ts";
-import { spillsBacklog } from "./packing/spill.ts";
+import { spillsBacklog } from "./masters/level-table.ts";
 import type { ClientKeys, Footprint, Job, Part, State } from "./state.ts";
 
 /** The memory of one master. */

@@ -17,7 +17,7 @@ import {
 } from "./footprint.ts";
 import type { Growth, MemoryUse } from "./footprint.ts";
 import { jobsInPhase } from "./jobs/phases.ts";
-import { spillsBacklog } from "./packing/spill.ts";
+import { spillsBacklog } from "./masters/level-table.ts";
 import { refuse, type Refusal } from "./refusal.ts";
 import type { Job, State } from "./state.ts";
 import type { Turn } from "./turn.ts";

@@ -5,7 +5,7 @@ import { isDormant, isLean } from "../columns.ts";
 import { isSimple } from "../jobs/job-snapshot.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { countsPackedRows } from "../masters/old-rules.ts";
-import { spillsBacklog } from "./spill.ts";
+import { spillsBacklog } from "../masters/level-table.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
 

@@ -3,14 +3,6 @@
 
 import { present } from "../invariants.ts";
 
-/**
- * Whether any job that only waits may be packed, and its row is on disk. Below level 12, a master may be one that keeps
- * its rows in memory, and can load only those of delayed and suspended jobs.
- */
-export function spillsBacklog({ featureLevel }: { readonly featureLevel: number }): boolean {
-  return featureLevel >= 12;
-}
-
 export interface Spill {
   /**
    * Copies the bytes, and returns their address, which is between 1 and 2^52. It never fails. `owner` is the number of

@@ -1,7 +1,7 @@
 // Groups the packed jobs into the items of a snapshot.
 
 import { ByteWriter } from "../../protocol/varint.ts";
-import { spillsBacklog } from "./spill.ts";
+import { spillsBacklog } from "../masters/level-table.ts";
 import type { Job, State } from "../state.ts";
 import { pageOf } from "./job-table.ts";
 import { Row } from "./rows.ts";
