@@ -1,8 +1,9 @@
-// Tries the documented limits of masters, stored data, services and gateways on both sides of their value, without
+// Tries the documented limits of masters, workers, stored data, services and gateways on both sides of their value, without
 // processes and in virtual time. A count that would take too long to reach is lowered first.
 
 import { request, type IncomingMessage } from "node:http";
 import { once } from "node:events";
+import { availableParallelism } from "node:os";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Cluster, plainSpec } from "../src/core/cluster.fixture.ts";
 import { dataCluster } from "../src/core/data/data-cluster.fixture.ts";
@@ -22,9 +23,15 @@ import {
   token,
   type Answered,
 } from "../src/master/api/api-world.fixture.ts";
+import { NamedMetrics } from "../src/master/health/metrics/named-metrics.ts";
+import { Registry } from "../src/master/health/metrics/registry.ts";
 import { stopsWork } from "../src/master/storage/disk/usage-watch.ts";
+import { storeCopies } from "../src/master/wiring/blob-store.ts";
+import type { Stores } from "../src/master/wiring/parts.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { endReasons } from "../src/protocol/model.ts";
+import { slotLimitsOf } from "../src/worker/info.ts";
+import type { WorkerOptions } from "../src/worker/options.ts";
 
 type Limit = keyof typeof limits;
 
@@ -147,6 +154,56 @@ describe("a master", () => {
     await world.pass(5_000);
     expect([...(await shown()).difference(before)]).toEqual(['queue="other"']);
   });
+
+  test("names tasksShownMax tasks in its metrics, and counts the rest as other", () => {
+    const registry = new Registry();
+    const metrics = new NamedMetrics(registry, [1], "");
+    const job = {
+      kind: "enqueued",
+      job: 1,
+      count: 1,
+      micros: 0,
+      version: "",
+      id: "",
+      position: 0,
+    } as const;
+    const shownAfter = (tasks: string[]) => {
+      for (const task of tasks) metrics.count({ ...job, task });
+      return new Set(
+        registry.text().match(/(?<=^skein_app_enqueued_total\{task=")\w+(?="\} 1$)/gm),
+      );
+    };
+    const most = names(limits.tasksShownMax, "t");
+    expect(shownAfter(most)).toEqual(new Set(most));
+    expect(shownAfter(["more"])).toEqual(new Set([...most, "other"]));
+  });
+
+  test("closes a connection beyond masterConnectionsMax, and still serves the others", async () => {
+    lower("masterConnectionsMax", 2);
+    await using world = await ApiWorld.open();
+    const call = head(
+      "GET /v1/status HTTP/1.1",
+      "host: localhost",
+      `authorization: Bearer ${token}`,
+    );
+    const clients = [new RawClient(world.port, call), new RawClient(world.port, call)];
+    for (const client of clients) await client.gets("HTTP/1.1 200 ");
+    expect(await new RawClient(world.port).closed).toBe("");
+    for (const client of clients) {
+      client.received = "";
+      client.send(call);
+      await client.gets("HTTP/1.1 200 ");
+    }
+  });
+
+  test("stores a blob in its database up to databaseBlobBytesMax, and a larger one only as a last resort", () => {
+    // The choice of a place reads nothing else.
+    const stores = { objects: { database: {} } } as Stores;
+    const copies = storeCopies(stores, () => expect.unreachable());
+    const most = limits.databaseBlobBytesMax;
+    expect([copies?.takes(most), copies?.takes(most + 1)]).toEqual([true, false]);
+    expect(copies?.takesAsLastResort(most + 1)).toBe(true);
+  });
 });
 
 describe("the stored result of a finished job", () => {
@@ -177,15 +234,9 @@ describe("the stored result of a finished job", () => {
   });
 
   test.each([
-    [
-      [1, 2],
-      [1, 2],
-    ],
-    [
-      [1, 2, 3],
-      [2, 3],
-    ],
-  ])("is freed only beyond keptJobsMax, oldest first: %j", (blobs, expected) => {
+    { blobs: [1, 2], expected: [1, 2] },
+    { blobs: [1, 2, 3], expected: [2, 3] },
+  ])("is freed only beyond keptJobsMax, oldest first: $blobs", ({ blobs, expected }) => {
     lower("keptJobsMax", 2);
     const { cluster, left } = finished(...blobs);
     for (let turn = 0; turn < 2; turn++) cluster.wait(limits.finishedMs + 1);
@@ -206,6 +257,20 @@ test("a worker takes membersPerWorkerMax members of a gang, and leaves the rest 
   expect(cluster.letters(larger)).toMatch(/^r+$/);
   cluster.worker("b", { cpu: 1_000 }, { protocol: 99 });
   expect(cluster.letters(larger)).toMatch(/^a+$/);
+});
+
+test("a worker runs slotsPerCore attempts per core, and a further task waits", () => {
+  lower("slotsLeast", 1);
+  lower("slotsPerCore", 3);
+  // The number of slots depends on no other option.
+  const { slotsMax } = slotLimitsOf({} as WorkerOptions, { cpu: 1_000 });
+  const cluster = new Cluster();
+  cluster.worker("a", { cpu: 1_000 }, { slotsMax });
+  const most = availableParallelism() * limits.slotsPerCore;
+  const spec = { needs: { ...plainSpec.needs, amounts: { cpu: 1 } } };
+  const job = cluster.submit({ tasks: most + 1, spec });
+  expect(cluster.letters(job)).toBe(`${"a".repeat(most)}r`);
+  expect(cluster.why(job, most)).toContain("--slots-max");
 });
 
 describe("services", () => {
@@ -234,7 +299,7 @@ describe("services", () => {
     expect(cluster.service().record.next).toBe(2);
   });
 
-  test("give a version up at its versionEndsMax-th exit", () => {
+  test("give up on a version after versionEndsMax exits", () => {
     const cluster = deployed(16, { code: command("v2") });
     for (let ends = 0; ends < limits.versionEndsMax; ends++) {
       expect(cluster.service().record.next).toBe(2);

@@ -39,6 +39,14 @@ test("a name that stays free is checked a second time, and then left alone", () 
   expect(keeperOf(1).pass(7_200, 0)).toEqual(["0 remove 1", "600 remove 1"]);
 });
 
+test("a machine has poolJoinMs to join, and is then replaced", () => {
+  const { pass } = keeperOf(1);
+  const due = 1 + limits.poolJoinMs / 1_000;
+  expect(pass(due, 1)).toEqual(["0 remove 1", "1 add 1"]);
+  expect(pass(1, 1)).toEqual([`${due} remove 1`]);
+  expect(adds(pass(60, 1))).toHaveLength(1);
+});
+
 test("a limited number of scripts run at once", () => {
   const scripts = keeperOf(100).keeper.follow(0, { wanted: 0, workers: [] });
   expect(scripts).toHaveLength(limits.poolScriptsMax);

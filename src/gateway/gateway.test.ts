@@ -7,6 +7,7 @@ import { WebSocket, WebSocketServer } from "ws";
 import { HandClock } from "../lib/hand-clock.fixture.ts";
 import { createLog } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
 import { gatewayPort, gatewayReadyPath } from "../protocol/services/calls.ts";
 import { ask, echo, gatewayFor, head, httpReplica, RawClient, until } from "./gateway.fixture.ts";
 
@@ -111,15 +112,20 @@ describe("a gateway that is told to stop", () => {
     await until(() => expect(replica.sockets.size).toBe(0));
   });
 
-  it("cuts off the calls that are left after 30 s", async () => {
+  it("cuts off the calls that are left after gatewayDrainMs", async () => {
     const clock = new HandClock();
     const replica = await holding();
     const { gateway, leader, port } = await gatewayFor([{ replicas: [replica.local] }], { clock });
-    const client = new RawClient(port, get);
+    const timely = ask(port);
     await until(() => expect(replica.held).toHaveLength(1));
+    const client = new RawClient(port, get);
+    await until(() => expect(replica.held).toHaveLength(2));
     const drained = gateway.drain();
     await until(() => expect(leader.last?.state).toBe("stopping"));
-    clock.pass(30_000);
+    clock.pass(limits.gatewayDrainMs - 1);
+    replica.held[0]?.end();
+    expect([(await timely).status, client.socket.destroyed]).toEqual([200, false]);
+    clock.pass(1);
     await Promise.all([drained, client.closed]);
     expect([leader.last?.state, leader.last?.calls]).toEqual(["gone", {}]);
   });

@@ -12,6 +12,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { HandClock } from "../lib/hand-clock.fixture.ts";
 import { silentLog } from "../lib/log.ts";
+import { limits } from "../protocol/limits.ts";
 import { Replica } from "./balancing/call.ts";
 import { serviceOf, versionOf } from "./balancing/tables.fixture.ts";
 import { Connections } from "./connections.ts";
@@ -201,9 +202,13 @@ describe("a side that stalls", () => {
     const { port } = await stalling(echo);
     const [trickling, mute] = [new RawClient(port, "GET / HTTP/1.1\r\nA: "), new RawClient(port)];
     const timer = setInterval(() => trickling.received || trickling.send("b"), 700);
+    const slow = new RawClient(port, "GET / HTTP/1.1\r\nhost: localhost\r\n");
+    // Node enforces this timeout by the real clock, so the margin allows for a busy machine.
+    setTimeout(() => slow.send("connection: close\r\n\r\n"), limits.callHeadMs / 2);
     const responses = await Promise.all([trickling.closed, mute.closed]);
     clearInterval(timer);
     for (const response of responses) expect(response).toMatch(/^HTTP\/1.1 408 .*within 10 s/s);
+    expect(await slow.closed).toMatch(/^HTTP\/1.1 200 /);
   });
 });
 

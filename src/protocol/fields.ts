@@ -18,7 +18,10 @@ export const concurrencyKey = checkedBy(concurrencyKeyProblem);
 /** The name or version of an app. It may be the name of a package, such as @acme/shop. */
 export const appLabel = z
   .string()
-  .regex(/^[!-~]{1,214}$/, "1 to 214 ASCII characters, without spaces");
+  .regex(
+    new RegExp(`^[!-~]{1,${limits.appLabelCharsMax}}$`),
+    `1 to ${limits.appLabelCharsMax} ASCII characters, without spaces`,
+  );
 export const workerId = z.string().regex(workerIdPattern, nameRule);
 export const labels = z
   .record(name, z.string().max(limits.labelCharsMax))

@@ -84,16 +84,17 @@ function valueText({ name, value }: Limit): string {
 
 function timeText(ms: number): string {
   if (ms > 86_400_000 && ms % 86_400_000 === 0) return `${grouped(ms / 86_400_000)} days`;
-  if (ms >= 3_600_000) return `${ms / 3_600_000} h`;
+  if (ms >= 3_600_000 && ms % 1_800_000 === 0) return `${ms / 3_600_000} h`;
   if (ms > 60_000 && ms % 30_000 === 0) return `${ms / 60_000} min`;
-  return ms >= 1_000 ? `${ms / 1_000} s` : `${ms} ms`;
+  return ms >= 1_000 ? `${grouped(ms / 1_000)} s` : `${ms} ms`;
 }
 
 function memoryPerTask(): string {
   const { stateBytesPerTask: state, offsetBytesPerTask: offset, runBytesPerTask: run } = columns;
   return blocks(
     "## Memory per task",
-    "A task is a row in its job's columns, not an object. In addition to its input, it takes this much memory on a master:",
+    `In a large backlog, a job that only waits is [on disk](deployment.md#packed-jobs) with its input, and takes [far less memory](../operations.md#size-the-masters-memory)
+than this section says. In any other job, a task is a row in the job's columns. In addition to its input, it takes this much memory on a master:`,
     table(
       ["task", "bytes", "contents"],
       [
@@ -107,11 +108,12 @@ function memoryPerTask(): string {
         ["retired", "0", "nothing, because it is archived"],
       ],
     ),
-    `- A job costs ${columns.bytesPerLeanJob} bytes and its labels, and ${columns.bytesPerRun} more from its first attempt on. Jobs share their spec. A concurrency key, a parent or \`after\` adds ${columns.bytesPerRareFields}.
+    `- A job costs ${columns.bytesPerLeanJob} bytes and its labels, and ${columns.bytesPerRun} more from its first attempt on. Jobs share their spec. Settings of its own, such as a concurrency key, a unique name, a parent or \`after\`, add ${columns.bytesPerRareFields}.
 - A part of its inputs costs ${columns.bytesPerPart} bytes, plus ${columns.bytesPerInput} while its lines are in memory, unless it is one short line.
 - A stored payload costs ${columns.bytesPerPayload} bytes, plus ${columns.bytesPerUse} for each job that references it, until that job is removed from the archive.
 - A result costs nothing, because it goes to the archive as soon as it is recorded.`,
-    `The leader adds idempotency keys, timers and queues, and counts every task as if its job had run. It compares the total with
+    `The leader adds the index of the jobs on disk, idempotency keys, concurrency keys, tenants, timers and queues, and counts every task in memory
+as if its job had run. It compares the total with
 [the state limit](../operations.md#size-the-masters-memory) before each submit and part. The columns of a job that arrives in parts grow by
 doubling, so they may have capacity for twice its tasks. A cancelled task that still holds its worker's resources counts as finished.`,
   );

@@ -124,10 +124,14 @@ it("at the limits of names and memory, a new name is refused and an old one can 
   expect(cluster.keep("big", [], { value: "1".repeat(300_000) })).toMatchObject({
     code: "too_large",
   });
-  state.bytes = limits.stateBytesMax * limits.followUpShare;
-  expect(cluster.keep("new")).toMatchObject({ code: "overloaded" });
   const kept = present(state.names.get("model"), "name");
-  for (let n = 1; n < limits.namesMax; n++) state.names.set(`n${n}`, kept);
+  for (let n = 2; n < limits.namesMax; n++) state.names.set(`n${n}`, kept);
+  const { bytes } = state;
+  state.bytes = limits.stateBytesMax * limits.followUpShare;
+  expect(cluster.keep("last")).toMatchObject({ code: "overloaded" });
+  state.bytes = bytes;
+  expect(cluster.keep("last").ok).toBe(true);
+  state.bytes = limits.stateBytesMax * limits.followUpShare;
   expect(cluster.keep("new")).toMatchObject({ code: "conflict" });
   expect(cluster.keep("model").ok).toBe(true);
 });

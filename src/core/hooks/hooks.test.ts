@@ -107,6 +107,24 @@ describe("a hook", () => {
     expect(occurrence).not.toHaveProperty("cause");
   });
 
+  test("tries a webhook webhookAttempts times, within one to two hours", () => {
+    const cluster = new HookCluster();
+    cluster.set("chat", webhook);
+    cluster.fail();
+    cluster.wait(1_000);
+    const job = present(cluster.jobsOf("chat")[0], "the webhook's job");
+    let minutes = 0;
+    for (let attempt = 1; attempt < limits.webhookAttempts; attempt++) {
+      cluster.end(job, failed);
+      expect(cluster.letters(job)).toBe("b");
+      for (; cluster.letters(job) === "b"; minutes += 0.25) cluster.wait(15_000);
+    }
+    cluster.end(job, failed);
+    expect(cluster.letters(job)).toBe("F");
+    expect(minutes).toBeGreaterThan(60);
+    expect(minutes).toBeLessThan(125);
+  });
+
   test("is not fired by a failure that will be retried", () => {
     const cluster = new HookCluster();
     cluster.set("refund");

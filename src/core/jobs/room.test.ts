@@ -1,22 +1,27 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import type { JobSpec } from "../../protocol/model.ts";
-import { masterWithRoom } from "../cluster.fixture.ts";
+import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import { lines, masterWithRoom, plainSpec } from "../cluster.fixture.ts";
 import { FlowCluster, needs } from "../flows/flows.fixture.ts";
-import { memoryUse, shareOf } from "../footprint.ts";
+import { bytesOfState, bytesPerWaitingJob, growthBy, memoryUse, shareOf } from "../footprint.ts";
+import { holdsStarts } from "../memory-limits.ts";
 import type { Refusal } from "../refusal.ts";
 import type { Job } from "../state.ts";
+
+const room = 1_000_000;
 
 /** Its only place is taken by a job of the task "campaign". */
 function running(spec: Partial<JobSpec> = {}, amounts?: Record<string, number>) {
   const cluster = new FlowCluster();
-  cluster.memory = [masterWithRoom(1_000_000)];
+  cluster.memory = [masterWithRoom(room)];
   cluster.join("w", amounts);
   const sender = cluster.submit({ spec: { task: "campaign", ...spec } });
   return {
     cluster,
     sender,
     share: () => shareOf(memoryUse(cluster.state, cluster.memory)),
+    resize: (bytes: number) =>
+      (cluster.state.bytes += Math.floor(bytes) - bytesOfState(cluster.state)),
     submit: (own: Partial<JobSpec>) => cluster.trySubmit({ spec: own }),
     enqueue: (own: Partial<JobSpec>) =>
       cluster.tryChild(sender, { spec: own, outlive: true, waits: false }),
@@ -156,5 +161,90 @@ describe("a full queue", () => {
     expect([...round(), ...round()]).toEqual([false, false, true, false, false, true]);
     cluster.wait(60_000);
     expect(feeds(c, "a")).toBe(false);
+  });
+});
+
+describe("the exact limit", () => {
+  type World = ReturnType<typeof running>;
+  const growth = growthBy([lines(1)]);
+  const overloaded = { code: "overloaded", retryAfter: 5 };
+  const mib = 2 ** 20;
+
+  /** Returns the answers to a request that exceeds `bytesMax` by a byte, and to one that just fits. */
+  function around(world: World, bytesMax: number, request: (world: World) => object) {
+    return [1, 0].map((excess) => {
+      world.resize(bytesMax - growth.bytes + excess);
+      return request(world);
+    });
+  }
+
+  test.each([
+    ["stateBytesMax", 65_536 * mib, limits.stateBytesMax],
+    ["stateCopies", 512 * mib, (512 * mib - limits.masterReserveBytes) / limits.stateCopies],
+    ["masterReserveBytes", limits.masterReserveBytes, limits.masterReserveBytes / 16],
+  ])("of new jobs follows from %s", (_, bytes, bytesMax) => {
+    const world = running();
+    world.cluster.memory = [{ master: "m1", bytes, heapBytes: Infinity }];
+    expect(around(world, bytesMax, () => world.submit({}))).toMatchObject([
+      overloaded,
+      { ok: true },
+    ]);
+  });
+
+  test("of new jobs follows from stateHeapShare", () => {
+    const world = running();
+    world.cluster.memory = [{ master: "m1", bytes: 512 * mib, heapBytes: room }];
+    const offHeap = world.cluster.state.footprint.offHeap + growth.offHeap;
+    const answers = around(world, room * limits.stateHeapShare + offHeap, () => world.submit({}));
+    expect(answers).toMatchObject([overloaded, { ok: true }]);
+  });
+
+  test.each<[keyof typeof limits, (world: World) => object, object]>([
+    ["delayedShare", ({ submit }) => submit({ delayMs: 1 }), { ...overloaded, retryAfter: 60 }],
+    ["followUpShare", ({ enqueue }) => enqueue({ task: "mail" }), overloaded],
+    ["smallQueueShare", ({ submit }) => submit({ queue: "other" }), overloaded],
+    ["finishingShare", ({ enqueue }) => enqueue({ task: "campaign" }), overloaded],
+    [
+      "acceptedShare",
+      ({ cluster, sender }) =>
+        cluster.tryChild(sender, { spec: { task: "campaign" }, waits: false }),
+      { code: "too_large" },
+    ],
+  ])("of %s is enforced", (limit, request, refusal) => {
+    const world = running();
+    // These backlogs are not small.
+    for (let n = 0; n < 60; n++) world.submit({ task: n % 2 ? "mail" : "campaign" });
+    expect(around(world, room * limits[limit], request)).toMatchObject([refusal, { ok: true }]);
+  });
+
+  test("of a task's next stage is halfway between finishingShare and acceptedShare", () => {
+    const bytesMax = (room * (limits.finishingShare + limits.acceptedShare)) / 2;
+    const answers = around(running(), bytesMax, ({ enqueue }) => enqueue({ queue: "other" }));
+    expect(answers).toMatchObject([overloaded, { ok: true }]);
+  });
+
+  test("of smallBacklogShare ends a queue's use of the reserve", () => {
+    const { resize, submit } = running();
+    resize(room);
+    const small = Math.floor(
+      (room * limits.smallBacklogShare) / (bytesPerWaitingJob + growth.bytes),
+    );
+    expect(fill(() => submit({ queue: "other" }))).toEqual({
+      accepted: small + 1,
+      code: "overloaded",
+    });
+  });
+
+  test("of throttleShare holds first attempts back while many jobs back off", () => {
+    const { cluster, sender, resize } = running();
+    cluster.end(sender);
+    const retry = { ...plainSpec.retry, attempts: 2 };
+    for (let n = 0; n < 60; n++)
+      cluster.end(cluster.submit({ spec: { retry } }), endReasons.error.code);
+    const isHeld = (excess: number) => {
+      resize(room * limits.throttleShare + excess);
+      return holdsStarts(cluster);
+    };
+    expect([isHeld(0), isHeld(1)]).toEqual([false, true]);
   });
 });

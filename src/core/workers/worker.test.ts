@@ -141,7 +141,10 @@ describe("a task under which workers die", () => {
     const cluster = new Cluster();
     const workers = ["w1", "w2", "w3", "w4"].map((id) => cluster.worker(id));
     const job = cluster.submit();
-    for (let i = 0; i < 3; i++) cluster.lose(job.tasks.run?.worker[0] ?? 0);
+    for (let i = 0; i < limits.deathsMax; i++) {
+      expect(cluster.letters(job)).toBe("a");
+      cluster.lose(job.tasks.run?.worker[0] ?? 0);
+    }
     expect([cluster.letters(job), job.tasks.run?.reason[0]]).toEqual(["F", endReasons.poison.code]);
     expect(workers.filter((worker) => cluster.workerOf(worker).state === "active")).toHaveLength(1);
   });
@@ -149,7 +152,7 @@ describe("a task under which workers die", () => {
   it("is poison after three deaths of the only worker that could run it", () => {
     const cluster = new Cluster();
     const job = cluster.submit();
-    for (let life = 1; life <= 3; life++) {
+    for (let life = 1; life <= limits.deathsMax; life++) {
       const worker = cluster.worker("w", { cpu: 1_000 }, { incarnation: `w-${life}` });
       expect(cluster.letters(job)).toBe("a");
       cluster.lose(worker);
@@ -162,7 +165,7 @@ describe("a task under which workers die", () => {
     const drained = cluster.worker("other");
     cluster.ask({ kind: "drain", worker: drained, undo: false, deadlineMs: 0, exit: false });
     const job = cluster.submit();
-    for (let life = 1; life <= 9; life++) {
+    for (let life = 1; life <= limits.deathsTotalMax; life++) {
       const worker = cluster.worker("w", { cpu: 1_000 }, { incarnation: `w-${life}` });
       expect(cluster.letters(job)).toBe("a");
       cluster.lose(worker);

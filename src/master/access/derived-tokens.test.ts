@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Token } from "../../core/state.ts";
-import { derivedPrefix, vouchesFor } from "../../core/tokens/token-table.ts";
+import { derivedPrefix, tokenStatus, vouchesFor } from "../../core/tokens/token-table.ts";
 import { limits } from "../../protocol/limits.ts";
 import { cliTokenEnd, cliTokenName, DerivedTokens } from "./derived-tokens.ts";
 
@@ -44,6 +44,17 @@ test("a command per minute creates four tokens a day", () => {
   const { tokens, lookUp } = table();
   for (let minute = 0; minute < 24 * 60; minute++) lookUp(noon + minute * 60_000);
   expect(tokens.size).toBe(4);
+});
+
+test("a token is shared for half of derivedTokenMs and valid for all of it, from the start of its hour", () => {
+  const { tokens, lookUp } = table();
+  const first = lookUp(noon + 59 * 60_000);
+  const half = noon + limits.derivedTokenMs / 2;
+  expect([lookUp(half - 1) === first, lookUp(half) === first]).toEqual([true, false]);
+  const token = tokens.get(first);
+  const statusAfter = (ms: number) => token && tokenStatus(token, noon + ms);
+  expect(statusAfter(limits.derivedTokenMs - 1)).toBe("valid");
+  expect(statusAfter(limits.derivedTokenMs)).toBe("expired");
 });
 
 test("a revocation voids a renewal that has not arrived yet", () => {

@@ -67,7 +67,9 @@ test("a process that dies fails its question alone", async () => {
 test("a question that takes too long ends the process, and the next one is answered", async () => {
   const [slow, next] = [ask("hang"), ask("answer")];
   const pid = await isStarted();
-  clock.pass(pastLimits.pastAnswerMs);
+  clock.pass(pastLimits.pastAnswerMs - 1);
+  expect(client.pid).toBe(pid);
+  clock.pass(1);
   await expect(slow).rejects.toMatchObject({ code: "too_large" });
   await isGone(pid);
   expect((await next).pid).not.toBe(pid);

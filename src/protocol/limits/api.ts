@@ -147,7 +147,8 @@ export const apiLimits = {
    */
   endedTokenMs: 24 * 3_600_000,
   /**
-   * The lifetime of the token that commands derive with `--database`. They share it for the first half of that time.
+   * Lifetime of the token that commands derive with `--database`, counted from the start of the hour in which it was
+   * derived. They share it for the first half of that time.
    * @reached A running command derives the next one. A browser has to log in again.
    * @user
    */

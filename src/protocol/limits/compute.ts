@@ -14,7 +14,8 @@ export const computeLimits = {
   gangMax: 1_024,
   /**
    * How long a member tries to connect to another, and how long two members can be blocked sending to each other. A
-   * member can start late if its worker has to fetch code or an input.
+   * member can start late if its worker has to fetch code or an input. Until the first barrier, the timeouts for
+   * building the job's environment are added to the time to connect.
    * @reached The `ctx.gang` call rejects. If two ranks have each waited this long for the other to receive, both
    * sends reject.
    * @user

@@ -144,35 +144,36 @@ export const jobLimits = {
    */
   tasksPerJobMax: 10_000_000,
   /**
-   * Upper bound on the state limit, which is the estimated size of the cluster state at which new jobs are rejected.
-   * The memory and the heap of the smallest master may set a lower limit.
-   * @reached `overloaded`; retry in 5 s.
+   * Upper bound on the state limit, which is the estimated memory use of the cluster state at which new jobs are
+   * rejected. Of a waiting job that is on disk, only its index entries count. The memory and the heap of the smallest
+   * master may set a lower limit.
+   * @reached `overloaded`; retry in 5 s. A queue with a small backlog can still use `smallQueueShare`.
    * @user
    */
   stateBytesMax: 2_048 * mib,
   /**
    * Memory that a busy master needs apart from the state, for its code, threads, buffers and garbage.
-   * @reached The state limit is a sixteenth of the master's memory, if that is more than what remains.
+   * @reached The state limit is never less than a sixteenth of the master's memory.
    * @user
    */
   masterReserveBytes: 288 * mib,
   /**
-   * Divides the rest of a master's memory to give the state limit. A snapshot needs a second copy of the state, and
-   * accepted work may grow both copies.
+   * A master's memory beyond `masterReserveBytes` is divided by this number to give the state limit. A snapshot needs
+   * a second copy of the state, and accepted work may grow both copies.
    * @reached `overloaded`; retry in 5 s. Give the masters more memory.
    * @user
    */
   stateCopies: 3,
   /**
-   * Fraction of V8's heap limit that the state may use, excluding large inputs. A master that loses leadership
-   * briefly holds two states.
+   * Fraction of V8's heap limit that the state may use. Large inputs and part of the index of waiting jobs are
+   * outside the heap, and do not count. A master that loses leadership briefly holds two states.
    * @reached `overloaded`; retry in 5 s. Raise `--max-old-space-size` in the masters' `NODE_OPTIONS`.
    * @user
    */
   stateHeapShare: 0.45,
   /**
    * Fraction of the state limit at which delayed jobs are rejected, so that they cannot crowd out other work.
-   * @reached `overloaded`; retry in 60 s.
+   * @reached `overloaded`; retry in 60 s. A queue with a small backlog can still use `smallQueueShare`.
    * @user
    */
   delayedShare: 0.8,
@@ -184,27 +185,30 @@ export const jobLimits = {
    */
   followUpShare: 1.1,
   /**
-   * Fraction of the state limit up to which the backlog of a queue or a task counts as small. Its size is estimated from
-   * the number of its jobs and the input of the new one.
+   * Fraction of the state limit up to which the backlog of a queue or a task counts as small. Each of its jobs counts
+   * as about 1,800 bytes plus the size of the new job's input, even if it is on disk.
    * @reached Its jobs cannot use `smallQueueShare`, and a task that adds to it waits from `followUpShare` on.
    * @user
    */
   smallBacklogShare: 0.025,
   /**
-   * Fraction of the state limit for a queue with a small backlog, so that the backlogs of other queues do not lock it out.
+   * Fraction of the state limit for a queue with a small backlog, so that the backlogs of other queues do not lock it
+   * out. It applies only while other queues have unfinished jobs.
    * @reached `overloaded`; retry in 5 s.
    * @user
    */
   smallQueueShare: 1.2,
   /**
    * Fraction of the state limit above which started jobs are finished first, because they take more memory.
-   * @reached First attempts wait while many jobs back off. Suspended tasks wake later while many woken ones are queued.
+   * @reached First attempts wait while many jobs in memory back off, or while a hook is far behind. Suspended tasks
+   * wake later while many woken ones are queued or parked.
    * @user
    */
   throttleShare: 1.25,
   /**
    * Fraction of the state limit for the jobs that accepted work needs in order to finish: those of hooks, and those that a
-   * task adds to a large backlog which it holds up, such as its own.
+   * task adds to a large backlog which it holds up, such as its own. A task that adds to a small backlog can continue
+   * halfway to `acceptedShare`, and beyond that while a named task has fewer than 100 unfinished jobs.
    * @reached The hook or the task waits for room. So does a parent, while many similar children are ready.
    * @user
    */
@@ -295,15 +299,16 @@ export const jobLimits = {
    */
   outcomeUnknownMs: 5_000,
   /**
-   * Number of different workers whose deaths are blamed on a task that ran on all of them. This stops one task from taking
-   * down every worker.
-   * @reached The task fails with `poison` if it ran alone, and is otherwise isolated.
+   * Number of worker deaths after which a task that was running at each of them is suspected of causing them. This
+   * stops one task from taking down every worker.
+   * @reached The task is isolated. It fails with `poison` once it has run alone at a death, and this many different
+   * workers have died, or as many as could run it.
    * @user
    */
   deathsMax: 3,
   /**
-   * The same, but including repeated deaths of one worker. A task keeps returning to
-   * one worker while the others are cordoned or reserved.
+   * Number of worker deaths after which a task fails even if it never ran alone, or always ran on the same worker
+   * because the others were cordoned or reserved.
    * @reached The task fails with `poison`.
    * @user
    */
@@ -419,8 +424,10 @@ export const jobLimits = {
    */
   clientForgottenMs: 3_600_000,
   /**
-   * Share of the memory for the state that the stored keys of requests may take. Above a quarter of it, those of Skein's own clients and of deleted jobs are kept only for `receiptMs`.
-   * @reached A request that must store a key is rejected with `overloaded`.
+   * Fraction of the state limit that the stored keys of requests may take. Once they take a quarter of that, the keys
+   * of Skein's own clients and of deleted jobs are kept only for `receiptMs`.
+   * @reached A request that must store a key is rejected with `overloaded`; retry in 5 s. Events and cancels have a
+   * tenth more room.
    * @user
    */
   requestKeyShare: 0.25,

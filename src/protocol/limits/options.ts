@@ -5,7 +5,8 @@ export const optionLimits = {
   // Names and options
 
   /**
-   * Maximum length of the name of a task, a queue, a label or a hook.
+   * Maximum length of the name of a task, a queue, a label, a hook or a worker, and of each name in
+   * `retry.finalErrors`.
    * @reached `invalid`.
    * @user
    */
@@ -17,7 +18,7 @@ export const optionLimits = {
    */
   appLabelCharsMax: 214,
   /**
-   * Maximum length of the reason for a cancel or a pause.
+   * Maximum length of the reason for a cancel, a pause, a cordon or a drain.
    * @reached `invalid`.
    * @user
    */
@@ -53,7 +54,7 @@ export const optionLimits = {
    */
   queueWeightMax: 1_000_000,
   /**
-   * Maximum timeout, backoff or interval (about 31 years).
+   * Maximum timeout, backoff or interval (about 31 years), unless it has a lower limit of its own.
    * @reached `invalid`.
    * @user
    */

@@ -17,9 +17,9 @@ export const placementLimits = {
    */
   sliceTasksMax: 10_000,
   /**
-   * Default number of concurrent attempts per core on a worker. Override it with `--slots-max`. Each attempt needs a
-   * process, however little CPU it uses. Sleeping tasks and replicas do not count. A low limit on open files
-   * overrides both.
+   * Default number of concurrent attempts per core on a worker. The default is at least 32, and at least `--cpus`.
+   * Override it with `--slots-max`. Each attempt needs a process, however little CPU it uses. Sleeping tasks and
+   * replicas do not count. A low limit on open files overrides both.
    * @reached Further tasks wait on the master or run on other workers. `skein why` reports the limit.
    * @user
    */

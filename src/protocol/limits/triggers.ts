@@ -118,7 +118,8 @@ export const triggerLimits = {
    */
   webhookTextMax: 300,
   /**
-   * Maximum number of attempts for a webhook's job. The backoff doubles from 15 s and totals about two hours.
+   * Maximum number of attempts for a webhook's job. The backoff doubles from 15 s, with jitter, and totals one to two
+   * hours.
    * @reached The job fails. Resend it with `skein job retry`.
    * @user
    */

@@ -231,7 +231,8 @@ export const workerLimits = {
    */
   hostedSpoolBytesMax: 32 * mib,
   /**
-   * Maximum size of the output of `ctx.log` and `ctx.emit` that a hosted worker keeps in memory.
+   * Maximum size of the output of `ctx.log` and `ctx.emit` that a hosted worker keeps in memory, including some
+   * overhead for each record.
    * @reached The oldest output is dropped, up to the first emitted value that no master has. The log reports any gap.
    * @user
    */

@@ -84,6 +84,22 @@ test("the last push is retried, because a router may choose a master that has st
   expect(textOf(world.stored)).toBe("last\n");
 });
 
+test.each([
+  // The overhead of the records counts too.
+  [0.99, true],
+  [1, false],
+])("output of %d times hostedLogBytesMax is kept whole: %s", async (share, isWhole) => {
+  const world = begin();
+  const text = "x".repeat(share * limits.hostedLogBytesMax);
+  world.print(text);
+  world.end();
+  await world.flush();
+  expect(world.stored[0]?.from === 0).toBe(isWhole);
+  world.follow();
+  await expect.poll(() => world.parts.at(-1)?.end).toBe(true);
+  expect(world.parts.at(-1)?.problem === undefined).toBe(isWhole);
+});
+
 test("a flood keeps only its newest output, and neither the masters nor a reader miss the gap", async () => {
   const world = begin();
   world.print(`${"x".repeat(3 * limits.hostedLogBytesMax)}\n`);

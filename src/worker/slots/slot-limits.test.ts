@@ -1,4 +1,8 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { Trial } from "./slot-trial.fixture.ts";
 
@@ -19,6 +23,30 @@ describe("timeouts", () => {
     await trial.until(() => trial.exit !== undefined);
     expect(trial.events).toEqual(["run_timeout 0", "dropped 1", "exit"]);
     expect(trial.ends[0]?.value.message).toMatch(/run timeout of 150 ms/);
+  });
+
+  test("a cancelled task has killGraceMs to end, and is then killed", async () => {
+    const clock = new HandClock();
+    await using trial = new Trial({
+      module: `export const t = task("t", async (file, ctx) => {
+        ctx.progress(1);
+        const { existsSync } = process.getBuiltinModule("node:fs");
+        while (!existsSync(file)) await new Promise((done) => setTimeout(done, 5));
+      });`,
+      executor: { clock },
+    });
+    const cancelledFor = async (task: number, ms: number) => {
+      trial.give(join(trial.dataDir, `end-${task}`));
+      await trial.until(() => trial.progress.some((one) => one.task === task));
+      trial.cancel(task, endReasons.cancelled.code, limits.killGraceMs);
+      clock.pass(ms);
+    };
+    await cancelledFor(0, limits.killGraceMs - 1);
+    writeFileSync(join(trial.dataDir, "end-0"), "");
+    await trial.until(() => trial.ends.length === 1);
+    await cancelledFor(1, limits.killGraceMs);
+    await trial.until(() => trial.exit !== undefined);
+    expect(trial.events.slice(1)).toEqual(["cancelled 1", "exit"]);
   });
 
   test("a task that heeds its signal ends in time, and the slot lives on", async () => {

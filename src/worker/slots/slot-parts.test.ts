@@ -70,6 +70,16 @@ describe("rows", () => {
 });
 
 describe("errors", () => {
+  test("are cut only beyond errorBytesMax", () => {
+    const ofSize = (bytes: number) => {
+      const rest = bytes - Buffer.byteLength(JSON.stringify({ name: "É", message: "" }));
+      return { name: "É", message: "x".repeat(rest) };
+    };
+    const most = ofSize(limits.errorBytesMax);
+    expect(JSON.parse(errorJson(most))).toEqual(most);
+    expect(JSON.parse(errorJson(ofSize(limits.errorBytesMax + 1)))).toMatchObject({ cut: true });
+  });
+
   test("of any size fit the limit, and keep the end of a tail", () => {
     const long = (text: string) => text.repeat(20_000);
     const cases = [

@@ -158,8 +158,13 @@ describe.skipIf(!hasPostgres())("logs in the database (needs PostgreSQL)", () =>
       await leader.logs.flush();
       clock.pass(3_600_000);
     }
-    leader.now.bytesMax = 25_000;
+    const { logBytes } = await measureTables(database);
+    leader.now.bytesMax = logBytes;
     await leader.logs.flush();
+    expect(await onEmptyDisk()).toEqual([1, 2, 3]);
+    leader.now.bytesMax = logBytes - 1;
+    await leader.logs.flush();
+    expect(await onEmptyDisk()).toEqual([2, 3]);
     await reader.logs.replay();
     const [sum] = await postgres.query(
       `select sum(length(bytes)) from ${database.schemaName}.logs`,

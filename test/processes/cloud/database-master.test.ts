@@ -236,7 +236,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     await worker.says(/worker ready/);
     for (const [name, size] of Object.entries({
       large: limits.databaseBlobBytesMax + 1,
-      small: 2_000_000,
+      small: limits.databaseBlobBytesMax,
     })) {
       writeFileSync(file, Buffer.alloc(size, "x"));
       await outputOf(local("data", "put", file, "--name", name));

@@ -337,7 +337,7 @@ test("logBytesMax keeps a log of that size complete, and says what it drops beyo
   expect(await logged(limits.logBytesMax + 2)).toMatch(/^33554432\n.*truncated.*67108864 bytes/s);
 });
 
-test("bundleBytesMax lets a bundle just below it run", async () => {
+test("bundleBytesMax lets a bundle just below it run, and refuses a larger one", async () => {
   const run = (chars: number) =>
     script(`{ echo 'import { defineTask } from "skein";'
       printf 'const filler = "'; head -c $N /dev/zero | tr '\\0' x; echo '";'
@@ -430,8 +430,9 @@ function script(lines: string): Case["use"] {
 /** Starts a worker with these flags, and stops it once it has registered. */
 function worker(flags: (size: number) => string[]): Case["use"] {
   return async (size) => {
-    const child = cluster.startWorker(`w${++workersStarted}`, flags(size));
-    await stopOnce(child, async () => (await skein.client.status()).workers.active === 2);
+    const id = `w${++workersStarted}`;
+    const isListed = async () => (await skein.client.workers()).items.some((one) => one.id === id);
+    await stopOnce(cluster.startWorker(id, flags(size)), isListed);
     return size;
   };
 }

@@ -115,6 +115,7 @@ function spellings(value: number): RegExp {
   );
 }
 
+/** The call must succeed at the limit. One past it, it must fail with an error that states the limit. */
 async function tryBothSides(...[limit, , code, call]: Case): Promise<void> {
   const value = limits[limit];
   await call(value);
@@ -414,7 +415,7 @@ const requests: Case[] = [
   ],
 ];
 
-test.each(requests)("%s is the most for %s", tryBothSides);
+test.each(requests)("%s is exact for %s", tryBothSides);
 
 const calls: Case[] = [
   ["stepNameCharsMax", "a step", "invalid", (n) => inTask((ctx) => ctx.step(x(n), () => 1))],
@@ -478,7 +479,7 @@ const calls: Case[] = [
   ],
 ];
 
-test.each(calls)("in a task, %s is the most for %s", tryBothSides);
+test.each(calls)("in a task, %s is exact for %s", tryBothSides);
 
 /** Calls `call` for 0 to n - 1, a hundred at a time. */
 async function inBatches(n: number, call: (i: number) => Promise<unknown>): Promise<void> {

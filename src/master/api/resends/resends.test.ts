@@ -227,6 +227,13 @@ describe("without room for keys", () => {
     ]);
   });
 
+  test("a new job is accepted up to requestKeyShare exactly", async () => {
+    fill(1);
+    expect(await enqueue([{}])()).toMatchObject([{ created: true }]);
+    fill(1.000_001);
+    expect(await enqueue([{}])()).toMatchObject([{ problem: overloaded }]);
+  });
+
   test("deletions leave room for new jobs, and a job that is five minutes old needs none", async () => {
     const path = `/v1/jobs/${(await enqueue([a])())[0]?.jobId}`;
     fill(0.8);

@@ -358,12 +358,15 @@ describe("bad input gets one sentence", () => {
     expect((await whatIf(lab.history, span, budget)).really.tasks).toBeGreaterThan(6);
   });
 
-  test("a replay that runs out of time gives up", async () => {
+  test("a replay may take replayMs, and then gives up", async () => {
     const { index } = lab.history.present;
-    let looks = 0;
-    // The time is up just after the history has been read.
-    const budget = new Budget(() => (looks++ < index ? 0 : 60_000));
-    await expect(whatIf(lab.history, {}, budget)).rejects.toMatchObject({
+    const taking = (ms: number) => {
+      let looks = 0;
+      // The time passes just after the history has been read.
+      return whatIf(lab.history, {}, new Budget(() => (looks++ < index ? 0 : ms)));
+    };
+    expect((await taking(pastLimits.replayMs)).really.tasks).toBeGreaterThan(0);
+    await expect(taking(pastLimits.replayMs + 1)).rejects.toMatchObject({
       code: "too_large",
       hint: expect.stringContaining("--until"),
     });

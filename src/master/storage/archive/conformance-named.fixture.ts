@@ -160,9 +160,20 @@ export const namedCases: readonly ArchiveCase[] = [
       await using archive = await open();
       const names = Array.from({ length: limits.activeTasksMax + 50 }, (_, n) => `task-${n}`);
       const many = names.map((task) => ({ task }));
-      archive.add(1, noon, [measured("failed", [{}, {}, {}]), measured("attemptSucceeded", many)]);
-      const { attempts, isCut } = await archive.taskActivity(queryOf(names));
-      deepEqual([totalOf(attempts), isCut], [limits.activeTasksMax - 1, true]);
+      const counted = async () => {
+        const { attempts, isCut } = await archive.taskActivity(queryOf(names));
+        return [totalOf(attempts), isCut];
+      };
+      // The failing task takes one place.
+      const fit = limits.activeTasksMax - 1;
+      archive.add(1, noon, [
+        measured("failed", [{}, {}, {}]),
+        measured("attemptSucceeded", many.slice(0, fit)),
+      ]);
+      deepEqual(await counted(), [fit, false]);
+      archive.add(2, noon, [measured("attemptSucceeded", many.slice(fit, fit + 1))]);
+      deepEqual(await counted(), [fit, true]);
+      archive.add(3, noon, [measured("attemptSucceeded", many.slice(fit + 1))]);
       await archive.flush();
       equal(archive.failingTasks[0]?.task, "charge");
     },

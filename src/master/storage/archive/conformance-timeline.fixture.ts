@@ -209,6 +209,10 @@ export const timelineCases: readonly ArchiveCase[] = [
       archive.add(1, 1, [noteEvent("w1")]);
       for (let index = 2; index < 12; index++) archive.add(index, index, [job(index)]);
       archive.add(12, 12, [noteEvent("w2")]);
+      await archive.prune({ rowsMax: 10 });
+      equal((await all(archive)).length, 12);
+      await archive.prune({ rowsMax: 9 });
+      equal((await all(archive)).length, 11);
       await archive.prune({ rowsMax: 3 });
       const kept = ["1.1", "9.1", "10.1", "11.1", "12.1"];
       deepEqual((await all(archive)).map(idOf), kept);

@@ -430,6 +430,7 @@ export const archiveCases: readonly ArchiveCase[] = [
       equal(old.jobs, 2);
       equal((await archive.usage()).bytes, before.bytes - old.bytes);
       equal((await archive.usage()).jobs, 4);
+      equal((await archive.prune({ bytesMax: before.bytes - old.bytes })).jobs, 0);
       equal((await archive.prune({ bytesMax: before.bytes - old.bytes - 1 })).jobs, 1);
       deepEqual(await listedJobs(archive, ""), [[6, 5, 3], 3]);
       equal((await archive.prune({ bytesMax: 0 })).jobs, 1);

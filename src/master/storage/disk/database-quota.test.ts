@@ -2,16 +2,17 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { ofDatabase } from "../../health/troubles/of-database.ts";
-import { databaseBudget } from "./database-budget.ts";
+import { databaseBudget, logsShareMin } from "./database-budget.ts";
 import { DatabaseQuota } from "./database-quota.ts";
 
 const mib = 2 ** 20;
 const empty = { journal: 0, values: 0, history: 0, logs: 0, trash: 0, content: 0 };
 const idle = { fresh: 0, trimmable: 0, waiting: 0, results: 0, ratio: 0.5 };
 
-/** A database with a limit of 100 MiB. The sizes are in MiB. */
-async function roomWith(given: Partial<typeof empty & typeof idle>) {
+/** A database with a limit of `quota`. The sizes are in MiB. */
+async function roomWith(given: Partial<typeof empty & typeof idle>, quota = 100) {
   const now = {
     ...empty,
     ...idle,
@@ -25,7 +26,7 @@ async function roomWith(given: Partial<typeof empty & typeof idle>) {
   const clock = new HandClock();
   const unretiredBytes = () => (now.waiting + now.results) * mib;
   const room = new DatabaseQuota({
-    bytesMax: 100 * mib,
+    bytesMax: quota * mib,
     clock,
     log: silentLog,
     leads: () => now.leads,
@@ -84,6 +85,41 @@ test.each([
 ])("beside %i of values and 10 of history, logs get %i and history %i", async (values, ...rest) => {
   const { room, seen } = await roomWith({ values, history: 10, logs: 20 });
   expect([(room.facts?.logBytesMax ?? NaN) / mib, seen.historyMax]).toEqual(rest);
+});
+
+test("history has room until other data reaches databaseDropsAt of databaseBytesMax", async () => {
+  const quota = limits.databaseBytesMax / mib;
+  const historyMax = async (less: number) =>
+    (await roomWith({ values: quota * limits.databaseDropsAt - less }, quota)).seen.historyMax;
+  expect([await historyMax(1), await historyMax(0)]).toEqual([1, 0]);
+});
+
+test("logs get the spare room up to databaseLogsBytesMax", async () => {
+  const most = limits.databaseLogsBytesMax / mib;
+  const logsMax = async (spare: number) => {
+    const { room } = await roomWith({ values: 1_000 * limits.databaseDropsAt - spare }, 1_000);
+    return (room.facts?.logBytesMax ?? NaN) / mib;
+  };
+  expect([await logsMax(most - 1), await logsMax(most + 1)]).toEqual([most - 1, most]);
+});
+
+test("an archive at its limit fills the database to databaseTargetShare, with the journal and the logs", () => {
+  const bytesMax = limits.databaseBytesMax;
+  const budgetWith = (bytes: number, journalBytes: number) => {
+    const archive = {
+      bytes,
+      fileBytes: bytes,
+      usedBytes: bytes,
+      unretiredBytes: 0,
+      prunedUntil: 0,
+    };
+    const sizes = { journalBytes, freshBytes: 0, valueBytes: bytesMax / 10, stateBytes: 0 };
+    const newest = { snapshotBytes: 0, archiveRatio: 0.5 };
+    return databaseBudget({ ...sizes, archive, newest, hasBucket: false }, bytesMax);
+  };
+  const { archiveFileBytesMax, spanBytes } = budgetWith(0, 0);
+  const { plannedBytes } = budgetWith(archiveFileBytesMax, 2 * spanBytes);
+  expect(plannedBytes / bytesMax + logsShareMin).toBeCloseTo(limits.databaseTargetShare, 6);
 });
 
 test("deleted data does not count, unless it would fill the database's disk", async () => {

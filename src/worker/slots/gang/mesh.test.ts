@@ -254,3 +254,25 @@ it("the wait for first contact grows by the time that a build may take", async (
   const seconds = limits.gangContactMs / 1_000 + 30;
   await expect(gang.receive(1)).rejects.toThrow(`did not start within ${seconds} s`);
 });
+
+it("a rank tries to connect for gangContactMs, and gives up at its next try", async () => {
+  const retryMsMax = 250;
+  let now = 0;
+  /** Skips the waits between tries. No longer timer fires. */
+  const clock: Clock = {
+    ...systemClock,
+    now: () => now,
+    after(ms, fire) {
+      if (ms > retryMsMax) return () => {};
+      return systemClock.after(0, () => {
+        now += ms;
+        fire();
+      });
+    },
+  };
+  using round = await roundOn(near);
+  const { gang } = await round.join(0, { clock });
+  await expect(gang.receive(1)).rejects.toThrow("Rank 1 cannot be reached");
+  expect(now).toBeGreaterThanOrEqual(limits.gangContactMs);
+  expect(now).toBeLessThan(limits.gangContactMs + retryMsMax);
+});
