@@ -63,7 +63,15 @@ import {
   isRetriedByClient,
 } from "./retry.ts";
 import { Race, type Sending } from "./silence.ts";
-import { atLimit, noteNoRoom, onAbort, pause, abortReason, type OutageTolerance } from "./wait.ts";
+import {
+  atLimit,
+  noteNoRoom,
+  noteOutage,
+  onAbort,
+  pause,
+  abortReason,
+  type OutageTolerance,
+} from "./wait.ts";
 
 /** The options that every call of a client takes. */
 export interface CallOptions {
@@ -200,7 +208,7 @@ export class Caller {
       }
       if (tried.isTold && !resumes(request)) continue;
       const { error } = tried;
-      if (isOutage(error)) this.#patience?.failed(outageText(error));
+      if (this.#patience && isOutage(error)) noteOutage(this.#patience, error, outageText(error));
       if (error.details.waits && options.retryMs === undefined) {
         await this.#backOff(waitsRetryMs, error, signal);
         [begin, tries] = [performance.now(), 0];
@@ -233,7 +241,7 @@ export class Caller {
   #backOff(ms: number, error: SkeinError, signal: AbortSignal | undefined): Promise<void> {
     if (!this.#patience || !isOutage(error)) return pause(ms, signal);
     const paused = this.#patience.during(pause(ms, signal));
-    this.#patience.failed(outageText(error));
+    noteOutage(this.#patience, error, outageText(error));
     return paused;
   }
 

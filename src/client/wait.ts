@@ -16,6 +16,15 @@ export function noteNoRoom(patience: OutageTolerance, error: SkeinError): void {
   patience.failed(error.message, !isCongestion);
 }
 
+/** Notes a failure that `isOutage`. The backlog that fills a disk may need the task's place to drain. */
+export function noteOutage(
+  patience: OutageTolerance,
+  error: SkeinError,
+  cause = error.message,
+): void {
+  patience.failed(cause, error.code === "journal_full");
+}
+
 /** The longest delay that `setTimeout` supports. A longer timer fires immediately. */
 export const timerMsMax: number = 2 ** 31 - 1;
 

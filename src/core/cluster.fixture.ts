@@ -22,6 +22,7 @@ import { assert, present } from "./invariants.ts";
 import { reconcileServices } from "./services/reconcile.ts";
 import { createState, type Job, type State, type Worker } from "./state.ts";
 import { expire } from "./timeouts.ts";
+import type { Turn } from "./turn.ts";
 import type { RegisterRequest } from "./workers/register.ts";
 
 export interface Ended {
@@ -52,6 +53,7 @@ export class Cluster {
   blobs = noBlobs;
   memory: readonly MasterMemory[] = [];
   isArchiveCrowded = false;
+  fullStorage: Turn["fullStorage"];
   /** The number in the id of the last job. */
   ids = 0;
 
@@ -68,7 +70,8 @@ export class Cluster {
       1_700_000_000_000 + this.time,
       this.blobs,
     );
-    const turn = { ...opened, memory: this.memory, isArchiveCrowded: this.isArchiveCrowded };
+    const { memory, isArchiveCrowded, fullStorage } = this;
+    const turn = { ...opened, memory, isArchiveCrowded, fullStorage };
     const answer = decide(turn, request);
     let more = expire(turn);
     for (let i = 0; more && i < 1_000; i++) {

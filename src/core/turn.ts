@@ -7,6 +7,7 @@ import type { Entry } from "./entry.ts";
 import type { MasterMemory } from "./footprint.ts";
 import { broken } from "./invariants.ts";
 import { entryLevel } from "./masters/level-table.ts";
+import type { Refusal } from "./refusal.ts";
 import type { State, Worker } from "./state.ts";
 import { noteWall } from "./wall-waits.ts";
 
@@ -26,6 +27,8 @@ export interface Turn {
   readonly blobs: BlobFacts;
   /** The memory of the leader and its standbys. */
   readonly memory: readonly MasterMemory[];
+  /** Returns undefined while the journal, its disk and the database have room for new jobs. */
+  readonly fullStorage?: (() => FullStorage | undefined) | undefined;
   /** The jobs in the state take space that the archive needs, so finished ones are retired early (A12). */
   readonly isArchiveCrowded?: boolean | undefined;
   /** Whether the worker has yet to report that its drain has stopped its app. */
@@ -36,6 +39,12 @@ export interface Turn {
   swept: number;
   /** The `apply` function. It is injected so that commands do not have to import it. */
   readonly fold: (state: State, entry: Entry, effects: Effect[]) => void;
+}
+
+export interface FullStorage {
+  readonly refusal: Refusal;
+  /** Whether queues with a small backlog still accept new jobs. */
+  readonly hasReserve: boolean;
 }
 
 export interface BatchPosition {

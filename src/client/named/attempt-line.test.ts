@@ -74,6 +74,7 @@ test("a call that outlasts its attempt gets its callTimeout from then on", async
 test.each([
   ["queue_full", 5, true],
   ["overloaded", 5, true],
+  ["journal_full", 5, true],
   ["overloaded", 1, false],
 ] as const)("calls wait out %s with a pause of %d s", async (code, retryAfter, awaitsRoom) => {
   const world = callsDuring(new SkeinError(code, "It is full.", { retryAfter }));

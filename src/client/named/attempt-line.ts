@@ -8,7 +8,7 @@
 import type { StreamEnd } from "../../protocol/data/stream-items.ts";
 import { isOutage, lacksRoom, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
-import { noteNoRoom, pause, type OutageTolerance } from "../wait.ts";
+import { noteNoRoom, noteOutage, pause, type OutageTolerance } from "../wait.ts";
 import { lineChannel, waitChannel, type LineRequest, type WaitById } from "./line-channel.ts";
 import type { Line } from "./named-job.ts";
 import type { Limit } from "./tries.ts";
@@ -110,7 +110,7 @@ function pausedInOutages(attempt: CallingAttempt, limit: Limit): Limit {
       }
       refusedSince = Infinity;
       if (lacksRoom(error)) noteNoRoom(attempt.patience, error);
-      else attempt.patience.failed(error.message);
+      else noteOutage(attempt.patience, error);
       return true;
     },
   };
@@ -131,6 +131,6 @@ function backOff(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const waiting = patience.during(pause(namedRetries.backoffMsMax, signal));
-  patience.failed(cause.message);
+  noteOutage(patience, cause);
   return waiting;
 }

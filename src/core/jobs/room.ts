@@ -1,4 +1,4 @@
-// Decides whether memory and the queue have room for more work (P7, P12).
+// Decides whether memory, storage and the queue have room for more work (P7, P12, J7).
 //
 // A task that is refused waits for room. So each limit has a reserve for the work that those waits depend on, and no
 // task is made to wait for jobs that it holds up (wait-cycles.ts).
@@ -70,13 +70,17 @@ export function roomForPart(
 // ── memory ───────────────────────────────────────────────────────────────────────────────
 
 function checkShare(turn: Turn, parts: Parts, share: number): Refusal | undefined {
-  return checkMemory(turn, "queued work", growthBy(parts), share);
+  return checkMemory(turn, "queued work", growthBy(parts), share) ?? checkStorage(turn, share);
+}
+
+/** Full storage refuses what memory refuses at `smallQueueShare`. Hooks and next stages pass, or no space would be freed. */
+function checkStorage(turn: Turn, share: number): Refusal | undefined {
+  const full = share > limits.smallQueueShare ? undefined : turn.fullStorage?.();
+  return full?.hasReserve && share === limits.smallQueueShare ? undefined : full?.refusal;
 }
 
 function memoryForNewJob(turn: Turn, spec: JobSpec, parts: Parts) {
-  const full =
-    checkMemory(turn, "queued work", growthBy(parts)) ??
-    (spec.delayMs > 0 && memoryForDelay(turn, parts));
+  const full = checkShare(turn, parts, 1) ?? (spec.delayMs > 0 && memoryForDelay(turn, parts));
   return full && !fitsQueueReserve(turn, spec, parts) ? full : undefined;
 }
 
@@ -129,7 +133,10 @@ function memoryForFollowUp(turn: Turn, { sender, spec, parts, alike }: FollowUp)
   }
   if (isOfLaggingHook(turn, sender)) return checkShare(turn, parts, nextStageShare);
   if (beginWait(turn, sender, spec, "task")) return full;
-  return checkShare(turn, parts, limits.finishingShare);
+  // This wait may never end, but neither would the one on a disk that is too full to start any task.
+  return (
+    checkShare(turn, parts, limits.finishingShare) ?? checkStorage(turn, limits.smallQueueShare)
+  );
 }
 
 /**
@@ -143,7 +150,7 @@ function memoryForChild(
   sender: Job | undefined,
   ready: () => Backlog,
 ): Refusal | undefined {
-  const full = checkShare(turn, parts, limits.finishingShare);
+  const full = checkShare(turn, parts, limits.finishingShare) ?? checkStorage(turn, 1);
   if (!full) return undefined;
   const canWait = sender && sender.spec.code.kind !== "command" && !isSmall(turn, ready(), parts);
   if (canWait && beginWait(turn, sender, spec, "task")) return full;
@@ -189,10 +196,19 @@ function readyLike({ kinds }: State, { task }: JobSettings): Backlog {
 }
 
 /** The state has no sizes by queue or task, so this assumes that the backlog's inputs are as large as the new ones. */
-function isSmall({ state, memory }: Turn, { jobs, tasks }: Backlog, parts: Parts): boolean {
+function isSmall(turn: Turn, { jobs, tasks }: Backlog, parts: Parts): boolean {
   const count = parts.reduce((sum, part) => sum + part.count, 0);
   const bytes = jobs * bytesPerWaitingJob + (tasks * growthBy(parts).bytes) / Math.max(1, count);
-  return bytes <= limits.smallBacklogShare * memoryUse(state, memory).bytesMax;
+  return bytes <= limits.smallBacklogShare * capacityOf(turn);
+}
+
+/** Other files may have filled the disk, and a backlog of about a hundred jobs must still be small. */
+const storageCapacityMin = 8 * 2 ** 20;
+
+/** Once storage is full, the size of the state shows how much fits there. */
+function capacityOf({ state, memory, fullStorage }: Turn): number {
+  const stored = fullStorage?.() ? Math.max(state.bytes, storageCapacityMin) : Infinity;
+  return Math.min(memoryUse(state, memory).bytesMax, stored);
 }
 
 // ── queues ───────────────────────────────────────────────────────────────────────────────

@@ -104,8 +104,10 @@ function runOrSkip(
   if (queued) return { kind: "overlap", why: `Job ${shortId(queued.id)} had not started.` };
   const cause = causeOfRun(turn.state, schedule, wall);
   const answer = submitRun(turn, schedule, { ...run, wall, cause, key: null, isAside: false });
-  if (!answer.ok)
-    return answer.code === "overloaded" ? answer : { kind: "refused", why: answer.message };
+  if (!answer.ok) {
+    const lacksCapacity = answer.code === "overloaded" || answer.code === "journal_full";
+    return lacksCapacity ? answer : { kind: "refused", why: answer.message };
+  }
   if (answer.isNew) return run.id;
   const { id } = present(turn.state.jobs.get(answer.job), "the earlier run");
   return { kind: "overlap", why: `Job ${shortId(id)} had not ended.` };

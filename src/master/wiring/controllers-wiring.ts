@@ -3,13 +3,13 @@
 import { createHmac } from "node:crypto";
 import { scalingTimes } from "../../autoscaler/times.ts";
 import { makeGrant, workerKey } from "../../payloads/transfer/grants.ts";
-import { limits } from "../../protocol/limits.ts";
 import { newJobId } from "../api/jobs/submit.ts";
 import { Pools, type PoolsPorts } from "../controllers/scaling/pools.ts";
 import { ReplicaScaler } from "../controllers/scaling/replica-scaler.ts";
 import { Planner } from "../controllers/schedules/planner.ts";
 import { Services } from "../controllers/services/services.ts";
 import { headTerm } from "../deciding/loop/journal-ports.ts";
+import { fullStorage } from "../health/troubles/full-storage.ts";
 import { stopsWork } from "../storage/disk/usage-watch.ts";
 import type { Wiring } from "./context.ts";
 import type { Master } from "./parts.ts";
@@ -42,7 +42,7 @@ export function wireServices(wiring: Wiring): Pick<Master, "services" | "pools">
   return { services, pools: new Pools({ loop, times, isStopped, lastCopiesOn, isBuilding }) };
 }
 
-export function wirePlanner({ usage, loop, clock }: Wiring): Planner {
-  const isFull = () => usage.usage.share >= limits.refuseSubmitsAt;
+export function wirePlanner({ parts, loop, clock }: Wiring): Planner {
+  const isFull = () => fullStorage(parts())?.hasReserve === false;
   return new Planner({ clock, loop, newJobId, isFull });
 }

@@ -28,12 +28,8 @@ interface Batch {
   readonly isOwnClient: boolean;
 }
 
-const ofCluster: ReadonlySet<ErrorCode> = new Set([
-  "not_leading",
-  "stalled",
-  "outcome_unknown",
-  "journal_full",
-]);
+/** Full storage is not among these, because it may refuse only the jobs of a large backlog. */
+const ofCluster: ReadonlySet<ErrorCode> = new Set(["not_leading", "stalled", "outcome_unknown"]);
 
 /** Whether a refusal says nothing about the member that got it, so that the whole request should be repeated. */
 export function isOfCluster({ code }: SkeinError): boolean {

@@ -13,7 +13,7 @@ import { findOwnJob } from "./owner.ts";
 import { closeResumed } from "./resuming/reuse-results.ts";
 import { startRun } from "./retrying/submitted.ts";
 import { withStoredFields } from "./stored-fields.ts";
-import { checkCapacity } from "./submit.ts";
+import { checkCapacityForJobs } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { referredJobs, requireUpstreamInScope } from "./app-scope.ts";
 
@@ -23,7 +23,7 @@ export async function handlePart(
 ): Promise<RouteResponse<"part">> {
   const { master } = context;
   const { params, query, bytes } = call;
-  checkCapacity(master, call.bearer);
+  checkCapacityForJobs(master, call.bearer);
   context.poisoned.check(bytes);
   const payloads = query.payloads ? query.payloads.split(",") : [];
   if (!payloads.every((hash) => hashPattern.test(hash))) {

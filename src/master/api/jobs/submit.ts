@@ -20,8 +20,8 @@ import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { toError } from "../../deciding/loop/propose.ts";
-import { fullDatabase } from "../../health/troubles/of-database.ts";
-import { shortageText, stopsWork } from "../../storage/disk/usage-watch.ts";
+import { fullStorage, storageRefusal } from "../../health/troubles/full-storage.ts";
+import { stopsWork } from "../../storage/disk/usage-watch.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { confirmLead, dependsOnState } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
@@ -122,7 +122,7 @@ async function decide<Answer>(
 ): Promise<Answer> {
   const { master } = context;
   const { lines, bearer, bytes, ifClientGone } = submission;
-  checkCapacity(master, bearer);
+  checkCapacityForJobs(master, bearer);
   context.poisoned.check(bytes);
   const head = resolveHead(master, submission.head);
   const spec = ifClientGone ? { ...head.spec, ifClientGone } : head.spec;
@@ -305,10 +305,15 @@ const nothingAfter = { after: [], archived: new Map<string, string>() };
  * to accepted work. Those of a replica do not, because its callers can add work without limit.
  */
 export function checkCapacity(master: Master, bearer?: Bearer): void {
-  const { share } = master.usage();
-  const isFull = share >= limits.refuseSubmitsAt;
-  if (isFull && !isOfTask(master, bearer)) throw noRoom(master);
+  const full = fullStorage(master);
+  if (full && !isOfTask(master, bearer)) throw toError(full.refusal);
   checkReserve(master);
+}
+
+/** While storage has a reserve, the decision admits each job by the backlog that it would join (P12). */
+export function checkCapacityForJobs(master: Master, bearer?: Bearer): void {
+  if (fullStorage(master)?.hasReserve === false) checkCapacity(master, bearer);
+  else checkReserve(master);
 }
 
 function isOfTask({ loop }: Master, bearer: Bearer | undefined): boolean {
@@ -318,26 +323,11 @@ function isOfTask({ loop }: Master, bearer: Bearer | undefined): boolean {
 
 /** Accepted work may use the reserve that submits leave, so its calls are refused only while no task can start. */
 export function checkReserve(master: Master): void {
-  if (stopsWork(master.usage())) throw noRoom(master);
+  if (stopsWork(master.usage())) throw toError(storageRefusal(master));
   checkInbox(master);
   if (!master.memory.isCongested()) return;
   throw new SkeinError("overloaded", "Requests are arriving faster than they can be stored.", {
     retryAfter: 1,
-  });
-}
-
-function noRoom({ usage, database }: Master): SkeinError {
-  const full = fullDatabase(database?.room);
-  if (full) return new SkeinError("journal_full", full.text, { hint: full.todo, retryAfter: 10 });
-  const { shortage } = usage();
-  if (shortage) {
-    const message = `The master's disk is too full for more jobs: ${shortageText(shortage)}.`;
-    const hint = "Free up space on that disk or enlarge it, add workers, or cancel jobs.";
-    return new SkeinError("journal_full", message, { hint, retryAfter: 10 });
-  }
-  const percent = Math.floor(usage().share * 100);
-  return new SkeinError("journal_full", `The journal or its disk is ${percent} % full.`, {
-    retryAfter: 10,
   });
 }
 

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { present } from "../../../core/invariants.ts";
 import { may } from "../../../protocol/access/may.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
-import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { DroppedLine, NamedWait } from "../../../protocol/job-lines.ts";
 import { linkHeader } from "../../../protocol/routes/link.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
@@ -83,7 +83,7 @@ async function admitted(
       if (pass) await proposeWait(context, pass, child);
       return id;
     } catch (error) {
-      if (!(error instanceof SkeinError) || isOfCluster(error)) throw error;
+      if (!(error instanceof SkeinError) || isOfCluster(error) || isFull(error)) throw error;
       return { kind: "dropped", id, problem: toProblem(error) };
     }
   });

@@ -9,7 +9,7 @@ import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
 import { areKeysCrowded, checkRoomForNewJob } from "../../../core/jobs/key-room.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
-import { phaseOf } from "../../../core/jobs/phases.ts";
+import { phaseOf, workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
@@ -25,6 +25,7 @@ import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import { overrideConcurrency, unlessGiven } from "../../../protocol/model/concurrency.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Sequence } from "../../deciding/loop/sequence.ts";
+import { fullStorage } from "../../health/troubles/full-storage.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type LinkedCall, type RouteResponse } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
@@ -33,7 +34,7 @@ import { isFromOwnClient, statusOfRejections } from "../http/rejections.ts";
 import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
 import { storedFieldsOf } from "../jobs/stored-fields.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
-import { checkCapacity, newJobId } from "../jobs/submit.ts";
+import { checkReserve, newJobId } from "../jobs/submit.ts";
 import { EnqueueTry } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
@@ -80,7 +81,8 @@ export async function handleEnqueue(
   call: LinkedCall<"enqueue">,
 ): Promise<RouteResponse<"enqueue">> {
   const { master, clock } = context;
-  checkCapacity(master, call.bearer);
+  // A task may enqueue with a token, so only the decision can tell new work from accepted work.
+  checkReserve(master);
   context.poisoned.check(call.bytes);
   const all = readMembers(call.bytes, Math.floor(clock.wall()), context.memory);
   const { scope } = call.bearer;
@@ -384,10 +386,28 @@ async function storeInputs(
     const { large } = wanted.member.input;
     if (!large || wanted.answer) continue;
     const spec = commonSpecOf(context.master, wanted.member, actor.name);
-    if (spec instanceof SkeinError) wanted.answer = spec;
-    else inputs.push(large);
+    wanted.answer =
+      spec instanceof SkeinError ? spec : checkStorage(context, wanted.member, actor.pass);
+    if (!wanted.answer) inputs.push(large);
   }
   if (inputs.length > 0) await context.master.relay.uploads.storeInputs(inputs);
+}
+
+/**
+ * A large input takes its space before the decision can refuse its job. So full storage takes one only from a running
+ * task that has no backlog to wait for.
+ */
+function checkStorage(context: ApiContext, { task, sender }: Member, pass?: PassAttempt) {
+  const full = fullStorage(context.master);
+  if (!full) return undefined;
+  const from = pass?.job ?? (sender ? runningJob(context, sender) : undefined);
+  const mayStore = context.master.loop.peek((state) => {
+    const own = state.jobs.get(from ?? 0)?.spec;
+    if (!own || own.serves) return false;
+    const { ready, delayed } = workOfNamedTask(state, task).jobs;
+    return own.task === task || ready + delayed === 0;
+  });
+  return mayStore ? undefined : toError(full.refusal);
 }
 
 function asAnswer(error: unknown): SkeinError {

@@ -10,7 +10,7 @@ import { CommittedJobs } from "../../controllers/outbox/committed-jobs.ts";
 import { OutboxDrain, type Drained } from "../../controllers/outbox/drain.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { isOfCluster } from "../http/rejections.ts";
-import { checkCapacity } from "../jobs/submit.ts";
+import { checkCapacityForJobs } from "../jobs/submit.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { enqueueMembers } from "./enqueue.ts";
 import { readRow } from "./members.ts";
@@ -42,7 +42,7 @@ export async function enqueueRows(
   term: number,
 ): Promise<Drained> {
   const { master, clock } = context;
-  checkCapacity(master);
+  checkCapacityForJobs(master);
   const policies = new Map();
   const readWall = Math.floor(clock.wall());
   let lastPlace = 0;

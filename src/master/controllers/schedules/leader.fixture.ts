@@ -34,6 +34,7 @@ export class Leader {
   /** How far the wall clock has stepped. */
   stepMs = 0;
   isFull = false;
+  fullStorage: Turn["fullStorage"];
   /** Set this to kill the leader at its next request. It is cleared when that has happened. */
   dies: (typeof deaths)[number] | undefined;
   /** The sentences of the timeline, and the number of the planner's requests in each batch. */
@@ -146,7 +147,7 @@ export class Leader {
     this.dies = undefined;
     this.asked.push(taken.length);
     if (dies === "before the decision") return this.kill();
-    const turn = this.#open();
+    const turn = { ...this.#open(), fullStorage: this.fullStorage };
     const answers = taken.map(({ request }) => decide(turn, request));
     if (dies === "before the append") return this.kill();
     if (dies === "before the answer") this.kill();

@@ -4,6 +4,7 @@ import { digest, renewDigestMemory } from "../../../core/digest.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
 import { lossAt } from "../../../core/losses/losses.fixture.ts";
 import type { State } from "../../../core/state.ts";
+import { refuse } from "../../../core/refusal.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import { calendar } from "./calendar.ts";
@@ -138,6 +139,17 @@ describe("late runs", () => {
     expect(leader.said.at(-1)).toBe(
       "Schedule s skipped its run at 2027-06-01 17:00:00 UTC. It was more than a minute late",
     );
+  });
+
+  test("a run stays due if the reserve of a full disk is not for its queue", () => {
+    const leader = new Leader(noon);
+    leader.set({});
+    leader.fullStorage = () => ({ refusal: refuse("journal_full", "Full."), hasReserve: true });
+    leader.clock.pass(3.5 * minute);
+    expect([leader.runs(), leader.schedule().skipped]).toEqual([[], null]);
+    leader.fullStorage = undefined;
+    leader.clock.pass(limits.scheduleLookMs);
+    expect(leader.runs()).toEqual(["06-01T12:03"]);
   });
 
   test("runs wait while the journal is full", () => {

@@ -19,7 +19,7 @@ export interface PlannerPorts {
   readonly clock: Clock;
   readonly loop: Pick<Loop, "leads" | "rebuilding" | "peek" | "request">;
   newJobId(): string;
-  /** True while the journal is too full for new work. Runs then wait, as they do without a leader. */
+  /** True while the journal is too full for the new work of any queue. Runs then wait, as they do without a leader. */
   isFull(): boolean;
 }
 
