@@ -1,8 +1,9 @@
-// Masters with 512 MiB get a backlog while no worker runs. The kernel enforces no limit here, so each process gets the
-// heap of such a container, and the test checks its peak afterward.
+// Masters with 512 MiB get a backlog that fills their memory while no worker runs. The kernel enforces no limit here, so
+// each process gets the heap of such a container, and the test checks its peak afterward.
 
 import { readFileSync } from "node:fs";
 import type { Client } from "skein/client";
+import { createProducer } from "skein/producer";
 import { expect, test } from "vitest";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
 import { startEchoApp } from "./echo-app.ts";
@@ -19,37 +20,53 @@ const env = () => ({
   SKEIN_SNAPSHOT_BATCHES: String(snapshotBatches),
 });
 
+/** The options that make a job take memory, given its id and a job that has succeeded. */
+type Shape = (id: number, upstream: string) => object;
+/** Such a job is never packed, so its input stays in memory. */
+const dependent: Shape = (_, upstream) => ({ after: upstream });
+const plain: Shape = () => ({});
+
 test.skipIf(!isLinux).each([
-  ["100 KB inputs", 100_000],
-  ["8 KB inputs", 8_000],
-  ["200 B inputs", 200],
-])("masters refuse a backlog of %s, restart, and work it off (needs Linux)", async (_, size) => {
-  expect(await peakWithBacklog(size)).toBeLessThan(limitBytes);
-});
+  ["dependent jobs with 100 KB inputs", 100_000, dependent],
+  ["dependent jobs with 12 KB inputs", 12_000, dependent],
+  ["200 B inputs", 200, plain],
+])(
+  "masters refuse a backlog of %s, restart, and work it off (needs Linux)",
+  async (_, size, shape) => {
+    expect(await peakWithBacklog(size, shape)).toBeLessThan(limitBytes);
+  },
+);
 
 test.skipIf(!isLinux || !hasPostgres())(
   "so do masters on PostgreSQL (needs Linux and PostgreSQL)",
   async () => {
     await using postgres = await Postgres.start();
-    expect(await peakWithBacklog(8_000, postgres.journalUrl())).toBeLessThan(limitBytes);
+    expect(await peakWithBacklog(12_000, dependent, postgres.journalUrl())).toBeLessThan(limitBytes);
   },
 );
 
 /** Returns the most memory that any master has used. */
-async function peakWithBacklog(inputBytes: number, journal?: string): Promise<number> {
+async function peakWithBacklog(
+  inputBytes: number,
+  shape: Shape,
+  journal?: string,
+): Promise<number> {
   // The standby catches up at the limit and takes over.
   const masters = 2;
   const options = { masters, workers: 0, env, ...(journal && { journal }) };
   await using cluster = await ProcessCluster.start(options);
   const app = await startEchoApp(cluster, "w1", ["count"], "(input) => input.length");
+  await using skein = await cluster.connect();
+  const { client } = skein;
+  const jobs = createProducer({ skein });
+  const upstream = await jobs.enqueue("count", "");
+  await jobs.job("count", upstream.id).result();
   await cluster.killWorker("w1");
   const [first, second] = cluster.masters as [MasterProcess, MasterProcess?];
   await second?.stop();
-  await using skein = await cluster.connect();
-  const { client } = skein;
   const peaks: number[] = [];
 
-  const accepted = await fill(client, inputBytes);
+  const accepted = await fill(client, inputBytes, (id) => shape(id, upstream.jobId));
   expect(accepted * (inputBytes + 1_000)).toBeGreaterThan(limitBytes / 8);
   expect((await client.status()).verdict).toMatch(/memory for queued work is \d+ % full/);
   await snapshotOfAll(client);
@@ -66,7 +83,7 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
   await snapshotOfAll(client);
 
   cluster.startWorker("w1", ["--app", app]);
-  await until(async () => (await client.status()).tasks.succeeded === accepted, 240_000);
+  await until(async () => (await client.status()).tasks.succeeded === accepted + 1, 240_000);
   expect(await client.enqueue({ jobs: [{ task: "count", input: "" }] })).toMatchObject({
     items: [{ created: true }],
   });
@@ -79,13 +96,22 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
 }
 
 /** Enqueues from several producers until the memory is full. Returns the number of accepted jobs. */
-async function fill(client: Client, inputBytes: number): Promise<number> {
+async function fill(
+  client: Client,
+  inputBytes: number,
+  optionsOf: (id: number) => object,
+): Promise<number> {
   const input = "x".repeat(inputBytes);
   const length = Math.min(1_000, Math.floor(2_000_000 / inputBytes));
   let [sent, accepted] = [0, 0];
   const produce = async () => {
     for (;;) {
-      const jobs = Array.from({ length }, () => ({ task: "count", id: sent++, input }));
+      const jobs = Array.from({ length }, () => ({
+        task: "count",
+        id: ++sent,
+        input,
+        ...optionsOf(sent),
+      }));
       const { items } = await client.enqueue({ jobs });
       const problems = items.flatMap((item) => ("problem" in item ? [item.problem] : []));
       accepted += items.length - problems.length;
