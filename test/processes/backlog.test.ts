@@ -24,12 +24,13 @@ const env = () => ({
 type Shape = (id: number, upstream: string) => object;
 /** Such a job is never packed, so its input stays in memory. */
 const dependent: Shape = (_, upstream) => ({ after: upstream });
-const plain: Shape = () => ({});
+/** Such a job is packed, but its key stays in memory. */
+const keyed: Shape = (id) => ({ concurrency: { key: `key-${id}`, hold: true } });
 
 test.skipIf(!isLinux).each([
   ["dependent jobs with 100 KB inputs", 100_000, dependent],
   ["dependent jobs with 12 KB inputs", 12_000, dependent],
-  ["200 B inputs", 200, plain],
+  ["ordered keys with 200 B inputs", 200, keyed],
 ])(
   "masters refuse a backlog of %s, restart, and work it off (needs Linux)",
   async (_, size, shape) => {
@@ -41,9 +42,7 @@ test.skipIf(!isLinux || !hasPostgres())(
   "so do masters on PostgreSQL (needs Linux and PostgreSQL)",
   async () => {
     await using postgres = await Postgres.start();
-    expect(await peakWithBacklog(12_000, dependent, postgres.journalUrl())).toBeLessThan(
-      limitBytes,
-    );
+    expect(await peakWithBacklog(12_000, dependent, postgres.journalUrl())).toBeLessThan(limitBytes);
   },
 );
 
