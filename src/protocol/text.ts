@@ -212,3 +212,8 @@ export function stepNotes({
 
 export const raiseLevelAdvice =
   "To raise it, restart all masters without SKEIN_FEATURE_LEVEL and --feature-level.";
+
+/** Marks the cut with an ellipsis. */
+export function truncateText(text: string, max: number): string {
+  return text.length <= max ? text : `${text.slice(0, max - 1)}…`;
+}

@@ -20,6 +20,7 @@ import {
   type WorkerId,
 } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
+import { truncateText } from "../../protocol/text.ts";
 import {
   protocolVersionMin,
   shortenedUnstored,
@@ -45,7 +46,6 @@ import {
   MessageError,
   shown,
   textMax,
-  truncateText,
   wrong,
   type Fields,
 } from "../access/sockets/message-fields.ts";

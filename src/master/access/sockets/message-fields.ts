@@ -17,10 +17,6 @@ export type Fields = Readonly<Record<string, unknown>>;
 export const textMax = 512;
 export const incarnationPattern = /^[0-9a-zA-Z]{1,64}$/;
 
-export function truncateText(text: string, max: number): string {
-  return text.length <= max ? text : `${text.slice(0, max - 1)}…`;
-}
-
 export function asFields(value: unknown, name: string): Fields {
   const plain = typeof value === "object" && value !== null && !Array.isArray(value);
   if (!plain) throw wrong(name, value, "an object");

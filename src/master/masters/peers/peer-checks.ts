@@ -3,10 +3,10 @@
 
 import { hashPattern, namePattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { truncateText } from "../../../protocol/text.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { FromStandby, PeerMessage, ToStandby } from "../../../protocol/peer-messages.ts";
 import {
-  truncateText,
   asFields,
   incarnationPattern,
   isWhole,

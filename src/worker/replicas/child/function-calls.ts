@@ -21,7 +21,7 @@ import type { ReplicaOrder } from "../wire.ts";
 import { CallContext, type ReplicaAccess } from "./call-context.ts";
 import { type Handler, sendJson, sendProblem } from "./module-server.ts";
 import { issuesText } from "../../slots/common/input-issues.ts";
-import { timeSpan } from "../../../protocol/text.ts";
+import { timeSpan, truncateText } from "../../../protocol/text.ts";
 
 interface Prepared {
   readonly task: TaskDefinition;
@@ -153,8 +153,8 @@ export class FunctionCalls {
 function failure(task: string, thrown: unknown): SkeinError {
   const { name, message, stack = message, hint } = toTaskError(thrown);
   process.stderr.write(`[skein] a call to ${task} failed: ${stack}\n`);
-  const detail = `${task} failed: ${name}: ${message}`.slice(0, limits.errorBytesMax);
-  const cut = (text: string) => text.slice(0, limits.errorBytesMax);
+  const cut = (text: string) => truncateText(text, limits.errorBytesMax);
+  const detail = cut(`${task} failed: ${name}: ${message}`);
   const details = { thrown: { name: cut(name), message: cut(message), stack: cut(stack) } };
   return new SkeinError("task_failed", detail, { ...details, ...(hint !== undefined && { hint }) });
 }
