@@ -110,8 +110,6 @@ function memoryForPart(turn: Turn, spec: JobSettings, parts: Parts) {
 
 /** Above `finishingShare`, because the jobs that fill that share, such as those of hooks, may have a next stage too. */
 const nextStageShare = (limits.finishingShare + limits.acceptedShare) / 2;
-/** Undos can fill memory beyond any share, and may need a next stage to end. An app has only so many tasks. */
-const alwaysAcceptedJobs = 100;
 
 /**
  * A fan-out stops at `followUpShare`. Its jobs may have to enqueue others before they can end and free their memory,
@@ -128,7 +126,7 @@ function memoryForFollowUp(turn: Turn, { sender, spec, parts, alike }: FollowUp)
   }
   const backlog = alike();
   if (isSmall(turn, backlog, parts)) {
-    const isFew = isNamed && backlog.tasks < alwaysAcceptedJobs;
+    const isFew = isNamed && backlog.tasks < limits.reservedJobs;
     return isFew ? undefined : checkShare(turn, parts, nextStageShare);
   }
   if (isOfLaggingHook(turn, sender)) return checkShare(turn, parts, nextStageShare);

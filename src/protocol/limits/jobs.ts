@@ -208,11 +208,18 @@ export const jobLimits = {
   /**
    * Fraction of the state limit for the jobs that accepted work needs in order to finish: those of hooks, and those that a
    * task adds to a large backlog which it holds up, such as its own. A task that adds to a small backlog can continue
-   * halfway to `acceptedShare`, and beyond that while a named task has fewer than 100 unfinished jobs.
+   * halfway to `acceptedShare`, and beyond that while a named task has fewer than `reservedJobs`.
    * @reached The hook or the task waits for room. So does a parent, while many similar children are ready.
    * @user
    */
   finishingShare: 1.5,
+  /**
+   * Number of unfinished jobs of one app's task that running tasks can enqueue however full memory is. Undos can fill it
+   * beyond any share, and may need another job in order to end.
+   * @reached The shares of the state limit apply.
+   * @user
+   */
+  reservedJobs: 100,
   /**
    * Fraction of the state limit for the children, waits and checkpoints of running tasks.
    * @reached `too_large`.

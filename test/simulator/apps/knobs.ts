@@ -47,9 +47,12 @@ export function withApps(knobs: Knobs, random: Random): Knobs {
   };
 }
 
-/** So few sleepers make a crowd that the tasks of a full queue soon cannot start. The faults are short, as refused calls pile up. */
+/**
+ * So few sleepers make a crowd that the tasks of a full queue soon cannot start, and memory refuses even the few jobs of
+ * a seed. The faults are short, because refused calls pile up.
+ */
 export function withRooms(knobs: Knobs, random: Random): Knobs {
-  const limits = { ...knobs.limits, asleepMax: random.pick([1, 2]) };
+  const limits = { ...knobs.limits, asleepMax: random.pick([1, 2]), reservedJobs: 0 };
   return { ...knobs, faultsMs: random.between(8, 16) * 1_000, limits };
 }
 
