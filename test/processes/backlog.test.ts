@@ -42,7 +42,9 @@ test.skipIf(!isLinux || !hasPostgres())(
   "so do masters on PostgreSQL (needs Linux and PostgreSQL)",
   async () => {
     await using postgres = await Postgres.start();
-    expect(await peakWithBacklog(12_000, dependent, postgres.journalUrl())).toBeLessThan(limitBytes);
+    expect(await peakWithBacklog(12_000, dependent, postgres.journalUrl())).toBeLessThan(
+      limitBytes,
+    );
   },
 );
 

@@ -20,6 +20,8 @@ import { lackingPart } from "./lookup.ts";
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
 const lookMax = 10_000;
 const queuesMax = 200;
+/** Up to this many unfinished jobs are found by the archive instead of a scan. */
+const lookUpMax = 1_000;
 
 export async function handleJobCounts(
   context: ApiContext,
@@ -31,7 +33,9 @@ export async function handleJobCounts(
   // Millions of jobs may wait, so the archive counts those if it can, and the loop matches only the others.
   const isKnown = ended.terms.length === terms.length && master.archive.lacks.length === 0;
   const byKind = await readState(master, (state) => statesByKind(state, terms));
-  const among = byKind ? undefined : await indexedJobs(context, terms);
+  const stored = await context.searches.run(() => master.archive.jobCounts(ended.terms));
+  const isFew = isKnown && stored.unfinished <= lookUpMax;
+  const among = byKind ? undefined : await (isFew ? fewJobs : indexedJobs)(context, terms);
   const counts = {
     open: 0,
     waiting: 0,
@@ -46,7 +50,6 @@ export async function handleJobCounts(
     for await (const found of inSlices(context, { terms, states: visited, among }, jobStateOf))
       for (const state of found) counts[state]++;
   }
-  const stored = await context.searches.run(() => master.archive.jobCounts(ended.terms));
   const phases = query.phases && (await countLive(context, { terms, states, among }));
   if (isKnown && !byKind)
     counts.waiting = Math.max(0, stored.unfinished - counts.open - counts.running);
@@ -67,6 +70,13 @@ export async function countStillFailed(
   const replaced = { ...fieldIs("replaced", "true"), not: true };
   const counts = await searches.run(() => master.archive.jobCounts([...terms, replaced]));
   return Math.min(failed, counts.failed);
+}
+
+/** A page repeats its counts, so they must not scan millions of waiting jobs to find a few. */
+async function fewJobs({ master, searches }: ApiContext, terms: readonly Term[]) {
+  const query = { terms, states: ["unfinished"], order: "newest", limit: lookUpMax } as const;
+  const { items } = await searches.run(() => master.archive.jobs(query));
+  return items.map(({ number }) => number).sort((a, b) => a - b);
 }
 
 export async function handleJobErrors(
