@@ -1,7 +1,5 @@
 // Identifiers. Columns, frames, and the journal use dense numbers, and users see strings.
 
-import { clientLimits } from "./limits/clients.ts";
-
 /** A job's public name: 16 lower-case hex digits. Any unique prefix of at least 4 is accepted. */
 export type JobId = string;
 /** A job's dense number: 1, 2, 3 … in the order of submission within one journal. */
@@ -31,8 +29,7 @@ function nameOr(other: RegExp): RegExp {
 
 /** Says why a value cannot be kept under this name. Most names of files are allowed, with spaces and accents. */
 export function dataNameProblem(name: string): string | undefined {
-  const most = clientLimits.dataNameCharsMax;
-  if (name.length === 0 || name.length > most) return `A name must have 1 to ${most} characters.`;
+  if (name.length === 0 || name.length > 255) return "A name must have 1 to 255 characters.";
   if (/[\p{Cc}\p{Cs}\p{Bidi_Control}]/u.test(name))
     return "A name cannot contain control characters.";
   if (/[/\\]|^\.\.?$/.test(name)) return `The name "${name}" could be mistaken for a path.`;

@@ -28,7 +28,6 @@
 //     {"id":{"$skein":"Unsent","of":["Order","total"]},"id":7}
 
 import { hashPattern, type PayloadHash } from "../ids.ts";
-import { clientLimits } from "../limits/clients.ts";
 
 /** The fields of a File tag. A directory has the encoding "tar". */
 export interface FileRef {
@@ -181,8 +180,10 @@ export function isTooLong(error: unknown): boolean {
  * The deepest value that is serialized. The call stack holds far fewer levels, and V8 aborts the process if it compiles
  * a regular expression while that is nearly full. So no walk over a value may count on catching a stack overflow: it
  * either keeps a stack of its own, or stops after a few hundred levels.
+ *
+ * It repeats the listed limit, because importing the table would add a name to users' bundles.
  */
-export const { valueDepthMax } = clientLimits;
+export const valueDepthMax = 10_000;
 
 export function tooDeep(): BadValue {
   return new BadValue(`it is nested deeper than ${valueDepthMax} levels`);
