@@ -46,6 +46,7 @@ import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
 import { applyJobsDeleted } from "./deletion/delete.ts";
 import { applyHookChanged } from "./hooks/change.ts";
 import { applyHookFired } from "./hooks/fire.ts";
+import { applyTopicChanged } from "./topics/records.ts";
 import { applyStepsAdded } from "./steps/append.ts";
 import { applyStore } from "./store/change.ts";
 import { applyMemoryRaised } from "./memory/raise.ts";
@@ -205,6 +206,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyScheduleFired(state, entry, effects);
     case "stepSaved":
       return applyStepSaved(state, entry, effects);
+    case "topicChanged":
+      return applyTopicChanged(state, entry, effects);
     case "hookChanged":
       return applyHookChanged(state, entry, effects);
     case "hookFired":

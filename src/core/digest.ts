@@ -15,6 +15,7 @@ import { describeApp } from "./apps/records.ts";
 import { describeTickets } from "./tenants.ts";
 import { hasRetention } from "./jobs/queue.ts";
 import type { Hook } from "./hooks/hook.ts";
+import { describeTopics } from "./topics/records.ts";
 import { isStoreUsed } from "./store/list.ts";
 import { describeStreaks } from "./retries/streaks.ts";
 
@@ -382,6 +383,7 @@ function describeRest(state: State): string {
     ...state.removedUndos,
     ...state.oldOnceTasks,
     ...[...state.hooks.values()].map(describeHook),
+    ...describeTopics(state),
     ...[...state.troubles].map(([key, { since }]) => [key, since]),
   ]);
 }

@@ -34,6 +34,7 @@ import type {
   JobRetried,
 } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
+import type { TopicChanged } from "./topics/topic.ts";
 import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
@@ -475,6 +476,7 @@ export interface Asked {
     | "forgetWorker"
     | "declareTasks"
     | "removeApp"
+    | "unsubscribe"
     | "acknowledgeLoss"
     | "stepDown";
   /** The public name of the job, task, queue, worker, app or master, or the first batch of a loss. */
@@ -661,6 +663,7 @@ export type Entry =
   | ScheduleFired
   | HookChanged<RequestKey>
   | HookFired
+  | TopicChanged
   | TroubleSet
   | QueueSet
   | KeysForgotten

@@ -91,6 +91,8 @@ import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
 import { declareTasks, type DeclareTasksRequest } from "./apps/declare.ts";
 import { removeApp, type RemoveAppRequest } from "./apps/remove.ts";
+import { publish, type PublishRequest } from "./topics/publish.ts";
+import { unsubscribe, type UnsubscribeRequest } from "./topics/subscriptions.ts";
 import { wakeUndo, type WakeUndoRequest } from "./undos/wake.ts";
 import { releaseParked, type ReleaseParkedRequest } from "./parking/park.ts";
 
@@ -134,6 +136,8 @@ type Command =
   | ForgetWorkerRequest
   | DeclareTasksRequest
   | RemoveAppRequest
+  | PublishRequest
+  | UnsubscribeRequest
   | ReleaseForgottenRequest
   | JoinMasterRequest
   | ForgetMasterRequest
@@ -222,6 +226,8 @@ export interface Answers {
   readonly forgetWorker: Answer;
   readonly declareTasks: ReturnType<typeof declareTasks>;
   readonly removeApp: ReturnType<typeof removeApp>;
+  readonly publish: ReturnType<typeof publish>;
+  readonly unsubscribe: Answer;
   readonly freePayloads: ReturnType<typeof freePayloads>;
   readonly keepLonger: Answer;
   readonly forgetPruned: Answer;
@@ -327,6 +333,10 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return audited(turn, request, forgetWorker);
     case "declareTasks":
       return declareTasks(turn, request);
+    case "publish":
+      return publish(turn, request);
+    case "unsubscribe":
+      return unsubscribe(turn, request);
     case "removeApp":
       return removeApp(turn, request);
     case "releaseForgotten":

@@ -11,6 +11,7 @@ import type { QueueSettings } from "../protocol/model/cluster.ts";
 import type { LossCause } from "../protocol/model/workers.ts";
 import type { AppNote } from "./apps/app.ts";
 import type { HookNote } from "./hooks/hook.ts";
+import type { SubscriptionNote } from "./topics/topic.ts";
 
 export type Note =
   | {
@@ -54,6 +55,7 @@ export type Note =
   | ServiceNote
   | ScheduleNote
   | HookNote
+  | SubscriptionNote
   | TroubleNote
   | { readonly about: "token.made"; readonly token: Token }
   | { readonly about: "token.ended"; readonly token: Token; readonly by: string }

@@ -22,6 +22,7 @@ import type { KeyClaim, KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
 import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
+import type { Topic } from "./topics/topic.ts";
 import type { JobSteps, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
@@ -96,6 +97,7 @@ export interface State {
   readonly services: Map<string, Service>;
   readonly schedules: Map<string, Schedule>;
   readonly hooks: Map<string, Hook>;
+  readonly topics: Map<string, Topic>;
   /** The open troubles by `troubleKey`, in the order they were recorded. */
   readonly troubles: Map<string, Trouble>;
   readonly losses: Losses;
@@ -867,6 +869,7 @@ export function createState(journalId: string, spill: Spill = new MemorySpill())
     services: new Map(),
     schedules: new Map(),
     hooks: new Map(),
+    topics: new Map(),
     troubles: new Map(),
     losses: { known: [], withheld: new Map(), needsReview: false },
     brakeUntil: 0,

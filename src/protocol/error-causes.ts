@@ -119,6 +119,8 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "The module and its imports are bundled into one file before they are sent. An import was not found, the code has an error, or the module threw while loading.",
   unknown_task:
     "Workers look up a task by name among the exports of its module, and then among the other tasks that its top level defines or imports. A child must be in its parent's bundle. For a named job, the task must exist in an app's current version or in a version that a worker is running, unless the caller has passed it to `handle` of a worker that it has not started.",
+  no_subscribers:
+    "A message without a subscriber would be lost, so it is refused. A subscription begins when the first worker with its task starts, and lasts until it is removed.",
   bad_input:
     "The input does not match the task's input schema, or it cannot be serialized as JSON.",
   task_failed: "Results were requested, but a task has no result because its last attempt failed.",

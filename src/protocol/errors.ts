@@ -385,6 +385,13 @@ export const errorKinds = {
     "No module or app exports this task",
     "Export the task from the module that defines it.",
   ),
+  no_subscribers: kind(
+    422,
+    2,
+    false,
+    "The topic has no subscribers",
+    "Start a worker with a task that subscribes to it. `skein topic list` shows the subscriptions.",
+  ),
   bad_input: kind(422, 2, false, "Invalid input", "Correct the input."),
   task_failed: kind(422, 1, false, "A task failed", "Check its error and log."),
   usage: kind(400, 2, false, "Invalid command line or setting", "See --help."),

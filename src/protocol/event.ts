@@ -36,6 +36,7 @@ const clusterEventKinds = [
   "data.named",
   "data.freed",
   "app.changed",
+  "topic.changed",
   "service.changed",
   "schedule.changed",
   "hook.changed",
@@ -85,7 +86,7 @@ export function isEventKind(text: string): text is EventKind {
 export const eventGroups = { cluster: 0, jobs: 1, requests: 2, names: 3, apps: 4 } as const;
 
 export function eventGroupOf(kind: EventKind): number {
-  if (kind === "app.changed") return eventGroups.apps;
+  if (kind === "app.changed" || kind === "topic.changed") return eventGroups.apps;
   if (kind === "data.named" || kind === "schedule.changed") return eventGroups.names;
   if (kind === "user.asked" || kind === "data.freed") return eventGroups.requests;
   return jobEventKinds.some((each) => each === kind) ? eventGroups.jobs : eventGroups.cluster;

@@ -32,6 +32,7 @@ export const manifestTaskSchema = jobSpecSchema
       .max(2)
       .optional(),
     hasSchema: z.literal(true).optional(),
+    subscribe: name.optional(),
   });
 
 const placeLimits = z

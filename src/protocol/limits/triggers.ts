@@ -1,4 +1,4 @@
-// Limits on schedules and hooks, which create jobs automatically.
+// Limits on schedules, hooks and topics, which create jobs automatically.
 // ../limits.ts describes the format of the comments.
 
 import { mib } from "./units.ts";
@@ -130,4 +130,20 @@ export const triggerLimits = {
    * @user
    */
   webhookTimeoutMs: 15_000,
+
+  // Topics
+
+  /**
+   * Maximum number of topics with subscribers per cluster.
+   * @reached A worker that would add another one is refused. Remove unused subscriptions with `skein topic unsubscribe`.
+   * @user
+   */
+  topicsMax: 1_000,
+  /**
+   * Maximum number of subscribers per topic, because one batch holds all jobs of a message. As many former subscribers
+   * are remembered, so that their jobs still prevent duplicates.
+   * @reached A worker that would add another one is refused. Let one subscriber enqueue the further jobs.
+   * @user
+   */
+  subscribersMax: 100,
 } as const;

@@ -17,6 +17,8 @@ export interface ManifestTask extends Pick<JobSpec, PolicyField> {
   readonly statedDefaults?: readonly ("queue" | "priority")[] | undefined;
   /** The task has an input schema, so a caller may convert its input (Y6). */
   readonly hasSchema?: true | undefined;
+  /** The name of the topic that it subscribes to. */
+  readonly subscribe?: string | undefined;
 }
 
 /** What a caller has set for a named job. The rest comes from the task's definition, field by field. */

@@ -45,6 +45,7 @@ function isRoutineEntry(entry: Entry): boolean {
  * hub have the batch (L1). Its client cannot notice, because they have it before any further request is read.
  */
 export function mayAnswerFirst(request: Request): boolean {
+  if (request.kind === "publish") return true;
   if (request.kind !== "submit") return request.kind === "recordSteps" || request.kind === "report";
   return request.enqueued !== undefined && request.enqueued.retries === undefined;
 }

@@ -27,6 +27,7 @@ const changeKinds = [
   "master.joined",
   "master.resigned",
   "app.changed",
+  "topic.changed",
   "service.changed",
   "schedule.changed",
   "hook.changed",

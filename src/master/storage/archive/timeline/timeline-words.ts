@@ -78,6 +78,10 @@ export function noteWords(
       return { ...nobody, kind, level: "info", ...dataWords(note) };
     case "app.changed":
       return appWords(note, job.id);
+    case "topic.changed": {
+      const text = `The subscription of task ${note.task} to topic ${note.topic} ${note.isSubscribed ? "began" : "ended"}`;
+      return { ...nobody, kind, level: "info", text };
+    }
     case "service.changed":
       return { ...nobody, kind, ...serviceWords(note), facts: { service: note.record.name } };
     case "schedule.changed":

@@ -1,0 +1,78 @@
+// Applies `topicChanged`, keeps the subscribers' last definitions, and stores topics in snapshots and digests.
+
+import type { Effect } from "../effect.ts";
+import { present } from "../invariants.ts";
+import type { State } from "../state.ts";
+import type { Subscription, Topic, TopicChanged } from "./topic.ts";
+
+/** A subscription has a definition of its own once its version is dropped. */
+const bytesPerSubscription = 2_000;
+const bytesPerFormer = 200;
+
+export function applyTopicChanged(state: State, entry: TopicChanged, effects: Effect[]): void {
+  const { subscribed, unsubscribed, forgotten } = entry;
+  const topic: Topic = state.topics.get(entry.topic) ?? { subscriptions: new Map(), former: [] };
+  const note = (task: string, isSubscribed: boolean) =>
+    effects.push({
+      kind: "note",
+      note: { about: "topic.changed", topic: entry.topic, task, isSubscribed },
+    });
+  state.bytes -= bytesOf(topic);
+  for (const name of subscribed) {
+    const { task, app } = present(state.definitions.get(name), `the definition of ${name}`);
+    const since = { sinceIndex: state.index, sinceWall: state.wall };
+    topic.subscriptions.set(name, { task, app: app.name, ...since });
+    note(name, true);
+  }
+  for (const name of unsubscribed) {
+    topic.subscriptions.delete(name);
+    note(name, false);
+  }
+  topic.former = [...topic.former, ...unsubscribed].filter(
+    (name) => !forgotten.includes(name) && !topic.subscriptions.has(name),
+  );
+  state.bytes += bytesOf(topic);
+  if (topic.subscriptions.size + topic.former.length > 0) state.topics.set(entry.topic, topic);
+  else state.topics.delete(entry.topic);
+}
+
+function bytesOf({ subscriptions, former }: Topic): number {
+  return subscriptions.size * bytesPerSubscription + former.length * bytesPerFormer;
+}
+
+/** Called when an app has changed. */
+export function followSubscribers({ topics, definitions }: State): void {
+  for (const { subscriptions } of topics.values()) {
+    for (const [name, subscription] of subscriptions) {
+      const defined = definitions.get(name);
+      if (defined) Object.assign(subscription, { task: defined.task, app: defined.app.name });
+    }
+  }
+}
+
+export type StoredTopic = readonly [name: string, subscriptions: string, former: readonly string[]];
+
+/** The subscriptions are JSON, as the manifests are from which their definitions come. */
+export function storedTopics({ topics }: State): StoredTopic[] {
+  return Array.from(topics, ([name, { subscriptions, former }]) => [
+    name,
+    JSON.stringify([...subscriptions.values()]),
+    former,
+  ]);
+}
+
+export function restoreTopics({ topics }: State, stored: readonly StoredTopic[]): void {
+  for (const [name, json, former] of stored) {
+    const all = JSON.parse(json) as Subscription[]; // `storedTopics` wrote it
+    topics.set(name, { subscriptions: new Map(all.map((one) => [one.task.name, one])), former });
+  }
+}
+
+/** For the digest. */
+export function describeTopics({ topics }: State): unknown[] {
+  return Array.from(topics, ([name, { subscriptions, former }]) => [
+    name,
+    Array.from(subscriptions, ([task, { app, sinceIndex }]) => [task, app, sinceIndex]),
+    former,
+  ]);
+}
