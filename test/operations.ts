@@ -134,6 +134,8 @@ function namedCallsOf(client: Client) {
   return {
     declareTasks: () => client.request({ method: "POST", path: "/v1/apps/shop/tasks" }),
     removeApp: () => client.removeApp("shop"),
+    subscriptions: () => client.subscriptions(),
+    unsubscribe: () => client.unsubscribe("order.paid", "bill"),
     enqueue: () => client.enqueue({ jobs: [] }),
     namedJob: () => client.namedJob("order", "7"),
     namedResult: () => client.namedResult("order", "7"),

@@ -55,6 +55,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/app.ts")).defineAppCommand,
     },
     {
+      name: "topic",
+      summary: "list and remove the subscriptions to topics",
+      load: async () => (await import("./commands/topic.ts")).defineTopicCommand,
+    },
+    {
       name: "queue",
       summary: "list, get, set, pause, resume queues",
       load: async () => (await import("./commands/queue.ts")).defineQueue,

@@ -137,6 +137,8 @@ const signatures: AnySignatures = {
   queues: [page, read],
   releaseJobs: ["json", call],
   removeApp: ["scalar", call],
+  subscriptions: [call],
+  unsubscribe: ["scalar", "scalar", call],
   removeHook: ["scalar", call],
   removeName: ["scalar", call],
   removeSchedule: ["scalar", call],

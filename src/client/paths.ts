@@ -23,6 +23,7 @@ export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["pa
   deleteJobs: "/v1/jobs:delete",
   queue: "/v1/queues/:queue",
   schedules: "/v1/schedules",
+  subscriptions: "/v1/subscriptions",
 };
 type ProducerRoute =
   | "version"
@@ -36,6 +37,7 @@ type ProducerRoute =
   | "retryJobs"
   | "deleteJobs"
   | "queue"
+  | "subscriptions"
   | "schedules";
 
 /** The method and the path of every route of the HTTP API, by name. */
@@ -121,6 +123,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   appActivity: ["GET", "/v1/apps:activity"],
   declareTasks: ["POST", "/v1/apps/:app/tasks"],
   removeApp: ["DELETE", "/v1/apps/:app"],
+  subscriptions: ["GET", "/v1/subscriptions"],
+  unsubscribe: ["DELETE", "/v1/subscriptions/:topic/:task"],
   schedules: ["GET", "/v1/schedules"],
   schedule: ["GET", "/v1/schedules/:schedule"],
   setSchedule: ["PUT", "/v1/schedules/:schedule"],

@@ -9,6 +9,7 @@ import { byFetch, type Exchange } from "./fetch-send.ts";
 import { isFetchDirect } from "./direct-fetch.ts";
 import { producerNames, producerOver, type Producer, type ProducerOptions } from "./producer.ts";
 
+export { defineTopic } from "../protocol/topics/topic.ts";
 export { SkeinError } from "../protocol/errors.ts";
 
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {

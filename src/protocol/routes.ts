@@ -56,6 +56,7 @@ import { isStepName, stepNameRule } from "./apps/step-name.ts";
 import { streamRoutes } from "./routes/stream-routes.ts";
 import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
+import { topicRoutes } from "./topics/topic-routes.ts";
 import { cacheRoutes } from "./compute/cache-routes.ts";
 import { resumeRoutes } from "./compute/resume-routes.ts";
 import { jobLogsSchema } from "./data/log-views.ts";
@@ -647,6 +648,7 @@ export const routes = {
   ...resumeRoutes,
   ...serviceRoutes,
   ...appRoutes,
+  ...topicRoutes,
   ...scheduleRoutes,
   ...hookRoutes,
   ...poolRoutes,

@@ -1,4 +1,4 @@
-// Checks the options `undo`, `undoRetry`, `errors`, `changes`, `events` and `emits` of a task's definition. This file is part of every bundle.
+// Checks the options `undo`, `undoRetry`, `errors`, `changes`, `subscribe`, `events` and `emits` of a task's definition. This file is part of every bundle.
 
 import { undoFault } from "../protocol/apps/undos.ts";
 import { unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
@@ -14,6 +14,12 @@ export function skeinCheckFlowOptions(task: Task<never, unknown>, options: objec
   if ("undo" in options && options.undo !== undefined) checkUndo(task, options.undo);
   if ("undoRetry" in options && options.undoRetry !== undefined)
     checkUndoRetry(task, options.undoRetry);
+  // An import that is undefined, as in a cycle of modules, must not leave the task without its messages.
+  if ("subscribe" in options && Object(options.subscribe).kind !== "topic") {
+    throw new SkeinError("invalid", `${task.name}: subscribe must be a topic.`, {
+      hint: "Pass what defineTopic has returned. A task subscribes to one topic, so define a task for each.",
+    });
+  }
   for (const option of ["events", "emits"]) {
     const given: unknown = Reflect.get(options, option);
     if (given === undefined || Object(given).typeOnly === true) continue;

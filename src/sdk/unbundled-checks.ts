@@ -55,7 +55,7 @@ const signatures = {
   defineTask: [
     {
       ...common,
-      ...names("run", "setup", "undo", "errors", "module", "events", "emits"),
+      ...names("run", "setup", "undo", "errors", "module", "events", "emits", "subscribe"),
       undoRetry: retryNames,
       changes: {
         added: "list",

@@ -14,6 +14,7 @@
 //   error for the job of another.
 
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
+import { topicAt } from "../../protocol/model/topics.ts";
 import { producerPaths } from "../paths.ts";
 import { newKey, backoffMs, failsOver, namedRetries, retryDelayMs } from "../retry.ts";
 import type { RequestOrder } from "../transport.ts";
@@ -313,14 +314,18 @@ export class EnqueueSender {
     if (doubts === 0 && limit.signal?.aborted) return abortReason(limit.signal);
     const refusal = this.#refusalOf(member);
     if (refusal) return refusal;
-    const what = `It is unknown whether job ${JSON.stringify(job.id)} of task ${job.task} was enqueued`;
+    const [id, topic] = [JSON.stringify(job.id), topicAt(job.task)];
+    const what =
+      topic === undefined
+        ? `It is unknown whether job ${id} of task ${job.task} was enqueued`
+        : `It is unknown whether message ${id} was published to ${topic}`;
     const { callKey } = job;
     const same = callKey === undefined ? "id" : `id and the callKey "${callKey}"`;
     return new SkeinError("outcome_unknown", `${what}: ${whyOver(limit, cause)}`, {
       id: job.id,
       ...(callKey !== undefined && { callKey }),
       cause: limit.signal?.aborted ? limit.signal.reason : cause,
-      hint: `Enqueue it again with the same ${same}, which cannot create a duplicate.${cause ? ` ${cause.hint}` : ""}`,
+      hint: `${topic === undefined ? "Enqueue" : "Publish"} it again with the same ${same}, which cannot create a duplicate.${cause ? ` ${cause.hint}` : ""}`,
     });
   }
 }

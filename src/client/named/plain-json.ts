@@ -3,8 +3,10 @@
 import { checkKeepFirst } from "../../protocol/apps/keep-first.ts";
 import { JsonText } from "../../protocol/data/exact-json.ts";
 import { checkPlain } from "../../protocol/data/plain-json.ts";
-import { namedInput, taggedField } from "../../protocol/data/sent-value.ts";
+import { namedInput, taggedField, unsendable } from "../../protocol/data/sent-value.ts";
+import { ChangedValue } from "../../protocol/data/values.ts";
 import { invalid } from "../../protocol/errors.ts";
+import { topicAt } from "../../protocol/model/topics.ts";
 import { activeTraceparent } from "./active-trace.ts";
 import type { JobToEnqueue } from "./types.ts";
 
@@ -24,6 +26,9 @@ export function checkedJob(job: JobToEnqueue, which = ""): CheckedJob {
     input instanceof JsonText
       ? { json: input.text, converted: undefined }
       : namedInput(input, `The input of ${task}${which}`);
+  // Some subscriber may have no schema that restores the value.
+  if (converted !== undefined && topicAt(task) !== undefined)
+    throw unsendable(`The input of ${task}`, new ChangedValue(converted));
   checkPlain(settings, `An option of ${task}${which}`);
   const traceparent = settings.traceparent ?? activeTraceparent();
   const { tagged } = taggedField(json);

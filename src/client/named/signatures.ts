@@ -59,6 +59,20 @@ export const scheduledNames = withRule(
   },
 );
 
+const message = copied({
+  ...names("id", "tenant", "delay", "at", "traceparent"),
+  ...booleans("keepFirst"),
+  labels: jobNames.labels,
+});
+
+export const sqlMessageSignature = ["data", "data", { ...message, schema: true }] as const;
+
+export const topicSignatures = {
+  publish: ["data", "data", { ...message, ...call }],
+  subscriptions: [call],
+  unsubscribe: ["scalar", "scalar", call],
+} as const;
+
 /** What producers and connections have in common. */
 export const namedSignatures = {
   enqueue: ["scalar", "data", { ...job, ...call }],

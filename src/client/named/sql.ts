@@ -1,9 +1,10 @@
-// Writes an enqueue as a call of the outbox's SQL function, in the forms that database libraries take.
+// Writes an enqueue or a message as a call of the outbox's SQL function, in the forms that database libraries take.
 
 import { checkInputSize } from "../../protocol/apps/input-size.ts";
 import { unsendable } from "../../protocol/data/sent-value.ts";
 import { ChangedValue } from "../../protocol/data/values.ts";
 import { invalid } from "../../protocol/errors.ts";
+import { topicAt } from "../../protocol/model/topics.ts";
 import { checkedJob } from "./plain-json.ts";
 import type { SqlOptions, SqlStatement } from "./types.ts";
 
@@ -23,9 +24,10 @@ export function enqueueSql(task: string, input?: unknown, options: SqlOptions = 
     throw unsendable(`The input of ${task}`, new ChangedValue(converted));
   // The function's own refusal would abort the caller's transaction.
   checkInputSize(new TextEncoder().encode(json).length);
-  const values = [task, json, JSON.stringify(settings)];
+  const topic = topicAt(task);
+  const values = [topic ?? task, json, JSON.stringify(settings)];
   // A driver that learns of a parameter of the type json would encode the text a second time.
-  const parts = [`select "${schema}".enqueue(`, "::text, ", "::text::json, options => "];
+  const parts = [`select "${schema}".${topic === undefined ? "enqueue" : "publish"}(`, "::text, ", "::text::json, options => "];
   if (id === undefined) parts.push("::text::json) as id");
   else {
     parts.push("::text::json, id => ", "::text) as id");

@@ -1,7 +1,7 @@
-// Decides a message: one job for each subscriber in one batch, or none at all (Z2).
+// Decides a message: one job for each subscriber in one batch, or none at all (C14).
 //
 // The jobs are ordinary enqueues, which the leader has prepared. Only a lack of memory or storage refuses them, and
-// then all of them. Any other refusal concerns one subscriber, and becomes the failure of its job (Z4).
+// then all of them. Any other refusal concerns one subscriber, and becomes the failure of its job (C16).
 
 import { endReasons, type JobSpec, type TaskError } from "../../protocol/model.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
@@ -63,6 +63,7 @@ export function publish(turn: Turn, request: PublishRequest): Submitted {
     return withHookOfSender(state, { ...own, due: true, strictQueues: false });
   });
   for (const one of all) {
+    if (state.jobNumbers.has(one.id)) return refuse("conflict", `The id ${one.id} is already in use.`);
     const full = roomForJob(turn, one);
     if (full) return full;
   }

@@ -1,4 +1,4 @@
-// Begins a subscription when a worker registers with it, and ends it only on request (Z1).
+// Begins a subscription when a worker registers with it, and ends it only on request (C13).
 
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";

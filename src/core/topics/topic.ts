@@ -1,4 +1,4 @@
-// What the state knows about topics: their subscriptions, and the entry that changes them (Z1).
+// What the state knows about topics: their subscriptions, and the entry that changes them (C13).
 
 
 import type { ManifestTask } from "../../protocol/model/apps.ts";
@@ -14,7 +14,7 @@ interface CallerRef {
 export interface Topic {
   /** By the task's name, oldest first. */
   readonly subscriptions: Map<string, Subscription>;
-  /** The tasks whose subscriptions have ended, oldest first. Their jobs still show which ids were published (Z3). */
+  /** The tasks whose subscriptions have ended, oldest first. Their jobs still show which ids were published (C15). */
   former: readonly string[];
 }
 

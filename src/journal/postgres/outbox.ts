@@ -1,4 +1,4 @@
-// The table `outbox`, and the function with which an application adds a row in its own transaction.
+// The table `outbox`, and the functions with which an application adds a row in its own transaction.
 //
 // - A row is known by a random id, because a restored sequence would repeat its numbers. `place` only orders rows.
 // - The type `json` keeps the caller's text. `jsonb` would refuse a zero character, and reorder the keys.
@@ -43,7 +43,7 @@ function enqueueFunction(schema: Sql): Sql {
       input_bytes int := length(convert_to(input::text, 'UTF8'));
       options_bytes int := length(convert_to(options::text, 'UTF8'));
     begin
-      if task is null or length(task) > 128 or task !~ '^[A-Za-z0-9_][A-Za-z0-9_.:@#-]*$' then
+      if task is null or task !~ '^(topic/)?[A-Za-z0-9_][A-Za-z0-9_.:@#-]{0,127}$' then
         raise invalid_parameter_value using message = 'The task of a job is not a name.',
           hint = 'Give the name from its defineTask: up to 128 letters, digits and _ . : @ # -.';
       elsif input is null then
@@ -66,6 +66,30 @@ function enqueueFunction(schema: Sql): Sql {
         values (own, task, id, input, options, input_bytes + options_bytes);
       return id;
     end $$`;
+}
+
+/**
+ * It runs with its caller's rights, so a role that may enqueue may also publish, and needs no further grant. A row of a
+ * message has its topic's address as its task.
+ */
+function publishFunction(schema: Sql): Sql {
+  return sql`
+    create or replace function ${schema}.publish(
+      topic text, message json default 'null', id text default null, options json default '{}'
+    ) returns text language plpgsql set search_path = pg_catalog, pg_temp as $$
+    declare
+      id_chars_max int := ${outboxLimits.idCharsMax} - length('topic/' || topic || '/');
+    begin
+      if topic is null or topic !~ '^[A-Za-z0-9_][A-Za-z0-9_.:@#-]{0,127}$' then
+        raise invalid_parameter_value using message = 'The topic of a message is not a name.',
+          hint = 'Give the name from its defineTopic: up to 128 letters, digits and _ . : @ # -.';
+      elsif length(convert_to(id, 'UTF8'), 'UTF8') > id_chars_max then
+        raise invalid_parameter_value using hint = 'Use a hash of it.',
+          message = format('The id of a message to %s has more than %s characters.', topic, id_chars_max);
+      end if;
+      return ${schema}.enqueue('topic/' || topic, message, id, options);
+    end $$;
+    grant execute on function ${schema}.publish to public`;
 }
 
 export interface OutboxRow {
@@ -138,14 +162,26 @@ export class OutboxTable {
   }
 
   /**
-   * Replaces the function of an earlier release. That keeps its owner and grants, and waits for no caller's
+   * Replaces the function of an earlier release, and adds the one that publishes. That keeps its owner and grants, and waits for no caller's
    * transaction. The tables are unchanged, so the schema keeps its layout version.
    */
-  async migrate(): Promise<void> {
-    const former = await this.#database.bulk(sql`
-      select from pg_proc p join pg_namespace n on n.oid = pronamespace
-      where nspname = ${this.schema} and proname = 'enqueue' and strpos(prosrc, ${formerCheck}) > 0`);
-    if (former.length > 0) await this.#database.write(enqueueFunction(this.#database.schema));
+  async migrate({ hasTopics }: { readonly hasTopics: boolean }): Promise<void> {
+    const { schema } = this.#database;
+    const known = await this.#database.bulk<{ name: string; isFormer: boolean }>(sql`
+      select proname as name, strpos(prosrc, ${formerCheck}) > 0 as "isFormer"
+      from pg_proc p join pg_namespace n on n.oid = pronamespace
+      where nspname = ${this.schema} and proname in ('enqueue', 'publish')`);
+    if (hasTopics && !known.some(({ name }) => name === "publish"))
+      await this.#database.write(sql`${enqueueFunction(schema)}; ${publishFunction(schema)}`);
+    else if (known.some(({ isFormer }) => isFormer))
+      await this.#database.write(enqueueFunction(schema));
+  }
+
+  /** Makes the rows that have waited for a subscriber new again, so that they precede all later rows. */
+  async wake(addresses: readonly string[]): Promise<void> {
+    await this.#database.write(sql`
+      update ${this.#table} set retry = '-infinity', code = null, error = null
+      where retry > '-infinity' and retry < 'infinity' and task in (select unnest(array[${addresses}]))`);
   }
 
   /** Cheaper than a `read` that finds nothing, for which the server still describes every column. */

@@ -104,6 +104,7 @@ import { handleApps } from "./apps/list.ts";
 import { handleEarlierTasks } from "./jobs/resuming/earlier-tasks.ts";
 import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
+import { handleSubscriptions, handleUnsubscribe } from "./topics/subscriptions.ts";
 import { handleDeclareTasks, handleRemoveApp } from "./apps/change.ts";
 import { guardScope } from "./apps/scope-guard.ts";
 import { handleReleaseJobs } from "./jobs/release.ts";
@@ -223,6 +224,8 @@ const handlers = {
   appActivity: handleAppActivity,
   declareTasks: handleDeclareTasks,
   removeApp: handleRemoveApp,
+  subscriptions: handleSubscriptions,
+  unsubscribe: handleUnsubscribe,
   schedules: handleSchedules,
   schedule: handleSchedule,
   setSchedule: handleSetSchedule,

@@ -1,6 +1,7 @@
 // The refusal of an enqueue whose id belongs to a job that is not the one it asks for (I26).
 
 import { SkeinError } from "../errors.ts";
+import { topicAt } from "../model/topics.ts";
 import type { CallerRef } from "./caller-id.ts";
 import { keepFirstHint } from "./keep-first.ts";
 
@@ -30,14 +31,23 @@ const texts = {
   ],
 } as const;
 
+/** A message has no `reuseId` and no `change`. */
+function textsOfMessage(difference: Difference): readonly [string, string] {
+  const [which] = texts[difference];
+  if (difference === "tenant")
+    return [which, "An id is unique within its topic, so include the tenant in it, as in acme/1001."];
+  return [which, `Give another message its own id. ${keepFirstHint}`];
+}
+
 export type Difference = keyof typeof texts;
 
 export class IdConflict extends SkeinError {
   constructor({ task, id }: CallerRef, difference: Difference) {
-    const [which, hint] = texts[difference];
-    super("conflict", `The id ${JSON.stringify(id)} of task ${task} belongs to a job ${which}.`, {
-      hint,
-    });
+    const topic = topicAt(task);
+    const [which, hint] = topic === undefined ? texts[difference] : textsOfMessage(difference);
+    const owner =
+      topic === undefined ? `task ${task} belongs to a job` : `topic ${topic} belongs to a message`;
+    super("conflict", `The id ${JSON.stringify(id)} of ${owner} ${which}.`, { hint });
   }
 }
 

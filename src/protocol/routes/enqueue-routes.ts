@@ -89,6 +89,36 @@ export const enqueuedJobSchema = z
     task: name,
   });
 
+/** A member that publishes a message. */
+export const messageSchema = enqueuedJobSchema
+  .pick({
+    input: true,
+    keepFirst: true,
+    tenant: true,
+    labels: true,
+    at: true,
+    delay: true,
+    traceparent: true,
+    tagged: true,
+    seed: true,
+    sender: true,
+  })
+  .extend({
+    topic: name.meta({ description: "Each task that subscribes to this topic gets one job." }),
+    id: enqueuedJobSchema.shape.id.meta({
+      description:
+        "A caller-assigned id. While any job of the message is retained, an equal message creates nothing. Another input, tenant or time is a conflict.",
+    }),
+  });
+
+const publishedSchema = z.object({
+  id: z.string(),
+  /** False if the id was published already. */
+  created: z.boolean(),
+  tenantFrom: keySourceSchema.optional(),
+});
+export type PublishedView = z.infer<typeof publishedSchema>;
+
 const enqueuedSchema = z.object({
   id: z.string(),
   jobId: z.string(),
@@ -157,11 +187,11 @@ export const enqueueRoutes = {
     method: "POST",
     path: "/v1/enqueue",
     may: may.produce,
-    summary: "Enqueue jobs by task name, in order; each succeeds or fails independently",
+    summary: "Enqueue jobs by task name or publish messages, in order; each succeeds or fails independently",
     isBatch: true,
-    body: z.strictObject({ jobs: z.array(enqueuedJobSchema).max(limits.enqueueJobsMax) }),
+    body: z.strictObject({ jobs: z.array(z.union([enqueuedJobSchema, messageSchema])).max(limits.enqueueJobsMax) }),
     answer: z.object({
-      items: z.array(z.union([enqueuedSchema, z.object({ problem: z.unknown() })])),
+      items: z.array(z.union([enqueuedSchema, publishedSchema, z.object({ problem: z.unknown() })])),
     }),
   },
   namedJob: {

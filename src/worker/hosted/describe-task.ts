@@ -3,7 +3,7 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
-import { defined, policySpec, type PolicySpec } from "../../protocol/policy/policy-spec.ts";
+import { defined, policySpec, topicOf, type PolicySpec } from "../../protocol/policy/policy-spec.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
 import { isTask, type Task } from "../../sdk/task.ts";
 import { namedPolicy, statedDefaultsOf } from "../apps/task-policy.ts";
@@ -43,6 +43,7 @@ function describeWith(task: AnyTask, check: typeof checkHostable): ManifestTask 
     name,
     ...spec,
     ...defined({ needs: needsOf(spec), statedDefaults, undo, hasSchema }),
+    ...defined({ subscribe: topicOf(policy) }),
   };
   // The leader parses the manifest with its schema, which fills in the missing fields.
   // The copy can be posted to the thread even if a setting is a proxy, or is changed later.

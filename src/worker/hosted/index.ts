@@ -24,6 +24,8 @@ export type {
 export { defineTask } from "../../sdk/define-task.ts";
 export type { TaskOptions } from "../../sdk/define-task.ts";
 export type { Task } from "../../sdk/task.ts";
+export { defineTopic } from "../../protocol/topics/topic.ts";
+export type { Topic } from "../../protocol/topics/topic.ts";
 export { typeOnly } from "../../sdk/type-only.ts";
 export type { TypeOnly } from "../../sdk/type-only.ts";
 export type { TypedContext } from "../../sdk/typed-context.ts";

@@ -92,6 +92,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   forgetWorker: "remove a worker",
   declareTasks: "declare tasks",
   removeApp: "remove an app",
+  unsubscribe: "end a subscription",
   drainWorker: "drain a worker",
   poolBeat: "scale a pool",
   beginDrill: "run a drill",

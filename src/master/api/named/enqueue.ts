@@ -5,12 +5,12 @@
 import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { roomForCall } from "../../../core/flows/flow.ts";
-import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
 import { areKeysCrowded, checkRoomForNewJob } from "../../../core/jobs/key-room.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
 import { phaseOf, workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
+import type { PublishRequest } from "../../../core/topics/publish.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
@@ -19,6 +19,7 @@ import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import { keyFieldsOf } from "../../../protocol/apps/input-keys.ts";
 import { type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
+import { subscriberJobId, topicAt } from "../../../protocol/model/topics.ts";
 import { withCause } from "../../../core/steps/causes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
@@ -38,9 +39,11 @@ import { checkReserve, newJobId } from "../jobs/submit.ts";
 import { EnqueueTry } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
 import { earlierOutcome } from "./earlier-job.ts";
-import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
+import { findArchived, foundOf, type FoundJob } from "./find.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
+import { findEach, fitForBatch, isMessage, liveJobOf, mayBeArchived } from "./messages.ts";
+import { memberFor, subscriberSpecs } from "./messages.ts";
 import { changing, isSameCall, judgeRepeats, withTenantSource, type Repeat } from "./repeats.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
@@ -94,8 +97,7 @@ export async function handleEnqueue(
   // A member that repeats an id may be decided in a later round. The next request then waits for this one's end (I13).
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
-  const described = (answer: EnqueuedView, i: number) =>
-    withTenantSource(context, answer, members[i]);
+  const described = (answer: EnqueuedView, i: number) => itemOf(context, answer, members[i]);
   // If this try has created every job, no later round and no confirmation of the lead can change the response.
   const onDecided: Sender["onDecided"] = (items) => {
     if (items.length === members.length && items.every(isCreated) && !thisTry?.createdBefore)
@@ -114,6 +116,13 @@ export async function handleEnqueue(
   const errors = answers.filter((one) => one instanceof SkeinError);
   const status = statusOfRejections({ errors, items, isOwnClient: isFromOwnClient(request) });
   return new JsonText(JSON.stringify({ items }), status);
+}
+
+/** The jobs of a message may belong to other apps, and none of them stands for it. */
+function itemOf(context: ApiContext, answer: EnqueuedView, member: Member | SkeinError | undefined) {
+  const item = withTenantSource(context, answer, member);
+  if (!member || member instanceof SkeinError || !isMessage(member)) return item;
+  return { id: item.id, created: item.created, tenantFrom: item.tenantFrom };
 }
 
 function isChecked(member: Member | SkeinError | Promise<unknown>): member is Member | SkeinError {
@@ -145,7 +154,10 @@ export async function enqueueMembers(
   members: readonly (Member | SkeinError)[],
   term: number,
 ): Promise<Answer[]> {
-  const answers = await answerMembers(context, sender, members, term);
+  const fitted = members.map((one) =>
+    one instanceof SkeinError || !isMessage(one) ? one : fitForBatch(context.master, one),
+  );
+  const answers = await answerMembers(context, sender, fitted, term);
   const counts = { created: 0, repeated: 0, refused: 0 };
   for (const one of answers) {
     counts[one instanceof SkeinError ? "refused" : one.created ? "created" : "repeated"]++;
@@ -252,7 +264,7 @@ function inState({ master }: ApiContext, some: readonly PendingEnqueue[]): Set<P
   for (const one of some) {
     one.answer ??= master.loop.peek((state) => one.thisTry?.recall(state, one));
     if (one.answer) continue;
-    const job = master.loop.peek((state) => jobOfCaller(state, one.task, one.id));
+    const job = master.loop.peek((state) => liveJobOf(state, one));
     one.reuses = job && takesOver(one, foundOf(job)) ? job.number : 0;
     if (job && one.reuses === 0) repeats.add(one);
   }
@@ -292,10 +304,12 @@ async function decideAll(
   const isOpen = (one: PendingEnqueue) => !one.answer && !live.has(one);
   const doubtful = all.filter(
     (one) =>
-      isOpen(one) && one.reuses === 0 && one.member.id !== undefined && master.archive.mayHave(one),
+      isOpen(one) && one.reuses === 0 && one.member.id !== undefined && mayBeArchived(master, one),
   );
-  if (doubtful.length > 0)
-    await answerFrom(context, sender, doubtful, findArchived(master, doubtful));
+  if (doubtful.length > 0) {
+    const find = doubtful.some(isMessage) ? findEach : findArchived;
+    await answerFrom(context, sender, doubtful, find(master, doubtful));
+  }
   const fresh = all.filter(isOpen);
   const dependent = fresh.filter(({ member }) => member.own?.after?.length);
   if (dependent.length > 0) await Promise.all(dependent.map((one) => findUpstream(context, one)));
@@ -330,10 +344,7 @@ async function decideAll(
 /** The job that was seen in the state may not have been durable, and may have left since. */
 async function answerRepeats(context: ApiContext, sender: Sender, live: Locked["repeats"]) {
   const repeats = [...live];
-  const finding = findAll(context.master, repeats).then((jobs) => {
-    return new Map(repeats.map((wanted, i) => [wanted, jobs[i]]));
-  });
-  await answerFrom(context, sender, repeats, finding);
+  await answerFrom(context, sender, repeats, findEach(context.master, repeats));
   for (const one of repeats) if (one.reuses === 0) one.answer ??= changing("was just removed");
 }
 
@@ -385,7 +396,9 @@ async function storeInputs(
   for (const wanted of some) {
     const { large } = wanted.member.input;
     if (!large || wanted.answer) continue;
-    const spec = commonSpecOf(context.master, wanted.member, actor.name);
+    const spec = isMessage(wanted)
+      ? subscriberSpecs(context.master, wanted.member)
+      : commonSpecOf(context.master, wanted.member, actor.name);
     wanted.answer =
       spec instanceof SkeinError ? spec : checkStorage(context, wanted.member, actor.pass);
     if (!wanted.answer) inputs.push(large);
@@ -424,16 +437,54 @@ const noneArchived: ReadonlyMap<string, string> = new Map();
 
 function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sending: Sending): void {
   const { master } = context;
-  const { member, jobId, upstream } = wanted;
-  const common = commonSpecOf(master, member, sender.actor.name);
-  const own = common instanceof SkeinError ? common : withOwnOptions(common, member);
-  const refuse = (error: SkeinError) => {
-    wanted.answer = error;
-    sending.done();
+  const { member } = wanted;
+  const prepared = isMessage(member)
+    ? prepareMessage(context, sender, wanted, sending)
+    : prepare(context, sender, wanted, sending, commonSpecOf(master, member, sender.actor.name));
+  if (prepared instanceof SkeinError) {
+    wanted.answer = prepared;
+    return sending.done();
+  }
+  const { request, from, endSpan } = prepared;
+  const answered = (submitted: Submitted) => {
+    endSpan?.();
+    if (submitted.ok && from !== undefined) noteRoomFound(context, from);
+    const finish = (answer: Answer) => {
+      conclude(wanted, answer);
+      if (sender.bytes) context.poisoned.note(sender.bytes, wanted.answer);
+      sending.done();
+    };
+    const isOfTry = request.key !== null && !member.key;
+    if (isOfTry && submitted.ok && !master.loop.peek(({ jobs }) => jobs.has(submitted.job)))
+      void earlierOutcome(context, member.id, submitted).then(finish);
+    else finish(answerOf(context, wanted, submitted));
   };
-  if (own instanceof SkeinError) return refuse(own);
+  const { sequence } = member;
+  const bytes = member.input.part.bytes.length + 512;
+  if (request.kind === "submit") requestSubmit(context, request, bytes, answered, sequence);
+  else master.loop.request(request, bytes * request.enqueues.length, answered, sequence && { sequence });
+}
+
+interface Prepared<Kind = SubmitRequest | PublishRequest> {
+  readonly request: Kind & Request;
+  /** The job whose running task sends it. */
+  readonly from: number | undefined;
+  readonly endSpan: (() => void) | undefined;
+}
+
+function prepare(
+  context: ApiContext,
+  sender: Sender,
+  wanted: PendingEnqueue,
+  { term }: Sending,
+  common: JobSpec | SkeinError,
+): Prepared<SubmitRequest> | SkeinError {
+  const { master } = context;
+  const { member, jobId, upstream } = wanted;
+  const own = common instanceof SkeinError ? common : withOwnOptions(common, member);
+  if (own instanceof SkeinError) return own;
   const key = keyToStore(context, wanted, own);
-  if (key instanceof SkeinError) return refuse(key);
+  if (key instanceof SkeinError) return key;
   const after = upstream && { after: upstream.after };
   const reuse = member.reusesId ? { callKey: member.callKey ?? jobId } : undefined;
   const whole = after || reuse ? Object.assign({}, own, after, reuse) : own;
@@ -455,21 +506,42 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     parts: [partOf(member, spec)],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
-    enqueued: { callerId: wanted.id, term: sending.term, atWall, sender: from, reuses },
+    enqueued: { callerId: wanted.id, term, atWall, sender: from, reuses },
   };
-  const answered = (submitted: Submitted) => {
-    span?.end();
-    if (submitted.ok && from !== undefined) noteRoomFound(context, from);
-    const finish = (answer: Answer) => {
-      conclude(wanted, answer);
-      if (sender.bytes) context.poisoned.note(sender.bytes, wanted.answer);
-      sending.done();
-    };
-    if (key && submitted.ok && !master.loop.peek(({ jobs }) => jobs.has(submitted.job)))
-      void earlierOutcome(context, member.id, submitted).then(finish);
-    else finish(answerOf(context, wanted, submitted));
-  };
-  requestSubmit(context, request, member.input.part.bytes.length + 512, answered, member.sequence);
+  return { request, from, endSpan: span && (() => span.end()) };
+}
+
+/** Every job has the mark of the request, because a resend may find any of them (K16). */
+function prepareMessage(
+  context: ApiContext,
+  sender: Sender,
+  wanted: PendingEnqueue,
+  sending: Sending,
+): Prepared<PublishRequest> | SkeinError {
+  const { master } = context;
+  const specs = subscriberSpecs(master, wanted.member);
+  if (specs instanceof SkeinError) return specs;
+  const jobIds = new Set([wanted.jobId]);
+  while (jobIds.size < specs.length)
+    jobIds.add(wanted.thisTry?.mark(newJobId(), wanted.name) ?? newJobId());
+  const id = subscriberJobId(wanted.task, wanted.id);
+  const each: Prepared<SubmitRequest>[] = [];
+  for (const jobId of jobIds) {
+    const spec = present(specs[each.length], "the spec of a subscriber");
+    const member = memberFor(wanted.member, spec.task);
+    const one = prepare(context, sender, { ...wanted, id, jobId, member }, sending, spec);
+    if (one instanceof SkeinError) return one;
+    each.push(one);
+  }
+  const request = {
+    kind: "publish",
+    actor: sender.actor,
+    topic: topicAt(wanted.task) ?? "",
+    enqueues: each.map((one) => one.request),
+    index: master.loop.peek(({ index }) => index),
+    key: each[0]?.request.key ?? null,
+  } as const;
+  return { request, from: each[0]?.from, endSpan: () => each.forEach((one) => one.endSpan?.()) };
 }
 
 /** A timer that a task has started may outlast it, and a task may enqueue in another cluster. */

@@ -6,6 +6,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { checkCallerId, type CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobState } from "../../../protocol/model.ts";
+import { addressOf, messageOfJob } from "../../../protocol/model/topics.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -49,13 +50,15 @@ export async function findByCaller(
   if (found) return found;
   const outside = checkNameScope(context, bearer.scope, caller.task);
   if (outside) throw outside;
-  const committed = await context.master.committedJobs?.find(caller, find);
+  const message = messageOfJob(caller.id);
+  const row = message ? { task: addressOf(message.topic), id: message.id } : caller;
+  const committed = await context.master.committedJobs?.find(row, find);
   if (committed) return committed;
-  const message = `Task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
+  const text = `Task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
   const hint = "It was never enqueued, was deleted, or has passed its retention period.";
   const partial = lackingPart(context.master.archive);
-  if (partial === undefined) throw new SkeinError("not_found", message, { hint });
-  throw new SkeinError("not_found", message, { hint: `${hint} Or: ${partial}`, partial });
+  if (partial === undefined) throw new SkeinError("not_found", text, { hint });
+  throw new SkeinError("not_found", text, { hint: `${hint} Or: ${partial}`, partial });
 }
 
 /** Like `findAll`, but to an app the jobs of other apps are missing. */

@@ -9,7 +9,7 @@ import type { OutboxRow } from "../../../journal/postgres/outbox.ts";
 import { checkCallerId } from "../../../protocol/apps/caller-id.ts";
 import { checkKeepFirst } from "../../../protocol/apps/keep-first.ts";
 import { checkNames } from "../../../protocol/calls/check-call.ts";
-import { enqueuedJobSchema } from "../../../protocol/routes/enqueue-routes.ts";
+import { enqueuedJobSchema, messageSchema } from "../../../protocol/routes/enqueue-routes.ts";
 import { givenSchema } from "../../../protocol/apps/given-options.ts";
 import { isWhole, JsonNumber } from "../../../protocol/data/exact-json.ts";
 import { parseExact } from "../../../protocol/data/exact-json.ts";
@@ -21,6 +21,8 @@ import { namePattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { durationOptions, enqueueOptions } from "../../../protocol/model/job-options.ts";
+import { addressOf, subscriberJobId, topicAt } from "../../../protocol/model/topics.ts";
+import { callerNameProblem } from "../../../protocol/model/caller-names.ts";
 import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import { checkFitsNamed } from "../../../protocol/policy/fits-named.ts";
@@ -38,6 +40,7 @@ import { splitBody } from "./split-body.ts";
 type Fields = Readonly<Record<string, unknown>>;
 
 export interface Member {
+  /** For a message, its topic's address. */
   readonly task: string;
   /** Undefined if the caller gave none. */
   readonly id: string | undefined;
@@ -78,7 +81,8 @@ const bodySchema = z.compile(
   z.strictObject({ jobs: z.array(z.unknown()).max(limits.enqueueJobsMax) }),
 );
 const memberNames = Object.keys(enqueuedJobSchema.shape);
-const knownNames = new Set(memberNames);
+const messageNames = Object.keys(messageSchema.shape);
+const knownNames = new Set([...memberNames, "topic"]);
 /** `timeOf` reads the delay, because a named job has a start time instead. */
 const scopes = new Map<string, "kind" | "job">(
   enqueueOptions.filter(({ name }) => name !== "delay").map(({ name, scope }) => [name, scope]),
@@ -151,16 +155,18 @@ export function readRow(
   memory: RequestMemory,
 ): Member | SkeinError {
   const options: unknown = JSON.parse(row.options);
-  if (!isObject(options) || ["task", "id", "input"].some((name) => name in options)) {
-    const hint = "Pass those three as function arguments.";
-    return invalid("The options must be an object without task, id or input.", hint);
+  if (!isObject(options) || ["task", "topic", "id", "input"].some((name) => name in options)) {
+    const hint = "Pass those as function arguments.";
+    return invalid("The options must be an object without task, topic, id or input.", hint);
   }
   try {
     const exact = mustKeepSpelling(row.options) ? (parseExact(row.options) as Fields) : options; // the same object
     const given = withSqlValues(options, exact, reading.wall);
     const isLossy = mustKeepSpelling(row.input);
     checkRoomToParse(memory, row.input, isLossy);
-    const member = { ...given, task: row.task, id: row.id, input: JSON.parse(row.input) };
+    const topic = topicAt(row.task);
+    const target = topic === undefined ? { task: row.task } : { topic };
+    const member = { ...given, ...target, id: row.id, input: JSON.parse(row.input) };
     // PostgreSQL takes JSON that is too deep for the exact parser.
     if (!isLossy || isDeeper(member, limits.nestingMax + 1))
       return readMember(asGiven(member), reading);
@@ -210,13 +216,10 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
     if (scope === "kind") (policy ??= {})[name] = member[name];
     else if (scope === "job") (own ??= {})[name] = member[name];
   }
-  const { task, traceparent, converted, sender } = member;
-  if (typeof task !== "string" || !namePattern.test(task)) {
-    const hint = "Use the name passed to defineTask: up to 128 letters, digits and _ . : @ # -.";
-    throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
-  }
-  const { reusesId, callKey } = reuseOf(member);
+  const { traceparent, converted, sender } = member;
   const id = idOf(exact["id"] ?? undefined);
+  const task = (member["topic"] ?? null) === null ? taskOf(member) : addressIn(member, id);
+  const { reusesId, callKey } = reuseOf(member);
   if (reusesId && id === undefined) throw invalid("reuseId requires id.", "Add the id.");
   const cause = causeOf(task, id, member);
   const read: Member = {
@@ -237,6 +240,31 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
   if (policy) refuseFalsyObjects(policy);
   if (cause === undefined) return read;
   return { ...read, cause, sender: typeof sender === "string" ? sender : undefined };
+}
+
+function taskOf({ task }: Fields): string {
+  if (typeof task === "string" && namePattern.test(task)) return task;
+  const hint = "Use the name passed to defineTask: up to 128 letters, digits and _ . : @ # -.";
+  throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
+}
+
+function addressIn(message: Fields, id = ""): string {
+  const { topic } = message;
+  if (typeof topic !== "string" || !namePattern.test(topic)) {
+    const hint = "Use the name passed to defineTopic: up to 128 letters, digits and _ . : @ # -.";
+    throw invalid("The message's topic name is invalid.", hint);
+  }
+  const other = Object.keys(message).find(
+    (name) => message[name] !== null && !messageNames.includes(name),
+  );
+  if (other !== undefined) {
+    const hint = "Omit it. Each subscriber's definition sets the policy of its jobs.";
+    throw invalid(`A message cannot have the option ${other}.`, hint);
+  }
+  const address = addressOf(topic);
+  if (!callerNameProblem(subscriberJobId(address, id))) return address;
+  const most = limits.callerIdCharsMax - subscriberJobId(address, "").length;
+  throw invalid(`The id of a message to ${topic} has more than ${most} characters.`, "Use a hash of it.");
 }
 
 /** The converter refuses other types, but takes `retry: 0` for an absent option, so the task's retries would apply. */
@@ -296,7 +324,11 @@ function inputOf(json: string, isTagged: boolean): MemberInput {
   const bytes = Buffer.from(line);
   if (bytes.length - 1 <= limits.enqueueInlineBytesMax)
     return { part: partOf(bytes, noPayloads), large: undefined };
-  const large = toLargeInput(bytes.subarray(0, -1));
+  return storedInput(bytes.subarray(0, -1));
+}
+
+export function storedInput(json: Uint8Array): MemberInput {
+  const large = toLargeInput(json);
   return { part: partOf(Buffer.from(`${large.reference}\n`), [large.hash]), large };
 }
 

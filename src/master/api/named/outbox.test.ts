@@ -5,6 +5,7 @@ import { ApiWorld } from "../api-world.fixture.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
 import { enqueueRows } from "./outbox.ts";
+import { TopicRows } from "./topic-rows.ts";
 
 const ordered = (key: string, more = {}) => ({ concurrency: { key, hold: true }, ...more });
 
@@ -24,7 +25,9 @@ async function drain(world: ApiWorld, all: readonly (readonly [id: string, optio
     return { ...row, options: JSON.stringify(options) };
   });
   const term = master.loop.peek((state) => state.term);
-  const drained = await enqueueRows(context, { refusedGroups: async () => [] }, rows, term);
+  const table = { refusedGroups: async () => [], wake: async () => {} };
+  const topics = new TopicRows({ ...master, table });
+  const drained = await enqueueRows(context, { table, topics }, rows, term);
   return rows.map(({ row }) =>
     drained.done.includes(row)
       ? "job"

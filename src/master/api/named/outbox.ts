@@ -15,6 +15,7 @@ import { commonSpecOf } from "./common-specs.ts";
 import { enqueueMembers } from "./enqueue.ts";
 import { readRow } from "./members.ts";
 import { keyFieldsByTask, RowOrder, wantsOrderedKey, type ReadRow } from "./row-order.ts";
+import { TopicRows } from "./topic-rows.ts";
 
 /** Only a journal on PostgreSQL has an outbox. */
 export function openOutbox(context: ApiContext): void {
@@ -23,9 +24,11 @@ export function openOutbox(context: ApiContext): void {
   const database = databaseOf(journal);
   if (!database) return;
   const table = new OutboxTable(database);
+  const topics = new TopicRows({ table, loop, clock });
   const enqueue = (rows: readonly OutboxRow[], term: number) =>
-    enqueueRows(context, table, rows, term);
-  const drain = new OutboxDrain({ table, clock, loop, log, enqueue });
+    enqueueRows(context, { table, topics }, rows, term);
+  const beforeRead = (term: number) => topics.open(term);
+  const drain = new OutboxDrain({ table, clock, loop, log, enqueue, beforeRead });
   master.outbox = drain;
   master.committedJobs = new CommittedJobs({
     table,
@@ -35,9 +38,14 @@ export function openOutbox(context: ApiContext): void {
   });
 }
 
+interface RowSources {
+  readonly table: Pick<OutboxTable, "refusedGroups">;
+  readonly topics: TopicRows;
+}
+
 export async function enqueueRows(
   context: ApiContext,
-  table: Pick<OutboxTable, "refusedGroups">,
+  { table, topics }: RowSources,
   rows: readonly OutboxRow[],
   term: number,
 ): Promise<Drained> {
@@ -74,7 +82,8 @@ export async function enqueueRows(
   let failure: SkeinError | undefined;
   for (const part of order.parts()) {
     const members = part.map((one, place) => {
-      const [{ row, ageMs }, member] = [one.row, order.admit(one)];
+      const [{ row, ageMs }, inOrder] = [one.row, order.admit(one)];
+      const member = inOrder instanceof SkeinError ? inOrder : topics.admit(inOrder);
       if (member instanceof SkeinError) return member;
       const key = master.loop.peek((state) => receiptFor(state, row, place));
       return { ...member, key, cause: row, trigger: { wall: readWall - ageMs } };
@@ -86,6 +95,7 @@ export async function enqueueRows(
       if (!error) done.push(one.row.row);
       else if (isOfCluster(error)) failure = error;
       else refused.set(one.row.row, error);
+      if (error) topics.refused(one.row.task, error);
       if (error instanceof IdConflict) setAside.add(one.row.row);
     }
   }

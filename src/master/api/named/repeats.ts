@@ -3,6 +3,7 @@
 
 import { inputsOf } from "../../../core/parts.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
+import { jobsOfMessage } from "../../../core/topics/topic.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { IdConflict, isTimeOf, type Difference } from "../../../protocol/apps/id-conflict.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";
@@ -12,6 +13,7 @@ import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { callOfCause, type Member } from "./members.ts";
+import { isMessage } from "./messages.ts";
 import { isSameWithin, jsonIn, unreadable } from "./stored-json.ts";
 
 export interface Repeat {
@@ -64,7 +66,10 @@ export function withTenantSource(
 ): EnqueuedView {
   if (!member || member instanceof SkeinError || member.cause === undefined) return answer;
   if (member.own?.tenant !== undefined) return answer;
-  const defined = master.loop.peek(({ definitions }) => definitions.get(member.task)?.task);
+  const defined = master.loop.peek((state) => {
+    const [first = member] = isMessage(member) ? jobsOfMessage(state, { ...member, id: "" }) : [];
+    return state.definitions.get(first.task)?.task;
+  });
   const tenantFrom = defined?.keysFrom?.tenant;
   return tenantFrom ? { ...answer, tenantFrom } : answer;
 }
@@ -106,8 +111,11 @@ async function contentDifference(
     if (!stored) return "unknownInput";
     if (!isSameWithin(context, stored, jsonOf(member))) return "input";
   }
-  if (found.state === "cancelled") return "cancelled";
   const live = liveJob(context, job.id);
+  // A message was published, whatever one subscriber has done with its job.
+  if (isMessage(member))
+    return live && (await waitsForOtherTime(context, live, member)) ? "time" : undefined;
+  if (found.state === "cancelled") return "cancelled";
   // A bulk cancel ends its jobs over several batches.
   if (live?.stopping && live.ended === "") throw changing("is being cancelled");
   return live && (await waitsForOtherTime(context, live, member)) ? "time" : undefined;
@@ -147,8 +155,8 @@ async function waitsForOtherTime(context: ApiContext, job: Job, member: Member) 
   if (atWall === undefined || job.startedWall !== 0 || job.ended !== "") return false;
   if (spec.retryOf !== null || spec.delayMaxMs !== undefined) return false;
   const time = { atWall, calledWall, isDelay };
-  // A transaction may commit any time after its call.
-  const lateMs = spec.by === outboxName ? Infinity : undefined;
+  // A transaction may commit any time after its call. The job of a message does not show whether it came from one.
+  const lateMs = spec.by === outboxName || isMessage(member) ? Infinity : undefined;
   if (isTimeOf(job, time, lateMs)) return false;
   // The job may have been moved. Until it ends, the archive has it as it was created.
   const created = await archivedJob(context, id);

@@ -9,6 +9,8 @@
 import { hash } from "node:crypto";
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { State } from "../../../core/state.ts";
+import { jobsOfMessage } from "../../../core/topics/topic.ts";
+import { topicAt } from "../../../protocol/model/topics.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
@@ -96,7 +98,11 @@ export class EnqueueTry {
     const known = this.#receipts.enqueues.get(this.#receiptOf(wanted));
     if (known?.created) this.createdBefore++;
     if (known) return known;
-    const former = [...this.#receipts.formerJobs(wanted), ...deletedJobs(state, wanted)];
+    const callers = topicAt(wanted.task) === undefined ? [wanted] : jobsOfMessage(state, wanted);
+    const former = callers.flatMap((one) => [
+      ...this.#receipts.formerJobs(one),
+      ...deletedJobs(state, one),
+    ]);
     const own = former.find(({ id }) => this.hasCreated(wanted, id));
     if (!own) return undefined;
     this.createdBefore++;

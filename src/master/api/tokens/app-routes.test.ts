@@ -19,8 +19,8 @@ const admitted = {
     enqueue namedJob namedResult namedResults cancelNamedJob retryNamedJob changeNamedJob sendNamedEvent
     job errors jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
-    payload smallPayloads putPayload postPayload putSmallPayloads checkUpload declareTasks`,
-  token: "setQueue setSchedule removeSchedule pushLogs",
+    payload smallPayloads putPayload postPayload putSmallPayloads checkUpload declareTasks subscriptions`,
+  token: "setQueue setSchedule removeSchedule pushLogs unsubscribe",
   pass: "submit submitJobs part close waits passed attemptSteps undoWork hookWork saved save",
   neither: `probe openapi reference status overview series events incidents report whatIf
     findTasks taskImage markTask abandonTask freeResults findCached earlierTasks stream grid graph

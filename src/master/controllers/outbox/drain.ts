@@ -7,6 +7,7 @@
 
 import { receivedRows } from "../../../core/ids/outbox.ts";
 import { levelCapOf } from "../../../core/masters/feature-level.ts";
+import { levelOf } from "../../../core/masters/level-table.ts";
 import type { OutboxRow, OutboxTable, RefusedRows } from "../../../journal/postgres/outbox.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { Deadline, restTickMs } from "../../../lib/deadline.ts";
@@ -30,10 +31,12 @@ export interface Drained {
 }
 
 export interface DrainPorts {
-  readonly table: Omit<OutboxTable, "refusedGroups" | "waiting">;
+  readonly table: Omit<OutboxTable, "refusedGroups" | "waiting" | "wake">;
   readonly loop: Loop;
   readonly clock: Clock;
   readonly log: Log;
+  /** May make refused rows due again. */
+  readonly beforeRead?: (term: number) => Promise<void>;
   readonly enqueue: (rows: readonly OutboxRow[], term: number) => Promise<Drained>;
 }
 
@@ -59,6 +62,8 @@ export class OutboxDrain {
   #lastReadMs = 0;
   #countAt = 0;
   #migrateAt = -Infinity;
+  /** The feature level at the last migration. */
+  #migratedLevel = 0;
   #refused: RefusedRows | undefined;
   #failure: string | undefined;
   /** When a round last found a row. */
@@ -127,19 +132,20 @@ export class OutboxDrain {
   /**
    * Only a leader migrates, so an older one keeps its limit while standbys are upgraded (I17). This does not wait for
    * the feature level, which a replaced master delays for minutes. It does wait for the end of a level cap, because after a
-   * rollback the function would accept rows that no master can enqueue.
+   * rollback the function would accept rows that no master can enqueue. The function that publishes also waits for the level.
    */
   async #migrate(): Promise<void> {
     const { table, clock, log, loop } = this.#ports;
-    if (clock.now() < this.#migrateAt || loop.peek(levelCapOf)) return;
+    const level = loop.peek(({ featureLevel }) => featureLevel);
+    if (level === this.#migratedLevel || clock.now() < this.#migrateAt || loop.peek(levelCapOf)) return;
     try {
-      await table.migrate();
-      this.#migrateAt = Infinity;
+      await table.migrate({ hasTopics: level >= levelOf("topicChanged") });
+      this.#migratedLevel = level;
     } catch (error) {
       // The former function still works, so rows must keep becoming jobs.
       this.#migrateAt = clock.now() + migrateAgainMs;
       const hint = `The master's role must own the function ${table.schema}.enqueue, and may need CREATE on its schema.`;
-      log.warn("failed to raise the input limit of the SQL function", { error, hint });
+      log.warn("failed to upgrade the SQL functions", { error, hint });
     }
   }
 
@@ -153,6 +159,7 @@ export class OutboxDrain {
       this.#countAt = 0;
       this.#cleanTerm = term;
     }
+    await this.#ports.beforeRead?.(term);
     const began = clock.now();
     const isIdle = began - this.#usedAt >= inUseMs && !(await table.hasRows());
     const { rows, isFull } = isIdle ? { rows: [], isFull: false } : await table.read();
