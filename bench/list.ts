@@ -52,6 +52,13 @@ export const parts: readonly Part[] = [
     load: async () => (await import("./parts/rates.ts")).postgresRates,
   },
   {
+    name: "topics",
+    minutes: 5,
+    purpose: "messages to four subscribers, on PostgreSQL",
+    needs: ["pg-boss", "PostgreSQL"],
+    load: async () => (await import("./parts/rates.ts")).topicRates,
+  },
+  {
     name: "workflows",
     minutes: 5,
     purpose: "workflows of five steps, on PostgreSQL",

@@ -7,9 +7,10 @@ import { monotonicMs } from "./clock.ts";
  * - `plain` returns its number, and `answer` is the same with a caller who waits for the result.
  * - `delayed` is due in a week.
  * - `ordinary` notes when it started, and waits briefly, as if for a database. It is the only work without labels.
+ * - `published` is `plain` as a message, which creates a job for each of four subscribers.
  * - `steps` runs five durable steps, and its caller waits for the result.
  */
-export type Work = "plain" | "answer" | "delayed" | "ordinary" | "steps";
+export type Work = "plain" | "answer" | "delayed" | "ordinary" | "published" | "steps";
 
 export interface Input {
   readonly n: number;
@@ -18,6 +19,8 @@ export interface Input {
 }
 
 export const names = Array.from({ length: 20 }, (_, i) => `send-${i}`);
+export const topic = "ordered";
+export const subscribers = names.slice(0, 4);
 export const delayMs = 7 * 86_400_000;
 export const stepsEach = 5;
 /** The jobs or steps before the first round. V8 optimizes a function after thousands of calls, and a job calls most only once. */
@@ -52,6 +55,11 @@ export const dataOf = (n: number, work?: Work) =>
 /** Skein has twenty tasks for each kind of work. `answer` and `delayed` differ from `plain` only in their callers. */
 export function taskNamesOf(work: Work): string[] {
   return work === "ordinary" || work === "steps" ? names.map((name) => `${work}-${name}`) : names;
+}
+
+/** How many jobs each call creates. */
+export function jobsPerSend(work: Work): number {
+  return work === "published" ? subscribers.length : 1;
 }
 
 export function checkResult(work: Work, n: number, result: unknown): void {

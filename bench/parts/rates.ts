@@ -1,6 +1,6 @@
 /** The rates of jobs and workflows at full speed, beside the peers. */
-import { stepsEach } from "../lib/application.ts";
-import type { Row } from "../lib/rows.ts";
+import { jobsPerSend, stepsEach, subscribers } from "../lib/application.ts";
+import { samplesOf, type Row } from "../lib/rows.ts";
 import { compareRates } from "../systems/compare.ts";
 import type { Load } from "../systems/side.ts";
 import { startDatabase } from "../systems/stores.ts";
@@ -41,6 +41,20 @@ export function postgresRates(quick: boolean): Promise<Row[]> {
   return measure(systems, [stream, separate(quick ? 1 : 4)], { quick, onPostgres: true });
 }
 
+/** A round sends messages, and the rows count their jobs. */
+export async function topicRates(quick: boolean): Promise<Row[]> {
+  const each = jobsPerSend("published");
+  const shapes = [1_000, 100_000].map((jobs): Shape => {
+    const what = `${jobs.toLocaleString("en-US")} jobs for ${subscribers.length} subscribers, 64 publishers`;
+    return { what, work: "published", callers: 64, jobs: jobs / each };
+  });
+  const rows = await measure(["Skein", "pg-boss"], shapes, { quick, onPostgres: true, rounds: 3 });
+  return rows.map(({ samples, ...row }) => ({
+    ...row,
+    samples: samplesOf(samples, (messages) => each * messages),
+  }));
+}
+
 export function workflowRates(quick: boolean): Promise<Row[]> {
   const shapes = [1, 64].map((callers): Shape => {
     return { what: `${stepsEach} steps, ${callers} at a time`, work: "steps", callers };
@@ -51,7 +65,7 @@ export function workflowRates(quick: boolean): Promise<Row[]> {
 async function measure(
   systems: readonly SystemName[],
   shapes: readonly Shape[],
-  { quick, onPostgres }: { quick: boolean; onPostgres: boolean },
+  { quick, onPostgres, rounds }: { quick: boolean; onPostgres: boolean; rounds?: number },
 ): Promise<Row[]> {
   const rows: Row[] = [];
   for (const { what, jobs, ...shape } of shapes) {
@@ -59,7 +73,7 @@ async function measure(
     await using open = new AsyncDisposableStack();
     const load = { ...shape, ...(onPostgres && { database: await startDatabase(open) }) };
     const entrants = systems.map((system) => ({ name: system, system, load }));
-    const plan = { ...plans[quick ? "quick" : "full"], ...(jobs && { jobs }) };
+    const plan = { ...plans[quick ? "quick" : "full"], ...(jobs && { jobs }), ...(rounds && !quick && { rounds }) };
     rows.push({ what, unit: "/s", samples: await compareRates(entrants, plan) });
   }
   return rows;

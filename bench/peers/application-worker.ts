@@ -45,21 +45,24 @@ const methods = {
   /** `work` rests for half a second after each batch. This loop is faster, and rests only when it has caught up. */
   async boss(settings: BossSettings, work: app.Work): Promise<void> {
     const boss = await openBoss(settings);
-    await boss.createQueue(queue);
     const batchSize = 500;
-    const poll = async () => {
+    const poll = async (name: string) => {
       for (;;) {
-        const jobs = await boss.fetch(queue, { batchSize });
+        const jobs = await boss.fetch(name, { batchSize });
         const ids = jobs.map(({ id }) => id);
         if (work === "ordinary") await Promise.all(jobs.map(({ data }) => app.runOrdinary(data)));
-        if (ids.length > 0) await boss.complete(queue, ids);
+        if (ids.length > 0) await boss.complete(name, ids);
         tally.runs += jobs.length;
         tally.sum += total(jobs.map(({ data }) => data.n));
         if (jobs.length < batchSize) await sleep(pollMs);
       }
     };
-    // An error ends the process, and so the run.
-    void poll();
+    for (const name of work === "published" ? app.subscribers : [queue]) {
+      await boss.createQueue(name);
+      if (work === "published") await boss.subscribe(app.topic, name);
+      // An error ends the process, and so the run.
+      void poll(name);
+    }
   },
 
   async dbos(settings: DbosSettings, workerConcurrency: number): Promise<void> {

@@ -14,6 +14,8 @@ interface Boss {
   insert(queue: string, jobs: { data: object }[]): Promise<unknown>;
   work(queue: string, options: object, run: (jobs: { data: Input }[]) => unknown): Promise<string>;
   send(queue: string, data: object, options: { id: string }): Promise<string | null>;
+  subscribe(event: string, queue: string): Promise<void>;
+  publish(event: string, data: object, options: { id: string }): Promise<void>;
   fetch(queue: string, options: object): Promise<{ id: string; data: Input }[]>;
   complete(queue: string, ids: string[]): Promise<unknown>;
 }

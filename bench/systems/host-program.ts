@@ -1,7 +1,8 @@
 /** An application that runs jobs in its own process. */
 import type { TaskContext } from "skein";
-import { createWorker, defineTask } from "skein/worker";
+import { createWorker, defineTask, defineTopic } from "skein/worker";
 import { runOrdinary, runSteps, taskNamesOf, type Input, type Work } from "../lib/application.ts";
+import { subscribers, topic } from "../lib/application.ts";
 import { serveParent } from "../lib/program.ts";
 
 type Run = (input: Input, ctx: TaskContext) => number | Promise<number>;
@@ -15,7 +16,9 @@ function runOf(work: Work): Run {
 const methods = {
   async start(cluster: { url: string; token: string }, work: Work, concurrency: number) {
     const worker = createWorker({ app: "bench", ...cluster });
-    for (const name of taskNamesOf(work)) worker.handle(defineTask({ name, run: runOf(work) }));
+    const message = work === "published" && { subscribe: defineTopic<Input>({ name: topic }) };
+    for (const name of message ? subscribers : taskNamesOf(work))
+      worker.handle(defineTask({ name, run: runOf(work), ...message }));
     worker.on("problem", ({ message }) => console.error("skein:", message));
     await worker.setConcurrency({ queue: "default" }, concurrency).start();
   },

@@ -10,17 +10,18 @@ export async function startBoss(open: AsyncDisposableStack, setup: Setup): Promi
   const settings: BossSettings = { connectionString: database.url, schema: newSchema() };
   const worker = startWorkerProgram(open, setup);
   await worker.call("boss", settings, setup.work);
+  const each = app.jobsPerSend(setup.work);
   const count = await openCounter(open, database);
   return {
     address: settings,
     pids: () => [database.pid, worker.pid],
     // The worker counts a job after its completion has committed.
-    missing: async (sent) => sent - (await worker.call("tally")).runs,
+    missing: async (sent) => sent - (await worker.call("tally")).runs / each,
     async check(sent) {
       const stored = await count(`${settings.schema}.job where state = 'completed'`);
       const { sum } = await worker.call("tally");
-      if (stored === sent && sum === (sent * (sent - 1)) / 2) return;
-      throw new Error(`pg-boss did not run each of ${sent} jobs once: it completed ${stored}`);
+      if (stored === each * sent && sum === (each * sent * (sent - 1)) / 2) return;
+      throw new Error(`pg-boss did not run each of ${each * sent} jobs once: it completed ${stored}`);
     },
   };
 }
@@ -30,7 +31,8 @@ export async function openBossCaller(settings: BossSettings, { work }: Setup): P
   return {
     async send(n) {
       const id = idOf(n);
-      await boss.send(queue, { name: app.pick(app.names, n), ...app.dataOf(n, work) }, { id });
+      if (work === "published") await boss.publish(app.topic, app.dataOf(n, work), { id });
+      else await boss.send(queue, { name: app.pick(app.names, n), ...app.dataOf(n, work) }, { id });
       return id;
     },
   };

@@ -17,6 +17,7 @@ export async function openSkeinCaller({ url, token }: Address, setup: Setup): Pr
   const { createProducer } = await producerOf(setup);
   // The other systems have no timeout either, so a stall costs time and does not end the run.
   const jobs = createProducer({ url, token, callTimeout: "1m" });
+  if (work === "published") return publisherOn(jobs);
   const tasks = app.taskNamesOf(work);
   const later = work === "delayed" && { delay: app.delayMs };
   const check = async (n: number, id: string) =>
@@ -30,6 +31,20 @@ export async function openSkeinCaller({ url, token }: Address, setup: Setup): Pr
       return id;
     },
     check,
+  };
+}
+
+function publisherOn(jobs: current.Producer): Caller {
+  const topic = current.defineTopic({ name: app.topic });
+  return {
+    async send(n) {
+      const options = { id: app.keyOf(n), labels: app.labelsOf(n) };
+      return (await jobs.publish(topic, app.inputOf(n), options)).id;
+    },
+    async check(n, id) {
+      for (const task of app.subscribers)
+        app.checkResult("published", n, await jobs.job(task, `topic/${app.topic}/${id}`).result());
+    },
   };
 }
 

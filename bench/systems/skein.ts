@@ -3,6 +3,7 @@ import type { ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import type { ProcessClusterOptions } from "../../test/processes/process-cluster.ts";
+import { jobsPerSend } from "../lib/application.ts";
 import { builtApp, builtProgram } from "../lib/built-app.ts";
 import { startProgram } from "../lib/program.ts";
 import type { HostProgram } from "./host-program.ts";
@@ -63,7 +64,8 @@ async function startCluster(
     lastSnapshot: () => lastSnapshot,
     setPaused: (paused) => client.setQueue("default", { paused }),
     // The count comes from the archive, so a master cannot gain by writing to it later.
-    missing: async (sent) => sent - ((await client.jobs({ filter, limit: 1 })).total ?? 0),
+    missing: async (sent) =>
+      sent - ((await client.jobs({ filter, limit: 1 })).total ?? 0) / jobsPerSend(work),
   };
 }
 

@@ -101,6 +101,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
       ...world.apps?.counts,
       ...world.apps?.undos?.checker.counts,
       ...world.apps?.rooms?.counts,
+      ...world.apps?.topics?.counts,
     },
     hosted: world.hosts?.counts ?? {},
     objects: world.objects?.counts ?? {},

@@ -7,6 +7,7 @@ import {
   firstParkingSeed,
   firstReuseSeed,
   firstRoomSeed,
+  firstTopicSeed,
   firstUndoSeed,
 } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
@@ -35,6 +36,7 @@ export const firstSeeds = {
   stalls: firstStallSeed,
   "shared slots": firstSharingSeed,
   apps: firstAppSeed,
+  topics: firstTopicSeed,
   "reused ids": firstReuseSeed,
   undos: firstUndoSeed,
   "ordered keys": firstOrderedKeySeed,

@@ -11,6 +11,7 @@ import {
   firstOrderedKeySeed,
   firstReuseSeed,
   firstRoomSeed,
+  firstTopicSeed,
   firstParkingSeed,
   firstUndoSeed,
   withApps,
@@ -203,8 +204,9 @@ export class World {
     this.sharing = shares ? new SimSharing(this) : undefined;
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
-    const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed;
-    this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
+    const hasTopics = seed >= firstTopicSeed && seed < firstReuseSeed;
+    const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed || hasTopics;
+    this.apps = hasApp ? new SimApps(this, hasUndos, hasTopics) : undefined;
     if (this.apps) varyApp(this.apps, seed);
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
@@ -464,7 +466,7 @@ function fieldsText(fields: LogFields | undefined): string {
 /** Adds what the seed's range has beyond the first seeds with an app. */
 function varyApp(apps: SimApps, seed: number): void {
   const isIn = (first: number, next: number) => seed >= first && seed < next;
-  apps.usesOrderedKeys = isIn(firstOrderedKeySeed, firstObjectSeed);
+  apps.usesOrderedKeys = isIn(firstOrderedKeySeed, firstObjectSeed) || apps.topics !== undefined;
   if (isIn(firstParkingSeed, firstRoomSeed)) apps.beginRefusals();
   if (isIn(firstRoomSeed, firstObjectSeed)) apps.beginWaitsForRoom();
   apps.reusesIds = apps.usesOrderedKeys || isIn(firstReuseSeed, firstUndoSeed);

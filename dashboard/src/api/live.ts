@@ -24,7 +24,7 @@ const invalidatedBy: Readonly<Partial<Record<ClusterEvent["event"], readonly str
   overview: ["overview", "status", "series"],
   jobs: ["jobs", "job counts"],
   job: ["job", "tasks", "task", "steps", "why", "stream", "grid", "graph", "job logs"],
-  workers: ["workers", "worker", "worker attempts", "apps"],
+  workers: ["workers", "worker", "worker attempts", "apps", "subscriptions"],
   queues: ["queues"],
   masters: ["masters"],
   services: serviceQueries,

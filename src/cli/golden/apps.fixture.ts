@@ -79,5 +79,12 @@ const activity: AppActivityView = {
 export const appRoutes: FakeRoutes = {
   "GET /v1/apps:activity": () => activity,
   "GET /v1/apps": () => ({ items: [shop] }),
+  "GET /v1/subscriptions": () => ({
+    items: (["active", "absent", "undeclared"] as const).map((state, n) => ({
+      ...{ topic: "order.paid", task: ["bill", "index", "mail"][n] ?? "", app: "shop", state },
+      ...{ since: before(3_600_000), unfinished: [3, 12_000, 0][n] ?? 0 },
+    })),
+  }),
+  "DELETE /v1/subscriptions/order.paid/bill": () => ({ topic: "order.paid", task: "bill" }),
   "DELETE /v1/apps/shop": () => ({ name: "shop", removed: ["v1"] }),
 };

@@ -77,6 +77,12 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("what-if --since tomorrow"),
   ],
   app: [line("app")],
+  topic: [line("topic")],
+  "topic list": [line("topic list"), line("topic list", { real: true })],
+  "topic unsubscribe": [
+    line("topic unsubscribe order.paid bill"),
+    line("topic unsubscribe order.paid bill", { real: true }),
+  ],
   "app list": [line("app list"), line("app list", { real: true })],
   "app get": [line("app get"), line("app get bank", { real: true })],
   "app remove": [line("app remove shop"), line("app remove bank", { real: true })],

@@ -1,6 +1,7 @@
 // Sentences about named jobs whose task or version no worker has.
 
 import { undoneName } from "../../protocol/apps/undos.ts";
+import { messageOfJob } from "../../protocol/model/topics.ts";
 import { age } from "../../protocol/text.ts";
 import { isDeclared, isLive } from "../apps/app.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -9,7 +10,11 @@ import { isOlderThanJob, pinText } from "../apps/ranks.ts";
 /** Undefined unless the job is named, and no worker that is here has its name. */
 export function unofferedText(state: State, job: Job, wall = state.wall): string | undefined {
   const text = absenceText(state, job, wall);
-  if (text === undefined || !isRemovedUndo(state, job)) return text;
+  if (text === undefined) return text;
+  const topic = messageOfJob(job.callerId)?.topic ?? "";
+  if (state.topics.get(topic)?.subscriptions.has(job.spec.task))
+    return `${text} It gets a job for each message of ${topic}, until you run \`skein topic unsubscribe ${topic} ${job.spec.task}\`.`;
+  if (!isRemovedUndo(state, job)) return text;
   return `${text} Deploy a version with an undo, which may be empty if nothing is left to reverse.`;
 }
 

@@ -17,7 +17,7 @@ export function applyTopicChanged(state: State, entry: TopicChanged, effects: Ef
       kind: "note",
       note: { about: "topic.changed", topic: entry.topic, task, isSubscribed },
     });
-  state.bytes -= bytesOf(topic);
+  state.bytes -= bytesOfTopic(topic);
   for (const name of subscribed) {
     const { task, app } = present(state.definitions.get(name), `the definition of ${name}`);
     const since = { sinceIndex: state.index, sinceWall: state.wall };
@@ -31,12 +31,12 @@ export function applyTopicChanged(state: State, entry: TopicChanged, effects: Ef
   topic.former = [...topic.former, ...unsubscribed].filter(
     (name) => !forgotten.includes(name) && !topic.subscriptions.has(name),
   );
-  state.bytes += bytesOf(topic);
+  state.bytes += bytesOfTopic(topic);
   if (topic.subscriptions.size + topic.former.length > 0) state.topics.set(entry.topic, topic);
   else state.topics.delete(entry.topic);
 }
 
-function bytesOf({ subscriptions, former }: Topic): number {
+export function bytesOfTopic({ subscriptions, former }: Topic): number {
   return subscriptions.size * bytesPerSubscription + former.length * bytesPerFormer;
 }
 

@@ -30,16 +30,16 @@ test("Vitest runs the recipe without a configuration", async () => {
   expect(said).not.toMatch(/^exit /m);
 });
 
-test("each subscriber runs once for an event that is published twice", async () => {
-  const main = `import { publishSignup, worker } from "./subscribers.ts";
+test("each subscriber runs once for a message that is published twice", async () => {
+  const main = `import { signUp, worker } from "./subscribers.ts";
     await worker.start();
     for (const _ of [1, 2]) {
-      await publishSignup("signup-1", "Ada");
-      for (const task of ["greet", "index"] as const) await worker.jobs.job(task, "signup-1").result();
+      await signUp("1", "Ada");
+      for (const task of ["greet", "index"] as const) await worker.jobs.job(task, "topic/user.signed-up/1").result();
     }
     await worker.close();`;
-  const files = await recipeIn("background-jobs.md", "Send one event to several subscribers");
-  await using project = await projectWith([...files, ["main.ts", main]]);
+  const files = await recipeIn("topics.md", "Publish and subscribe");
+  await using project = await projectWith([...files, ["main.ts", main]], ["zod"]);
   expect(await project.compile()).toBe("");
   await using cluster = await startTestCluster({ workers: 0 });
   const said = await project.run("main.ts", { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token });

@@ -8,6 +8,7 @@ import {
   firstParkingSeed,
   firstReuseSeed,
   firstRoomSeed,
+  firstTopicSeed,
   firstUndoSeed,
 } from "./knobs.ts";
 
@@ -34,6 +35,7 @@ describe("the simulator with an app", () => {
     ["undos", firstUndoSeed, ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"]],
     ["reused ids", firstReuseSeed, ofReuse],
     ["ordered keys", firstOrderedKeySeed, ["keysAfterUndos", "idsAfterUndos"]],
+    ["topics", firstTopicSeed, ["messages", "repeatedMessages", "unsubscribes", "failedDeliveries"]],
     ["parked jobs", firstParkingSeed, ofParking],
     ["waits for room", firstRoomSeed, ["fullQueues", "fullMemories", "roomSleeps", "followUps"]],
   ])(

@@ -10,9 +10,10 @@ import type { Random } from "../random.ts";
 import type { World } from "../world.ts";
 import { AppChecker } from "./checker.ts";
 import { SimFlow, type FlowOptions } from "./flow.ts";
-import { hasTask, undoVersions, versions } from "./knobs.ts";
+import { hasTask, topicVersions, undoVersions, versions } from "./knobs.ts";
 import { SimProducer } from "./producer.ts";
 import { SimRooms } from "./rooms.ts";
+import { SimTopics } from "./topics.ts";
 import { SimUndos } from "./undos.ts";
 import { present } from "../../../src/core/invariants.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
@@ -52,12 +53,14 @@ export class SimApps {
   #hasRefusals = false;
   readonly versions: readonly Manifest[];
   readonly undos: SimUndos | undefined;
+  readonly topics: SimTopics | undefined;
   readonly #producers: readonly SimProducer[];
   readonly #api: SimApi;
 
-  constructor(world: World, hasUndos: boolean) {
+  constructor(world: World, hasUndos: boolean, hasTopics = false) {
     this.world = world;
-    this.versions = hasUndos ? undoVersions : versions;
+    this.versions = hasTopics ? topicVersions : hasUndos ? undoVersions : versions;
+    this.topics = hasTopics ? new SimTopics(this) : undefined;
     this.undos = hasUndos ? new SimUndos(this) : undefined;
     const random = (this.random = world.random.apps);
     this.idsMax = random.pick([1, 3, 10]);
@@ -70,6 +73,7 @@ export class SimApps {
     this.#repeat(random.pick([8_000, 40_000]), () => world.calm || this.#deploy());
     this.#repeat(2_000, () => (world.calm ? this.#helpOn() : this.#changeHook()));
     if (hasUndos) this.#repeat(random.pick([500, 2_000]), () => this.undos?.act());
+    if (hasTopics) this.#repeat(random.pick([300, 800]), () => world.calm || this.topics?.act());
   }
 
   #install(worker: string, place: number): void {
@@ -192,6 +196,7 @@ export class SimApps {
       ...owed.map(([name, [first]]) => `the hook ${name} has no job for ${first}`),
       ...[...this.world.checker.shadow.deleting].map((job) => `job ${job} is being deleted`),
       ...(this.undos?.unsettled() ?? []),
+      ...(this.topics?.unsettled() ?? []),
     ];
   }
 

@@ -53,6 +53,7 @@ export class AppChecker {
     this.ids.after(entry, batch);
     this.steps.after(entry, batch);
     this.#apps.undos?.checker.after(entry);
+    this.#apps.topics?.after(entry);
     if (entry.kind === "assigned") this.#assigned(entry);
     else if (entry.kind === "attemptFailed") this.#failed(entry);
     else if (entry.kind === "tasksParked") this.#apps.counts.refusals++;
@@ -166,6 +167,7 @@ export class AppChecker {
     const { checker } = this.#apps.world;
     const { shadow } = checker;
     this.steps.committed();
+    this.#apps.topics?.committed();
     if (shadow.index % snapshotEvery !== 0) return;
     const copy = decodeState(structuredClone(encodeState(shadow)));
     const same = digestOf(copy) === checker.digest() && copy.bytes === shadow.bytes;

@@ -50,7 +50,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     usage: () => ({ share: 0 }),
     memory: { isCongested: () => false, masters: () => [] },
     troubles: { progress: { advanced: ignore } },
-    metrics: { enqueued: ignore, lookedUpIds: ignore },
+    metrics: { enqueued: ignore, published: ignore, lookedUpIds: ignore },
   };
   const poisoned = { check: ignore, note: ignore };
   // The journal is asked without a delay here. The seeds with readers run the real gate.
@@ -72,8 +72,9 @@ function loopOf({ world }: SimApps, { loop, life }: Taker, asked: Request[]) {
     request(request: Request, bytes: number, done: () => void) {
       asked.push(request);
       // The handlers draw the ids of jobs from the system, which no seed repeats.
-      const own =
-        request.kind === "submit" ? { ...request, id: world.random.ids.hex(16) } : request;
+      const withId = <One extends object>(one: One) => ({ ...one, id: world.random.ids.hex(16) });
+      let own = request.kind === "submit" ? withId(request) : request;
+      if (own.kind === "publish") own = { ...own, enqueues: own.enqueues.map(withId) };
       if (life.process.alive) loop.request(own, bytes, done);
     },
     read: loop.read.bind(loop),

@@ -7,6 +7,8 @@ import type { Random } from "../random.ts";
 import { undoName } from "../../../src/protocol/apps/undos.ts";
 
 export const firstAppSeed = 6_000_001;
+/** From this seed on, and until the next range, tasks with undos also subscribe to a topic. */
+export const firstTopicSeed = 6_300_001;
 /** From this seed on, and until the next range, most enqueues have `reuseId`. */
 export const firstReuseSeed = 6_400_001;
 /** From this seed on, the app's tasks have undos. */
@@ -91,6 +93,28 @@ export const undoVersions: readonly Manifest[] = versions.map((one) => {
   const has = (name: string) => one !== firstVersion || name !== "mail";
   const tasks = one.tasks.map((own) => (has(own.name) ? { ...own, undo: true } : own));
   return { ...one, version: `${one.version}u`, tasks };
+});
+
+const subscribe = "placed";
+const bill = { ...task("bill", "films", 2), subscribe, undo: true };
+const notify = task("notify", "proofs", 2, "post");
+const ledger = {
+  ...task("ledger", "nightly", 2),
+  subscribe,
+  undo: true,
+  concurrency: { key: "{account}", limit: 1, hold: true },
+  keysFrom: { key: { from: "account", prefix: "account:" } },
+} as const;
+
+/** The same versions for the seeds with topics. A deploy may add a subscriber, or drop its task or only its `subscribe`. */
+export const topicVersions: readonly Manifest[] = undoVersions.map((one, place) => {
+  const subscribers = [
+    [bill, { ...notify, subscribe }],
+    [bill, ledger, notify],
+    [notify],
+    [bill, ledger, { ...notify, subscribe }],
+  ][place];
+  return { ...one, version: `${one.version}t`, tasks: [...one.tasks, ...(subscribers ?? [])] };
 });
 
 export function hasTask({ tasks }: Manifest, name: string): boolean {

@@ -21,7 +21,7 @@ export const appMutants: readonly Mutant[] = [
   one(
     "enqueue: an id whose job has retired is taken for new",
     "src/master/api/named/enqueue.ts",
-    "&& master.archive.mayHave(one)",
+    "&& mayBeArchived(master, one)",
     "&& false",
     6_000_002,
   ),

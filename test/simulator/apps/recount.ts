@@ -9,6 +9,7 @@ import type { Job, Kind, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
 import { jobPhases, taskState } from "../../../src/protocol/model.ts";
 import { holds, same, timersOf } from "../counted.ts";
+import { bytesOfTopic } from "../../../src/core/topics/records.ts";
 import { bytesOfParking, bytesOfRefusals, parkedIn } from "../../../src/core/parking/parking.ts";
 
 /** Returns their bytes. */
@@ -17,6 +18,7 @@ export function recountApps(state: State): number {
   let bytes = 0;
   for (const { versions } of state.apps.values())
     for (const { tasks } of versions.values()) bytes += 4 * tasks.length;
+  for (const topic of state.topics.values()) bytes += bytesOfTopic(topic);
   for (const job of jobs) bytes += checkSteps(state, job) + checkParking(state, job);
   const indexed = [...state.parking.byName.values()].reduce((sum, { size }) => sum + size, 0);
   same(indexed, jobs.filter(({ parking }) => parking).length, "jobs in the index of parking");

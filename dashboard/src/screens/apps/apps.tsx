@@ -14,6 +14,7 @@ import { Ago, Card, Command, Empty, Loading, Name, Trouble } from "../../ui/part
 import { Spans } from "../../ui/spans.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { AppTasks } from "./app-tasks.tsx";
+import { Subscriptions } from "./subscriptions.tsx";
 
 const example = "skein worker --app ./dist/jobs.js";
 /** A version may have a thousand workers. */
@@ -24,6 +25,7 @@ export function Apps() {
   useCli([
     { does: "The figures of all tasks", command: "skein app get" },
     { does: "Versions and settings", command: "skein app list" },
+    { does: "Subscriptions to topics", command: "skein topic list" },
     { does: "Load an app", command: example },
     { does: "Run a waiting job now", command: "skein job change JOB --at now" },
   ]);
@@ -63,6 +65,7 @@ export function Apps() {
           <div className="columns app">
             <Versions app={app} />
             {app.slots ? <Slots app={app} /> : null}
+            <Subscriptions app={app.name} />
           </div>
         </>
       ) : null}

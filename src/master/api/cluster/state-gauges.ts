@@ -23,6 +23,7 @@ import { blockingStalls } from "../../health/troubles/of-progress.ts";
 import { heldTasks } from "../../health/troubles/of-held-tasks.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
+import { addTopicMetrics } from "../topics/subscriptions.ts";
 import { addTaskGauges } from "../apps/activity.ts";
 import { addAppMetrics } from "../apps/list.ts";
 import { addStoreMetrics, type StoreSources } from "./store-status.ts";
@@ -104,6 +105,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addTaskGauges(metrics, master);
   addScheduleMetrics(metrics.registry, master);
   addHookMetrics(metrics.registry, master);
+  addTopicMetrics(metrics.registry, master);
   metrics.registry.beforeScrape(() => see((state) => metrics.startAtZero(state)));
 }
 

@@ -448,6 +448,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const { request, from, endSpan } = prepared;
   const answered = (submitted: Submitted) => {
     endSpan?.();
+    if (request.kind === "publish" && submitted.ok && submitted.isNew) master.metrics.published(request.topic);
     if (submitted.ok && from !== undefined) noteRoomFound(context, from);
     const finish = (answer: Answer) => {
       conclude(wanted, answer);

@@ -1,4 +1,4 @@
-// GET /v1/subscriptions and DELETE /v1/subscriptions/:topic/:task.
+// GET /v1/subscriptions and DELETE /v1/subscriptions/:topic/:task, and what the metrics say about subscriptions.
 
 import { byText } from "../../../core/classes.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
@@ -6,6 +6,8 @@ import type { State } from "../../../core/state.ts";
 import { stateOfSubscription } from "../../../core/topics/status.ts";
 import type { SubscriptionView } from "../../../protocol/topics/topic-routes.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
+import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
+import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 
 export async function handleSubscriptions(
@@ -36,4 +38,18 @@ export async function handleUnsubscribe(
 ): Promise<RouteResponse<"unsubscribe">> {
   await propose(master, { kind: "unsubscribe", topic, task, actor }, 1_024);
   return { topic, task };
+}
+
+export function addTopicMetrics(registry: Registry, { loop }: Pick<Master, "loop">): void {
+  const help =
+    "1 for each subscription, by state: active, absent or undeclared. Identical on all up-to-date masters; aggregate with max.";
+  registry.gauge({ name: "skein_subscription", help, labels: ["topic", "task", "state"] }, () =>
+    loop.peek((state) =>
+      [...state.topics].flatMap(([topic, { subscriptions }]) =>
+        Array.from(subscriptions.keys(), (task): GaugeSample => {
+          return [1, topic, task, stateOfSubscription(state, topic, task)];
+        }),
+      ),
+    ),
+  );
 }

@@ -71,8 +71,13 @@ export class Metrics {
   });
   readonly #enqueued = this.registry.counter({
     name: "skein_enqueued_total",
-    help: `Jobs in enqueue requests, by outcome: created, repeated or refused. ${byLeader}`,
+    help: `Jobs and messages in enqueue requests, by outcome: created, repeated or refused. ${byLeader}`,
     labels: ["outcome"],
+  });
+  readonly #messages = this.registry.counter({
+    name: "skein_messages_total",
+    help: `Messages that have created the jobs of a topic's subscribers. ${byLeader}`,
+    labels: ["topic"],
   });
   readonly named = new NamedMetrics(this.registry, longBounds, byLeader);
   readonly #idLookups = this.registry.counter({
@@ -206,6 +211,10 @@ export class Metrics {
 
   answered(route: string, method: string, code: number, seconds: number): void {
     this.#requests.at(route, method, String(code)).observe(seconds);
+  }
+
+  published(topic: string): void {
+    this.#messages.add(1, topic);
   }
 
   enqueued(counts: Readonly<Record<(typeof enqueueOutcomes)[number], number>>): void {

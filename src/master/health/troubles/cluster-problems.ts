@@ -37,6 +37,7 @@ import { heldProblems } from "./of-held-tasks.ts";
 import { floodProblems } from "./of-floods.ts";
 import { ofRetention } from "./of-retention.ts";
 import { ofHooks } from "./of-hooks.ts";
+import { ofSubscriptions } from "./of-topics.ts";
 import { ofOutbox } from "./of-outbox.ts";
 import { ofGaps, ofIds } from "./of-gaps.ts";
 
@@ -88,6 +89,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     schedules: worstFew(found.schedules),
     outbox: found.outbox,
     hooks: worstFew(found.hooks),
+    subscriptions: ofSubscriptions(state).slice(0, eachMax),
     results: found.results,
     blocked: found.blocked,
     data: found.data,
@@ -129,6 +131,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...firstParked(state, ofParked(state), eachMax),
     ...ofUndos(state, time).slice(0, eachMax),
     ...ofKeys(state).slice(0, eachMax),
+    ...ofSubscriptions(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
     ...ofFullQueues(state).slice(0, eachMax),
     ...ofHeldTasks(state),
