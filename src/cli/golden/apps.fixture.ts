@@ -82,7 +82,7 @@ export const appRoutes: FakeRoutes = {
   "GET /v1/subscriptions": () => ({
     items: (["active", "absent", "undeclared"] as const).map((state, n) => ({
       ...{ topic: "order.paid", task: ["bill", "index", "mail"][n] ?? "", app: "shop", state },
-      ...{ since: before(3_600_000), unfinished: [3, 12_000, 0][n] ?? 0 },
+      ...{ since: before(60), unfinished: [3, 12_000, 0][n] ?? 0 },
     })),
   }),
   "DELETE /v1/subscriptions/order.paid/bill": () => ({ topic: "order.paid", task: "bill" }),
