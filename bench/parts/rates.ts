@@ -73,7 +73,11 @@ async function measure(
     await using open = new AsyncDisposableStack();
     const load = { ...shape, ...(onPostgres && { database: await startDatabase(open) }) };
     const entrants = systems.map((system) => ({ name: system, system, load }));
-    const plan = { ...plans[quick ? "quick" : "full"], ...(jobs && { jobs }), ...(rounds && !quick && { rounds }) };
+    const plan = {
+      ...plans[quick ? "quick" : "full"],
+      ...(jobs && { jobs }),
+      ...(rounds && !quick && { rounds }),
+    };
     rows.push({ what, unit: "/s", samples: await compareRates(entrants, plan) });
   }
   return rows;

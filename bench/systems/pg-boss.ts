@@ -21,7 +21,9 @@ export async function startBoss(open: AsyncDisposableStack, setup: Setup): Promi
       const stored = await count(`${settings.schema}.job where state = 'completed'`);
       const { sum } = await worker.call("tally");
       if (stored === each * sent && sum === (each * sent * (sent - 1)) / 2) return;
-      throw new Error(`pg-boss did not run each of ${each * sent} jobs once: it completed ${stored}`);
+      throw new Error(
+        `pg-boss did not run each of ${each * sent} jobs once: it completed ${stored}`,
+      );
     },
   };
 }

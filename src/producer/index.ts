@@ -51,7 +51,12 @@ export type { StreamEnd, StreamItem } from "../protocol/data/stream-items.ts";
 export type { StreamOptions, TaskStream } from "../client/task-stream.ts";
 export { defineTopic } from "../protocol/topics/topic.ts";
 export type { MessageSchema, Topic, TopicOptions } from "../protocol/topics/topic.ts";
-export type { MessageOptions, Published, PublishOptions, SqlMessageOptions } from "../client/named/topics.ts";
+export type {
+  MessageOptions,
+  Published,
+  PublishOptions,
+  SqlMessageOptions,
+} from "../client/named/topics.ts";
 export type { SubscriptionView } from "../protocol/topics/topic-routes.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export type { JobView } from "../protocol/views.ts";

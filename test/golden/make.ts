@@ -82,7 +82,11 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
   const topic = { kind: "topicChanged", v: 1, topic: "paid", forgotten: [] } as const;
-  for (const [subscribed, unsubscribed] of [[["order"], []], [[], ["order"]], [["order"], []]] as const)
+  for (const [subscribed, unsubscribed] of [
+    [["order"], []],
+    [[], ["order"]],
+    [["order"], []],
+  ] as const)
     add(term, { ...topic, subscribed, unsubscribed });
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
   const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };

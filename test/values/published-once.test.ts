@@ -72,7 +72,9 @@ test("a workflow publishes once between its steps and in a retried step, across 
     await jobs.publish(said, "after");
   });
   expect(runs).toBeGreaterThan(1);
-  expect(seenByAll).toEqual(["a", "b"].flatMap((to) => ["after", "before", "inside"].map((text) => `${to} ${text}`)));
+  expect(seenByAll).toEqual(
+    ["a", "b"].flatMap((to) => ["after", "before", "inside"].map((text) => `${to} ${text}`)),
+  );
 }, 30_000);
 
 test("a task that cancels one subscriber's job does not publish again in its retry", async () => {
@@ -82,7 +84,8 @@ test("a task that cancels one subscriber's job does not publish again in its ret
     const { id } = await jobs.publish(said, "z", { delay: "1h" });
     await jobs.job("a", `topic/said/${id}`).cancel();
     if (run === 1) throw new Error("planned");
-    for (const task of ["b", "strict"]) await jobs.job(task, `topic/said/${id}`).change({ at: new Date() });
+    for (const task of ["b", "strict"])
+      await jobs.job(task, `topic/said/${id}`).change({ at: new Date() });
   });
   expect(seenByAll).toEqual(["b z"]);
 });

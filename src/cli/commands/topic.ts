@@ -25,7 +25,9 @@ function defineList(list: Command, cli: Cli): void {
     const { items } = await (await cli.client(options)).subscriptions({ signal: cli.io.signal });
     if (options.json) return cli.json({ items });
     if (items.length > 0) return cli.print(subscriptionTable(items, cli));
-    cli.say("No subscriptions yet. One begins when a worker starts with a task that has `subscribe`.");
+    cli.say(
+      "No subscriptions yet. One begins when a worker starts with a task that has `subscribe`.",
+    );
   });
 }
 

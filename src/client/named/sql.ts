@@ -27,7 +27,11 @@ export function enqueueSql(task: string, input?: unknown, options: SqlOptions = 
   const topic = topicAt(task);
   const values = [topic ?? task, json, JSON.stringify(settings)];
   // A driver that learns of a parameter of the type json would encode the text a second time.
-  const parts = [`select "${schema}".${topic === undefined ? "enqueue" : "publish"}(`, "::text, ", "::text::json, options => "];
+  const parts = [
+    `select "${schema}".${topic === undefined ? "enqueue" : "publish"}(`,
+    "::text, ",
+    "::text::json, options => ",
+  ];
   if (id === undefined) parts.push("::text::json) as id");
   else {
     parts.push("::text::json, id => ", "::text) as id");

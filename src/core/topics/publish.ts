@@ -63,7 +63,8 @@ export function publish(turn: Turn, request: PublishRequest): Submitted {
     return withHookOfSender(state, { ...own, due: true, strictQueues: false });
   });
   for (const one of all) {
-    if (state.jobNumbers.has(one.id)) return refuse("conflict", `The id ${one.id} is already in use.`);
+    if (state.jobNumbers.has(one.id))
+      return refuse("conflict", `The id ${one.id} is already in use.`);
     const full = roomForJob(turn, one);
     if (full) return full;
   }

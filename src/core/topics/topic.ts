@@ -1,6 +1,5 @@
 // What the state knows about topics: their subscriptions, and the entry that changes them (C13).
 
-
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { subscriberJobId, topicAt } from "../../protocol/model/topics.ts";
 import type { State } from "../state.ts";

@@ -35,7 +35,10 @@ const texts = {
 function textsOfMessage(difference: Difference): readonly [string, string] {
   const [which] = texts[difference];
   if (difference === "tenant")
-    return [which, "An id is unique within its topic, so include the tenant in it, as in acme/1001."];
+    return [
+      which,
+      "An id is unique within its topic, so include the tenant in it, as in acme/1001.",
+    ];
   return [which, `Give another message its own id. ${keepFirstHint}`];
 }
 

@@ -187,11 +187,16 @@ export const enqueueRoutes = {
     method: "POST",
     path: "/v1/enqueue",
     may: may.produce,
-    summary: "Enqueue jobs by task name or publish messages, in order; each succeeds or fails independently",
+    summary:
+      "Enqueue jobs by task name or publish messages, in order; each succeeds or fails independently",
     isBatch: true,
-    body: z.strictObject({ jobs: z.array(z.union([enqueuedJobSchema, messageSchema])).max(limits.enqueueJobsMax) }),
+    body: z.strictObject({
+      jobs: z.array(z.union([enqueuedJobSchema, messageSchema])).max(limits.enqueueJobsMax),
+    }),
     answer: z.object({
-      items: z.array(z.union([enqueuedSchema, publishedSchema, z.object({ problem: z.unknown() })])),
+      items: z.array(
+        z.union([enqueuedSchema, publishedSchema, z.object({ problem: z.unknown() })]),
+      ),
     }),
   },
   namedJob: {

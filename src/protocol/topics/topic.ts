@@ -49,6 +49,9 @@ export function defineTopic<Sent = unknown, Received = Sent>(
     throw invalid(`${JSON.stringify(name)} is not a valid topic name.`, hint);
   }
   if (input !== undefined && !("~standard" in Object(input)))
-    throw invalid("input must be a Standard Schema, such as one of Zod, Valibot or ArkType.", example);
+    throw invalid(
+      "input must be a Standard Schema, such as one of Zod, Valibot or ArkType.",
+      example,
+    );
   return { kind: "topic", name, input };
 }

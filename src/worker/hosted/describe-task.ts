@@ -3,7 +3,12 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
-import { defined, policySpec, topicOf, type PolicySpec } from "../../protocol/policy/policy-spec.ts";
+import {
+  defined,
+  policySpec,
+  topicOf,
+  type PolicySpec,
+} from "../../protocol/policy/policy-spec.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
 import { isTask, type Task } from "../../sdk/task.ts";
 import { namedPolicy, statedDefaultsOf } from "../apps/task-policy.ts";

@@ -61,7 +61,11 @@ describe.skipIf(!hasPostgres())("topics (needs PostgreSQL)", () => {
     folder = await mkdtemp(join(tmpdir(), "skein-topics-"));
     open.defer(() => rm(folder, { recursive: true }));
     const app = join(folder, "jobs.mjs");
-    await Promise.all([linkSkein(folder), writeFile(app, source), writeFile(join(folder, "runs"), "")]);
+    await Promise.all([
+      linkSkein(folder),
+      writeFile(app, source),
+      writeFile(join(folder, "runs"), ""),
+    ]);
     const postgres = open.use(await Postgres.start());
     const journal = postgres.journalUrl({ schema: "skein" });
     const options = { masters: 2, workers: 1, journal, workerArgs: ["--app", app] };
@@ -78,7 +82,9 @@ describe.skipIf(!hasPostgres())("topics (needs PostgreSQL)", () => {
   test("a commit publishes once, a rollback nothing, and a role that may enqueue needs no further grant", async () => {
     await db.query(`create role shop; grant usage on schema skein to shop`);
     const asShop = (end: string, n: number) =>
-      db.query(`begin; set local role shop; select skein.publish('paid', '{"n": ${n}}', id => '${n}'); ${end}`);
+      db.query(
+        `begin; set local role shop; select skein.publish('paid', '{"n": ${n}}', id => '${n}'); ${end}`,
+      );
     await expect(asShop("commit", 1)).rejects.toThrow("permission denied for function enqueue");
     await db.query("grant execute on function skein.enqueue to shop");
     await asShop("rollback", 2);
@@ -101,7 +107,9 @@ describe.skipIf(!hasPostgres())("topics (needs PostgreSQL)", () => {
     await expect.poll(problems).toContain("No task subscribes to topic");
     const order: unknown[] = [];
     const concurrency = { key: "mail", hold: true };
-    bank.handle(defineTask({ name: "mail", subscribe: sent, concurrency, run: (n) => order.push(n) }));
+    bank.handle(
+      defineTask({ name: "mail", subscribe: sent, concurrency, run: (n) => order.push(n) }),
+    );
     for (const n of range(3, 50)) await run(bank.jobs.sql(sent, n));
     await expect.poll(() => order).toEqual(range(0, 53));
   });
@@ -118,7 +126,8 @@ describe.skipIf(!hasPostgres())("topics (needs PostgreSQL)", () => {
     const pending = numbers.values();
     const publisher = async () => {
       for (const n of pending) {
-        const publishing = n % 3 === 0 ? run(bank.jobs.sql(paid, { n })) : bank.jobs.publish(paid, { n });
+        const publishing =
+          n % 3 === 0 ? run(bank.jobs.sql(paid, { n })) : bank.jobs.publish(paid, { n });
         if (n === 1_300) leader.child.kill("SIGKILL");
         expect(await publishing).not.toMatchObject({ created: false });
       }

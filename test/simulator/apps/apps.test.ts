@@ -35,7 +35,11 @@ describe("the simulator with an app", () => {
     ["undos", firstUndoSeed, ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"]],
     ["reused ids", firstReuseSeed, ofReuse],
     ["ordered keys", firstOrderedKeySeed, ["keysAfterUndos", "idsAfterUndos"]],
-    ["topics", firstTopicSeed, ["messages", "repeatedMessages", "unsubscribes", "failedDeliveries"]],
+    [
+      "topics",
+      firstTopicSeed,
+      ["messages", "repeatedMessages", "unsubscribes", "failedDeliveries"],
+    ],
     ["parked jobs", firstParkingSeed, ofParking],
     ["waits for room", firstRoomSeed, ["fullQueues", "fullMemories", "roomSleeps", "followUps"]],
   ])(

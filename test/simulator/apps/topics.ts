@@ -172,7 +172,9 @@ export class SimTopics {
     const { world, checker, hasReadGap } = this.#apps;
     const { refs } = checker.ids;
     const holders = [...checker.ids.callers("ended"), ...checker.ids.callers("unended")];
-    const isTaken = holders.some((ref) => ref.id === refs.get(first)?.id && ref !== refs.get(first));
+    const isTaken = holders.some(
+      (ref) => ref.id === refs.get(first)?.id && ref !== refs.get(first),
+    );
     world.check(!isTaken || hasReadGap, `C15: the id ${message.id} is published twice`);
     const owed = [...this.#subscribed].flatMap(([task, index]) => (index <= sentIndex ? task : []));
     const delivery = { message, index: world.checker.shadow.index, owed, tasks: [] };
@@ -189,7 +191,10 @@ export class SimTopics {
     for (const { index, owed, tasks, message } of this.#deliveries) {
       if (index !== world.checker.shadow.index) continue;
       const left = owed.filter((task) => !tasks.includes(task));
-      world.check(left.length === 0, `C14: ${left.join()} gets no job for message ${message.input.n}`);
+      world.check(
+        left.length === 0,
+        `C14: ${left.join()} gets no job for message ${message.input.n}`,
+      );
     }
   }
 }

@@ -119,7 +119,11 @@ export async function handleEnqueue(
 }
 
 /** The jobs of a message may belong to other apps, and none of them stands for it. */
-function itemOf(context: ApiContext, answer: EnqueuedView, member: Member | SkeinError | undefined) {
+function itemOf(
+  context: ApiContext,
+  answer: EnqueuedView,
+  member: Member | SkeinError | undefined,
+) {
   const item = withTenantSource(context, answer, member);
   if (!member || member instanceof SkeinError || !isMessage(member)) return item;
   return { id: item.id, created: item.created, tenantFrom: item.tenantFrom };
@@ -448,7 +452,8 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const { request, from, endSpan } = prepared;
   const answered = (submitted: Submitted) => {
     endSpan?.();
-    if (request.kind === "publish" && submitted.ok && submitted.isNew) master.metrics.published(request.topic);
+    if (request.kind === "publish" && submitted.ok && submitted.isNew)
+      master.metrics.published(request.topic);
     if (submitted.ok && from !== undefined) noteRoomFound(context, from);
     const finish = (answer: Answer) => {
       conclude(wanted, answer);
@@ -463,7 +468,13 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const { sequence } = member;
   const bytes = member.input.part.bytes.length + 512;
   if (request.kind === "submit") requestSubmit(context, request, bytes, answered, sequence);
-  else master.loop.request(request, bytes * request.enqueues.length, answered, sequence && { sequence });
+  else
+    master.loop.request(
+      request,
+      bytes * request.enqueues.length,
+      answered,
+      sequence && { sequence },
+    );
 }
 
 interface Prepared<Kind = SubmitRequest | PublishRequest> {

@@ -264,7 +264,10 @@ function addressIn(message: Fields, id = ""): string {
   const address = addressOf(topic);
   if (!callerNameProblem(subscriberJobId(address, id))) return address;
   const most = limits.callerIdCharsMax - subscriberJobId(address, "").length;
-  throw invalid(`The id of a message to ${topic} has more than ${most} characters.`, "Use a hash of it.");
+  throw invalid(
+    `The id of a message to ${topic} has more than ${most} characters.`,
+    "Use a hash of it.",
+  );
 }
 
 /** The converter refuses other types, but takes `retry: 0` for an absent option, so the task's retries would apply. */

@@ -61,7 +61,9 @@ export class TopicRows {
   refused(address: string, error: SkeinError): void {
     if (!this.#open.has(address)) return;
     const { loop, clock } = this.#ports;
-    const isFull = (lacksRoom(error) || error.kind.status === 507) && loop.peek((state) => hasOrderedKey(state, address));
+    const isFull =
+      (lacksRoom(error) || error.kind.status === 507) &&
+      loop.peek((state) => hasOrderedKey(state, address));
     if (isFull) this.#full.set(address, { until: clock.now() + fullMs, error });
     if (isFull || error.code === "no_subscribers") this.#open.delete(address);
   }

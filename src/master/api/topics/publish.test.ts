@@ -118,7 +118,10 @@ describe.each(["waiting", "archived"])("while the jobs of a message are %s", (wh
     await publish(world, { input: { org: "a", n: 1 } });
     await settle();
     const conflict = 'conflict: The id "7" of topic paid belongs to a message';
-    const [otherInput, otherTenant] = [{ org: "a", n: 2 }, { org: "b", n: 1 }];
+    const [otherInput, otherTenant] = [
+      { org: "a", n: 2 },
+      { org: "b", n: 1 },
+    ];
     expect(await publish(world, { input: otherInput })).toBe(`${conflict} with another input.`);
     expect(await publish(world, { input: otherInput, keepFirst: true })).toBe("duplicate");
     for (const other of [{ input: otherTenant }, { input: otherInput, tenant: "b" }])
@@ -185,7 +188,9 @@ describe("one subscriber's problem", () => {
       { ended: "" },
     ]);
     expect((await resultOf("bill"))["error"]).toMatchObject({
-      message: expect.stringContaining('from the field "acount" of its input, but this input has no'),
+      message: expect.stringContaining(
+        'from the field "acount" of its input, but this input has no',
+      ),
     });
     await deploy(world, [subscriber("bill", keyed("account")), index]);
     expect((await world.post(`${jobPath("bill")}/retry`)).status).toBeLessThan(300);

@@ -21,9 +21,16 @@ export function deploy(world: ApiWorld, tasks: readonly TaskSketch[], app = "sho
 }
 
 export async function stopWorker(world: ApiWorld, worker: number): Promise<void> {
-  const incarnation = world.master.loop.peek(({ workers }) => workers.get(worker)?.info.incarnation);
+  const incarnation = world.master.loop.peek(
+    ({ workers }) => workers.get(worker)?.info.incarnation,
+  );
   const how = { reason: "it said goodbye", gone: true, silent: false, started: [] };
-  await propose(world.master, { kind: "loseWorker", worker, incarnation: incarnation ?? "", ...how });
+  await propose(world.master, {
+    kind: "loseWorker",
+    worker,
+    incarnation: incarnation ?? "",
+    ...how,
+  });
 }
 
 /** Returns "created", "duplicate", or the code and the text of the refusal. */

@@ -137,7 +137,8 @@ export class OutboxDrain {
   async #migrate(): Promise<void> {
     const { table, clock, log, loop } = this.#ports;
     const level = loop.peek(({ featureLevel }) => featureLevel);
-    if (level === this.#migratedLevel || clock.now() < this.#migrateAt || loop.peek(levelCapOf)) return;
+    if (level === this.#migratedLevel || clock.now() < this.#migrateAt || loop.peek(levelCapOf))
+      return;
     try {
       await table.migrate({ hasTopics: level >= levelOf("topicChanged") });
       this.#migratedLevel = level;
