@@ -97,7 +97,7 @@ test("a subscriber whose own schema rejects a message fails alone", async () => 
     await jobs.publish(said, " short", { id: "short" });
   });
   expect(seenByAll).toEqual([`a ${text}`, "a short", `b ${text}`, "b short"]);
-  await expect(jobs.job("strict", "topic/said/long").result()).rejects.toThrow("bad_input");
+  await expect(jobs.job("strict", "topic/said/long").result()).rejects.toThrow("BadInput");
   const id = "topic/said/short";
   expect(await jobs.job("strict", id).result()).toEqual([" short", id]);
 });

@@ -24,8 +24,8 @@ function defineList(list: Command, cli: Cli): void {
   clusterOptions(jsonOption(described(list, about, []))).action(async (options: ClusterOptions) => {
     const { items } = await (await cli.client(options)).subscriptions({ signal: cli.io.signal });
     if (options.json) return cli.json({ items });
-    if (items.length > 0) return cli.print(subscriptionTable(items, cli));
-    cli.say(
+    if (items.length > 0) cli.print(subscriptionTable(items, cli));
+    else cli.say(
       "No subscriptions yet. One begins when a worker starts with a task that has `subscribe`.",
     );
   });

@@ -477,8 +477,8 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     );
 }
 
-interface Prepared<Kind = SubmitRequest | PublishRequest> {
-  readonly request: Kind & Request;
+interface Prepared<Kind> {
+  readonly request: Kind;
   /** The job whose running task sends it. */
   readonly from: number | undefined;
   readonly endSpan: (() => void) | undefined;
