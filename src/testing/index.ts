@@ -11,6 +11,7 @@ export { startTestCluster } from "./cluster.ts";
 export type { TestCluster, TestClusterOptions } from "./cluster.ts";
 export type { WorkerApp } from "../worker/apps/app-options.ts";
 export { fakeCommandResult, fakeTaskContext } from "./fakes.ts";
+export type { PublishedMessage } from "./memory-topics.ts";
 export type { FakeCommandResult } from "./fakes.ts";
 export { runTask } from "./run-task.ts";
 export type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";

@@ -14,6 +14,7 @@ import type { Skein } from "../sdk/index.ts";
 import type { TaskProducer } from "../worker/slots/calls/task-producer.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
+import { withAddress } from "./memory-topics.ts";
 import { conflictWith, type Sent } from "./memory-ids.ts";
 
 const inMemory = new WeakSet<Skein>();
@@ -24,16 +25,16 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     // `NamedJobs` wrote it, and gave each job an id.
     const sent = decodeValue(body) as { jobs: Sent[] };
     for (const { input = null } of sent.jobs) checkInputSize(Buffer.byteLength(encodeValue(input)));
-    const items = sent.jobs.map(
-      ({ callKey: _random, tagged: _tags, converted: _how, seed, ...job }) => {
+    const items = sent.jobs
+      .map(withAddress)
+      .map(({ callKey: _random, tagged: _tags, converted: _how, seed, ...job }) => {
         const known = enqueued.findIndex(({ task, id }) => task === job.task && id === job.id);
         const conflict = conflictWith(enqueued[known], job, seed);
         if (conflict) return { problem: toProblem(conflict) };
         const number = known < 0 ? enqueued.push(job) : known + 1;
         const jobId = (number + 1).toString(16).padStart(16, "0");
         return { id: job.id, jobId, created: known < 0, state: "waiting" };
-      },
-    );
+      });
     return { items };
   });
   const calls: NamedCalls = {

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { z } from "zod";
-import { createProducer, type Producer } from "../../src/producer/index.ts";
+import { createProducer, type NamedJob, type Producer } from "../../src/producer/index.ts";
 import { defineTask, defineTopic, type TaskContext } from "../../src/sdk/index.ts";
 import { runTask } from "../../src/testing/index.ts";
 import { startHosted } from "./hosted.ts";
@@ -39,9 +39,14 @@ beforeAll(async () => {
 afterAll(() => cluster[Symbol.asyncDispose]());
 
 /** Returns what the subscribers have seen, once all jobs have ended. */
-async function seenAfter(given: Program): Promise<string[]> {
+async function seenAfter(
+  given: Program,
+  meanwhile?: (job: NamedJob) => Promise<unknown>,
+): Promise<string[]> {
   [program, runs, seen] = [given, 0, []];
-  await jobs.job("parent", (await jobs.enqueue("parent", null)).id).result();
+  const job = jobs.job("parent", (await jobs.enqueue("parent", null)).id);
+  await meanwhile?.(job);
+  await job.result();
   await expect.poll(() => jobs.subscriptions()).toMatchObject(Array(3).fill({ unfinished: 0 }));
   return seen.toSorted();
 }
@@ -62,20 +67,24 @@ test("a retried task publishes each message once, and equal ones as often as one
 
 test("a workflow publishes once between its steps and in a retried step, across a suspension", async () => {
   let tries = 0;
+  const wake = async (job: NamedJob) => {
+    await expect.poll(async () => (await job.view()).phase).toBe("suspended");
+    await job.send("go");
+  };
   const seenByAll = await seenAfter(async (ctx) => {
     await jobs.publish(said, "before");
     await ctx.step("announce", async () => {
       await jobs.publish(said, "inside");
       if (++tries === 1) throw new Error("planned");
     });
-    await ctx.sleep("rest", "6s");
+    await ctx.waitFor("go", { timeout: "1d" });
     await jobs.publish(said, "after");
-  });
+  }, wake);
   expect(runs).toBeGreaterThan(1);
   expect(seenByAll).toEqual(
     ["a", "b"].flatMap((to) => ["after", "before", "inside"].map((text) => `${to} ${text}`)),
   );
-}, 30_000);
+});
 
 test("a task that cancels one subscriber's job does not publish again in its retry", async () => {
   const seenByAll = await seenAfter(async (_, run) => {

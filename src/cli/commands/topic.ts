@@ -25,9 +25,10 @@ function defineList(list: Command, cli: Cli): void {
     const { items } = await (await cli.client(options)).subscriptions({ signal: cli.io.signal });
     if (options.json) return cli.json({ items });
     if (items.length > 0) cli.print(subscriptionTable(items, cli));
-    else cli.say(
-      "No subscriptions yet. One begins when a worker starts with a task that has `subscribe`.",
-    );
+    else
+      cli.say(
+        "No subscriptions yet. One begins when a worker starts with a task that has `subscribe`.",
+      );
   });
 }
 
