@@ -81,13 +81,6 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   tellOfStore((entry) => add(term, entry));
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
-  const topic = { kind: "topicChanged", v: 1, topic: "paid", forgotten: [] } as const;
-  for (const [subscribed, unsubscribed] of [
-    [["order"], []],
-    [[], ["order"]],
-    [["order"], []],
-  ] as const)
-    add(term, { ...topic, subscribed, unsubscribed });
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
   const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
@@ -98,7 +91,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   for (const entry of marksOfTask(delayed?.number ?? 0)) add(term, entry);
-  for (const entry of [reusedOutcome(state), hookOnTroubles()]) add(term, entry);
+  for (const entry of [reusedOutcome(state), hookOnTroubles(), ...topics()]) add(term, entry);
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });
@@ -129,6 +122,12 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };
   add(term + 1, { kind: "elected", v: 1, ...elected, digest: digestOf(state) });
   return made;
+}
+
+function topics(): Entry[] {
+  const none = { subscribed: [], unsubscribed: [], forgotten: [] };
+  const changes = [{ subscribed: ["order"] }, { unsubscribed: ["order"] }, { subscribed: ["order"] }];
+  return changes.map((change) => ({ kind: "topicChanged", v: 1, topic: "paid", ...none, ...change }));
 }
 
 function keptFiles(job: number): Entry {

@@ -1,14 +1,6 @@
 // What the state knows about topics: their subscriptions, and the entry that changes them (C13).
 
 import type { ManifestTask } from "../../protocol/model/apps.ts";
-import { subscriberJobId, topicAt } from "../../protocol/model/topics.ts";
-import type { State } from "../state.ts";
-
-/** A task and the id that a caller gave. For a message, `task` is the address of its topic. */
-interface CallerRef {
-  readonly task: string;
-  readonly id: string;
-}
 
 export interface Topic {
   /** By the task's name, oldest first. */
@@ -42,21 +34,4 @@ export interface SubscriptionNote {
   readonly topic: string;
   readonly task: string;
   readonly isSubscribed: boolean;
-}
-
-/**
- * The jobs that may exist for a message. Those whose task takes its tenant from the input come first, because a repeat
- * is compared with the first that is found, and must not pass for a message of another tenant.
- */
-export function jobsOfMessage({ topics }: State, message: CallerRef): CallerRef[] {
-  const topic = topics.get(topicAt(message.task) ?? "");
-  if (!topic) return [];
-  const id = subscriberJobId(message.task, message.id);
-  const jobs: CallerRef[] = [];
-  for (const [task, { task: defined }] of topic.subscriptions) {
-    if (defined.keysFrom?.tenant) jobs.unshift({ task, id });
-    else jobs.push({ task, id });
-  }
-  for (const task of topic.former) jobs.push({ task, id });
-  return jobs;
 }

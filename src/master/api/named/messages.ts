@@ -6,7 +6,7 @@
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { noSubscribers, subscriberSpec } from "../../../core/topics/publish.ts";
-import { jobsOfMessage } from "../../../core/topics/topic.ts";
+import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";

@@ -3,7 +3,7 @@
 
 import { inputsOf } from "../../../core/parts.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
-import { jobsOfMessage } from "../../../core/topics/topic.ts";
+import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { IdConflict, isTimeOf, type Difference } from "../../../protocol/apps/id-conflict.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";

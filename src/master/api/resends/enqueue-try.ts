@@ -9,7 +9,7 @@
 import { hash } from "node:crypto";
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { State } from "../../../core/state.ts";
-import { jobsOfMessage } from "../../../core/topics/topic.ts";
+import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
 import { topicAt } from "../../../protocol/model/topics.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
