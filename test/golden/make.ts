@@ -126,8 +126,18 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
 
 function topics(): Entry[] {
   const none = { subscribed: [], unsubscribed: [], forgotten: [] };
-  const changes = [{ subscribed: ["order"] }, { unsubscribed: ["order"] }, { subscribed: ["order"] }];
-  return changes.map((change) => ({ kind: "topicChanged", v: 1, topic: "paid", ...none, ...change }));
+  const changes = [
+    { subscribed: ["order"] },
+    { unsubscribed: ["order"] },
+    { subscribed: ["order"] },
+  ];
+  return changes.map((change) => ({
+    kind: "topicChanged",
+    v: 1,
+    topic: "paid",
+    ...none,
+    ...change,
+  }));
 }
 
 function keptFiles(job: number): Entry {
