@@ -1,6 +1,8 @@
 // The names of the options that definitions, submits and enqueues have in common.
+//
+// They are spelled out, because the table of job fields would be a tenth of a producer's bundle. The compiler compares them.
 
-import { definitionOptionNames, namesOf, optionRows } from "../model/job-options.ts";
+import type { OptionRow } from "../model/job-options.ts";
 import type { TaskPolicy, UndoRetry } from "./policy.ts";
 import {
   booleans,
@@ -19,7 +21,8 @@ export const retryNames = {
 } as const satisfies Names<UndoRetry>;
 
 export const taskPolicyNames = {
-  ...names(...definitionOptionNames),
+  ...names("queue", "priority", "needs", "timeouts", "retry", "concurrency", "onFailure"),
+  ...names("fenced", "scratch", "gang", "perSlot", "environment", "cache"),
   ...booleans("fenced", "scratch", "gang"),
   needs: copied({
     ...names("cpu", "memory", "gpu"),
@@ -48,9 +51,9 @@ function dependencyShape(job: object) {
 export const jobNames = withRule(
   {
     ...taskPolicyNames,
-    ...names(...namesOf(optionRows.filter((row) => row.source === "submit"))),
+    ...names("labels", "delay", "after", "unique", "uniqueScope", "overlap", "delayMax", "tenant"),
     labels: "record",
     after: [dependencyShape],
-  },
+  } as const satisfies Record<OptionRow["name"], unknown>,
   refuseRemovedOptions,
 );

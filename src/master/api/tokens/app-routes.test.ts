@@ -116,6 +116,7 @@ const unfit: Partial<Record<RouteName, string>> = {
   waits: "cannot_wait",
   undoWork: "invalid",
   hookWork: "invalid",
+  unsubscribe: "not_found",
 };
 
 test("the routes outside the table and the sockets admit only the token's session", async () => {

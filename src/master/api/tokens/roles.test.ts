@@ -119,6 +119,8 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/apps:activity": people,
   "POST /v1/apps/:app/tasks": "OAC",
   "DELETE /v1/apps/:app": "OAC",
+  "GET /v1/subscriptions": people,
+  "DELETE /v1/subscriptions/:topic/:task": "OAC",
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,
   "PUT /v1/schedules/:schedule": "SOAC",
@@ -245,6 +247,7 @@ test.each(Object.entries(table))(
       : [];
     // There is no such app, and no loss.
     if (route === "DELETE /v1/apps/:app" || route.includes("/losses/")) conflicts.push(404);
+    if (route.startsWith("DELETE /v1/subscriptions")) conflicts.push(404);
     // The job in the path is not a named one.
     if (route === "PATCH /v1/jobs/:job") conflicts.push(409);
     // It is a command, which gets no events.

@@ -78,10 +78,6 @@ export function noteWords(
       return { ...nobody, kind, level: "info", ...dataWords(note) };
     case "app.changed":
       return appWords(note, job.id);
-    case "topic.changed": {
-      const text = `The subscription of task ${note.task} to topic ${note.topic} ${note.isSubscribed ? "began" : "ended"}`;
-      return { ...nobody, kind, level: "info", text };
-    }
     case "service.changed":
       return { ...nobody, kind, ...serviceWords(note), facts: { service: note.record.name } };
     case "schedule.changed":
@@ -102,11 +98,15 @@ export function noteWords(
 type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
 
 function fleetWords(
-  note: Extract<Note, { about: FleetKind | "snapshot.taken" }>,
+  note: Extract<Note, { about: FleetKind | "snapshot.taken" | "topic.changed" }>,
 ): Partial<TimelineEvent> & { text: string } {
   switch (note.about) {
     case "snapshot.taken":
       return { text: `A snapshot was taken at batch ${note.index}` };
+    case "topic.changed": {
+      const what = note.isSubscribed ? "began" : "ended";
+      return { text: `The subscription of task ${note.task} to topic ${note.topic} ${what}` };
+    }
     case "token.made":
       return tokenMadeWords(note.token);
     case "token.ended":
