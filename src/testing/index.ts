@@ -14,4 +14,4 @@ export { fakeCommandResult, fakeTaskContext } from "./fakes.ts";
 export type { PublishedMessage } from "./memory-topics.ts";
 export type { FakeCommandResult } from "./fakes.ts";
 export { runTask } from "./run-task.ts";
-export type { EmittedValue, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";
+export type { EmittedValue, JobCall, RanStep, RanTask, RunTaskOptions } from "./run-task-types.ts";

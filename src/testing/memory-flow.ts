@@ -1,6 +1,5 @@
-// What the tasks of one `runTask` have in common: the jobs that they enqueue, their cancel, their refusal, and their failed undos.
+// What the tasks of one `runTask` have in common: the other jobs, their stubbed steps, their cancel, their refusal, and their failed undos.
 
-import type { JobToEnqueue } from "../client/named/types.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
@@ -9,21 +8,32 @@ import { stepCall, stepCallsOf, type SlotStepCalls } from "../worker/slots/steps
 import type { StepRun } from "../worker/slots/steps/step-run.ts";
 import type { Judge } from "../protocol/calls/invalid-call.ts";
 import { never } from "../worker/slots/steps/step-port.ts";
+import { isListed } from "../worker/slots/steps/changes.ts";
+import { MemoryJobs } from "./memory-jobs.ts";
+import type { RunTaskOptions } from "./run-task-types.ts";
+import { checkStepStubs } from "./unused-options.ts";
+
+type FlowOptions = Pick<RunTaskOptions, "cancelAt" | "children" | "steps">;
 
 export class MemoryFlow {
-  readonly enqueued: JobToEnqueue[];
+  readonly jobs: MemoryJobs;
   /** The names of all invokes and of their tasks. */
   readonly invoked: Set<string>;
   /** Rejects if a task of the flow is parked. */
   readonly refusal: Promise<never>;
   #refuse: (error: SkeinError) => void = () => {};
   readonly #failedUndos: SkeinError[];
+  readonly #stubs: NonNullable<RunTaskOptions["steps"]>;
+  /** The names of all steps that were called. */
+  readonly #steps: Set<string>;
   readonly #cancelAt: string | undefined;
   readonly #cancel = new AbortController();
 
-  constructor(cancelAt: string | undefined, above?: MemoryFlow) {
+  constructor({ cancelAt, children, steps }: FlowOptions, above?: MemoryFlow) {
     this.#cancelAt = cancelAt;
-    this.enqueued = above?.enqueued ?? [];
+    this.jobs = above?.jobs ?? new MemoryJobs(children);
+    this.#stubs = { ...steps };
+    this.#steps = above ? above.#steps : new Set();
     this.invoked = above?.invoked ?? new Set();
     this.#failedUndos = above ? above.#failedUndos : [];
     if (above) this.#refuse = above.#refuse;
@@ -36,7 +46,7 @@ export class MemoryFlow {
 
   /** An undo is a job of its own, which the cancel does not reach. */
   forUndo(): MemoryFlow {
-    return new MemoryFlow(undefined, this);
+    return new MemoryFlow({ steps: this.#stubs }, this);
   }
 
   /** As on a cluster, a parked task never ends, so no undo runs and its parent catches nothing. */
@@ -53,7 +63,8 @@ export class MemoryFlow {
   watching(run: StepRun): SlotStepCalls {
     const calls = stepCallsOf(run);
     const judge: Judge = ({ error }) => run.refuseCall(error, { isStepCall: true });
-    const step: SlotStepCalls["step"] = (name, act, options) => {
+    const step: SlotStepCalls["step"] = (name, own, options) => {
+      const act = this.#stubOf(name) ?? own;
       if (name !== this.#cancelAt) return calls.step(name, act, options);
       const cancelling = (...given: unknown[]) => {
         queueMicrotask(() => this.reached(name));
@@ -74,6 +85,17 @@ export class MemoryFlow {
     };
   }
 
+  /** The step's own name takes precedence over a pattern. */
+  #stubOf(name: string): (() => unknown) | undefined {
+    // The engine refuses such a name.
+    if (typeof name !== "string") return undefined;
+    this.#steps.add(name);
+    const stubs = Object.entries(this.#stubs);
+    const [, stub] =
+      stubs.find(([key]) => key === name) ?? stubs.find(([key]) => isListed([key], name)) ?? [];
+    return stub && (() => stub(name));
+  }
+
   undoFailed(task: string, cause: unknown): void {
     const { name, message } = toTaskError(cause);
     const text = `the undo of ${task} failed: ${name}: ${message}`;
@@ -82,6 +104,7 @@ export class MemoryFlow {
 
   /** Call this when the task has ended. A test must not pass because a cancel never came, or despite a failed undo. */
   check(): void {
+    checkStepStubs(Object.keys(this.#stubs), this.#steps);
     const [failure] = this.#failedUndos;
     if (failure) throw failure;
     if (this.#cancelAt === undefined || this.cancelled.aborted) return;

@@ -1,10 +1,12 @@
-// Refuses the enqueues of `runTask` that a cluster would refuse for their ids (I26). Every job here is still waiting.
+// Creates the jobs that a task enqueues under `runTask`, and refuses those that a cluster would refuse for their ids (I26).
 
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { IdConflict, isTimeOf, type Difference } from "../protocol/apps/id-conflict.ts";
 import { parseDelay } from "../protocol/data/duration.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { isSameJson } from "../protocol/data/same-value.ts";
+import { toProblem } from "../protocol/errors.ts";
+import type { MemoryJob, MemoryJobs } from "./memory-jobs.ts";
 
 /** A job as a producer has encoded it. */
 export interface Sent extends JobToEnqueue {
@@ -16,29 +18,41 @@ export interface Sent extends JobToEnqueue {
 
 interface Call {
   readonly seed: string | undefined;
+  readonly callKey: string | undefined;
   readonly wall: number;
 }
 
 const calls = new WeakMap<JobToEnqueue, Call>();
 
-/** Call this for every job. `first` is the one that has its id. */
-export function conflictWith(
-  first: JobToEnqueue | undefined,
-  job: Sent,
-  seed: string | undefined,
-): IdConflict | undefined {
-  const call = { seed, wall: Date.now() };
+/** Returns the job's item in the response. */
+export function enqueueIn(jobs: MemoryJobs, sent: Sent) {
+  const { callKey, tagged: _tags, converted: _how, seed, ...job } = sent;
+  const call = { seed, callKey, wall: Date.now() };
   calls.set(job, call);
-  const difference = first && differenceOf(first, job, call);
-  return difference && new IdConflict(job, difference);
+  const first = jobs.find(job.task, job.id);
+  if (!first || isIdFree(first, job, call)) {
+    const { jobId, state } = jobs.add(job.task, job.id, job);
+    return { id: job.id, jobId, created: true, state };
+  }
+  const difference = differenceOf(first, job, call);
+  if (difference) return { problem: toProblem(new IdConflict(job, difference)) };
+  return { id: job.id, jobId: first.jobId, created: false, state: first.state };
 }
 
-function differenceOf(first: JobToEnqueue, job: Sent, call: Call): Difference | undefined {
+/** A job that the task has only addressed may never have existed, as before a cancel that precedes the first enqueue. */
+function isIdFree({ state, enqueued }: MemoryJob, { reuseId }: Sent, { callKey }: Call): boolean {
+  if (!enqueued || state === "deleted") return true;
+  return state === "cancelled" && reuseId === true && callKey !== calls.get(enqueued)?.callKey;
+}
+
+function differenceOf(known: MemoryJob, job: Sent, call: Call): Difference | undefined {
+  const first = known.enqueued ?? job;
   const { seed, wall: createdWall } = calls.get(first) ?? call;
   if (job.tenant !== first.tenant) return "tenant";
   if (job.keepFirst || (seed !== undefined && seed === call.seed)) return undefined;
   const [before, now] = [encodeValue(first.input ?? null), encodeValue(job.input ?? null)];
   if (!isSameJson(before, now)) return "input";
+  if (known.state === "cancelled") return "cancelled";
   const atWall = timeOf(job, call.wall);
   if (atWall === undefined) return undefined;
   const delayMs = Math.max(0, (timeOf(first, createdWall) ?? 0) - createdWall);

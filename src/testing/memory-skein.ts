@@ -1,4 +1,4 @@
-// The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, through whichever producer.
+// The `ctx.skein` of `runTask`. It passes on what a task enqueues and changes, through whichever producer.
 
 import { namedCalls, type NamedCalls, namedCallsOf } from "../client/named/named-calls.ts";
 import { namedSignatures } from "../client/named/signatures.ts";
@@ -7,48 +7,37 @@ import { removed, removedMembers } from "../protocol/removed-names.ts";
 import { sendNamed, skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
-import type { JobToEnqueue } from "../client/named/types.ts";
 import { checkInputSize } from "../protocol/apps/input-size.ts";
-import { SkeinError, toProblem } from "../protocol/errors.ts";
 import type { Skein } from "../sdk/index.ts";
 import type { TaskProducer } from "../worker/slots/calls/task-producer.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { withAddress } from "./memory-topics.ts";
-import { conflictWith, type Sent } from "./memory-ids.ts";
+import { enqueueIn, type Sent } from "./memory-ids.ts";
+import { noCluster, type MemoryJobs } from "./memory-jobs.ts";
 
 const inMemory = new WeakSet<Skein>();
 
-export function memorySkein(enqueued: JobToEnqueue[]): Skein {
-  const jobs = new NamedJobs(async ({ path, body = "" }) => {
-    if (path !== "/v1/enqueue") throw noCluster("read or change a job");
+export function memorySkein(others: MemoryJobs): Skein {
+  const jobs = new NamedJobs(async (request) => {
+    if (request.path !== "/v1/enqueue") return others.respond(request);
     // `NamedJobs` wrote it, and gave each job an id.
-    const sent = decodeValue(body) as { jobs: Sent[] };
+    const sent = decodeValue(request.body ?? "") as { jobs: Sent[] };
     for (const { input = null } of sent.jobs) checkInputSize(Buffer.byteLength(encodeValue(input)));
-    const items = sent.jobs
-      .map(withAddress)
-      .map(({ callKey: _random, tagged: _tags, converted: _how, seed, ...job }) => {
-        const known = enqueued.findIndex(({ task, id }) => task === job.task && id === job.id);
-        const conflict = conflictWith(enqueued[known], job, seed);
-        if (conflict) return { problem: toProblem(conflict) };
-        const number = known < 0 ? enqueued.push(job) : known + 1;
-        const jobId = (number + 1).toString(16).padStart(16, "0");
-        return { id: job.id, jobId, created: known < 0, state: "waiting" };
-      });
-    return { items };
+    return { items: sent.jobs.map((job) => enqueueIn(others, withAddress(job))) };
   });
   const calls: NamedCalls = {
     enqueue: jobs.enqueue.bind(jobs),
     enqueueMany: jobs.enqueueMany.bind(jobs),
     job: jobs.job.bind(jobs),
-    [sendNamed]: () => Promise.reject(noCluster("manage queues or schedules")),
+    [sendNamed]: jobs[sendNamed].bind(jobs),
   };
   const own: Record<string | symbol, unknown> = {
     [namedCalls]: checkMethods(calls, namedSignatures),
     job(_: string, id: unknown) {
       throw typeof id === "string"
         ? removed("skein.job(task, id)")
-        : noCluster("read or change a job");
+        : noCluster("use ctx.skein.job");
     },
   };
   Object.defineProperties(own, removedMembers("skein"));
@@ -61,12 +50,6 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
   const skein = new Proxy({}, { get }) as Skein;
   inMemory.add(skein);
   return skein;
-}
-
-function noCluster(act: string): SkeinError {
-  return new SkeinError("usage", `runTask has no cluster, so the task cannot ${act}.`, {
-    hint: "Pass a mock or the connection of startTestCluster() as { context: { skein } }.",
-  });
 }
 
 const running = new AsyncLocalStorage<SlotMark | undefined>();

@@ -39,8 +39,8 @@ export class MemorySteps implements StepPort {
   readonly records: StepRecord[] = [];
   /** The virtual time that has passed. */
   elapsedMs = 0;
-  /** The backoffs in which an undo has waited for the end of an outage. They do not move the clock. */
-  outageMs = 0;
+  /** The number of waits that have taken time. */
+  timedWaits = 0;
   /** The failures that count against `retry.attempts`, which records set as they do in the core (Q3). */
   failures = 0;
   readonly #startWall = Date.now();
@@ -146,18 +146,45 @@ export class MemorySteps implements StepPort {
   async advance(): Promise<void> {
     const atOnce = (wait: StepRecord) =>
       wait.type === "child" || this.#arrivalOf(wait) <= this.elapsedMs;
-    const endOf = (wait: StepRecord) =>
-      Math.min(+wait.value - this.#startWall, this.#arrivalOf(wait));
-    const next =
-      this.#waits.find(atOnce) ?? this.#waits.toSorted((a, b) => endOf(a) - endOf(b)).at(0);
+    const next = this.#waits.find(atOnce) ?? this.#nextTimed();
     const backoffMs = Math.min(...this.#backoffs.values());
-    // A backoff moves the clock only if it races with a wait.
-    if (!next) return this.#shortenBackoffs(backoffMs);
+    if (!next) return this.hasBackoff ? this.#pass(backoffMs) : undefined;
     if (next.type === "child") await this.#children.get(next.value)?.catch(() => {});
-    const waitMs = atOnce(next) ? 0 : Math.max(0, endOf(next) - this.elapsedMs);
-    this.elapsedMs += Math.min(waitMs, backoffMs);
-    if (waitMs <= backoffMs) this.#end(next);
-    this.#shortenBackoffs(Math.min(waitMs, backoffMs));
+    const waitMs = atOnce(next) ? 0 : this.#msUntilEnd(next);
+    if (waitMs <= backoffMs) this.#pass(waitMs, next);
+    else this.#pass(backoffMs);
+  }
+
+  /** Lets the task's own backoff pass, which no wait cuts short. */
+  backOff(ms: number): void {
+    const until = this.elapsedMs + ms;
+    while (this.elapsedMs < until) {
+      const next = this.#nextTimed();
+      const stepMs = Math.min(until - this.elapsedMs, ...this.#backoffs.values());
+      if (next && this.#msUntilEnd(next) <= stepMs) this.#pass(this.#msUntilEnd(next), next);
+      else this.#pass(stepMs);
+    }
+  }
+
+  #nextTimed(): StepRecord | undefined {
+    const timed = this.#waits.filter(({ type }) => type !== "child");
+    return timed.toSorted((a, b) => this.#endOf(a) - this.#endOf(b)).at(0);
+  }
+
+  #endOf(wait: StepRecord): number {
+    return Math.min(+wait.value - this.#startWall, this.#arrivalOf(wait));
+  }
+
+  #msUntilEnd(wait: StepRecord): number {
+    return Math.max(0, this.#endOf(wait) - this.elapsedMs);
+  }
+
+  /** A wait that ends together with a backoff comes first. */
+  #pass(ms: number, ending?: StepRecord): void {
+    this.elapsedMs += ms;
+    if (ending && ms > 0) this.timedWaits++;
+    if (ending) this.#end(ending);
+    this.#shortenBackoffs(ms);
   }
 
   async store(json: string): Promise<string> {

@@ -2,6 +2,7 @@
 
 import { contextSignatures } from "../protocol/policy/context-signatures.ts";
 import { booleans, names, withRule, type Names } from "../protocol/calls/signature.ts";
+import { invalid } from "../protocol/errors.ts";
 import { removed } from "../protocol/removed-names.ts";
 import type { TaskContext } from "../sdk/task-context.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";
@@ -23,11 +24,17 @@ export const contextNames = withRule(
   },
 ) satisfies Names<TaskContext<unknown>>;
 
-export const runTaskNames = {
+export const runTaskNames = withRule({
   events: "record",
   eventDelays: "record",
   children: "record",
+  steps: "record",
   advanceDate: "boolean",
   cancelAt: true,
   context: contextNames,
-} as const satisfies Names<RunTaskOptions>;
+} as const, ({ steps }) => {
+  for (const [name, stub] of Object.entries(steps ?? {})) {
+    if (typeof stub === "function") continue;
+    throw invalid(`The stub of step ${name} is not a function.`, "Write () => value.");
+  }
+}) satisfies Names<RunTaskOptions>;

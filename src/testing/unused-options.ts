@@ -1,9 +1,10 @@
-// Refuses the `events` and `children` of `runTask` whose names are misspelled. One that is merely unused is no mistake,
+// Refuses the `events`, `children` and `steps` of `runTask` whose names are misspelled. One that is merely unused is no mistake,
 // because several tests may share them, and each takes another branch.
 
 import { misspelled } from "../protocol/calls/advice.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StepRecord } from "../protocol/model/steps.ts";
+import { isListed } from "../worker/slots/steps/changes.ts";
 
 export function checkEventNames(given: readonly string[], records: readonly StepRecord[]): void {
   const unread = given.filter((event) => !records.some(({ name }) => name === event));
@@ -17,6 +18,16 @@ export function checkStubNames(stubs: readonly string[], invoked: ReadonlySet<st
   const unused = stubs.filter((stub) => !invoked.has(stub));
   const real = [...invoked].filter((name) => !stubs.includes(name));
   checkSpelling(unused, real, "has no child for the stub");
+}
+
+/** A pattern is compared with the patterns that would match the steps of a loop. */
+export function checkStepStubs(stubs: readonly string[], called: ReadonlySet<string>): void {
+  const real = [...called].filter((name) => !isListed(stubs, name));
+  for (const stub of stubs) {
+    if (called.values().some((name) => isListed([stub], name))) continue;
+    const wanted = stub.endsWith("*") ? real.map((name) => name.replace(/(?<=[:-]).*$/, "*")) : real;
+    checkSpelling([stub], wanted, "has no step for the stub");
+  }
 }
 
 /** @throws SkeinError `invalid` */

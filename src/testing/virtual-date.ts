@@ -23,16 +23,15 @@ export async function withDateAhead<T>(ms: number, act: () => Promise<T>): Promi
 }
 
 /** Returns a function that runs a task's attempts at the real date, and warns once if the task keeps waiting. */
-export function atRealDate(clock: { readonly elapsedMs: number }, warn: (text: string) => void) {
-  let waits = 0;
-  let lastMs = 0;
+export function atRealDate(clock: { readonly timedWaits: number }, warn: (text: string) => void) {
+  let hasWarned = false;
   return <T>(attempt: () => Promise<T>): Promise<T> => {
-    if (clock.elapsedMs > lastMs && ++waits === loopWaits) {
+    if (!hasWarned && clock.timedWaits >= loopWaits) {
+      hasWarned = true;
       warn(
-        `The task has waited ${waits} times, which does not advance its Date. If it loops until a deadline, pass advanceDate: true to runTask.`,
+        `The task has waited ${loopWaits} times, which does not advance its Date. If it loops until a deadline, pass advanceDate: true to runTask.`,
       );
     }
-    lastMs = clock.elapsedMs;
     return attempt();
   };
 }

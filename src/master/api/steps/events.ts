@@ -2,7 +2,7 @@
 
 import type { SendEventRequest } from "../../../core/steps/events.ts";
 import { checkEventSize } from "../../../protocol/apps/event-size.ts";
-import { keepFirstHint } from "../../../protocol/apps/keep-first.ts";
+import { eventConflict } from "../../../protocol/apps/keep-first.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { readEventsIn } from "../../../protocol/model/steps.ts";
 import { propose } from "../../deciding/loop/propose.ts";
@@ -79,13 +79,7 @@ async function checkSameValue(
   const which = stored
     ? "with another value"
     : "whose value is no longer stored, and cannot be compared with this one";
-  throw new SkeinError(
-    "conflict",
-    `The job already has an event ${JSON.stringify(name)} ${which}.`,
-    {
-      hint: `A job receives each name once, so give every event its own name, such as paid:2. ${keepFirstHint}`,
-    },
-  );
+  throw eventConflict(name, which);
 }
 
 /** An event that the records of an ended task lack is late only if none is missing. @throws SkeinError `archive_gone` */

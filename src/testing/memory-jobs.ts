@@ -1,0 +1,172 @@
+// The leader's part of a task's calls to other jobs, for `runTask`. It lists each change, and keeps enough of its
+// effect to answer later calls as a cluster would.
+//
+// No other job runs here. So a job that the task addresses exists and waits until the task cancels or deletes it,
+// and a selection matches no job.
+
+import type { JobToEnqueue } from "../client/named/types.ts";
+import type { NamedRequest } from "../client/named/tries.ts";
+import { producerPaths } from "../client/paths.ts";
+import { checkEventSize } from "../protocol/apps/event-size.ts";
+import { eventConflict } from "../protocol/apps/keep-first.ts";
+import { decodeValue } from "../protocol/data/decode.ts";
+import { encodeValue } from "../protocol/data/encode.ts";
+import { isSameJson } from "../protocol/data/same-value.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import type { NamedResult } from "../protocol/job-lines.ts";
+import type { BulkView } from "../protocol/routes/bulk-view.ts";
+import type { JobView } from "../protocol/views.ts";
+import { toTaskError } from "../worker/slots/common/task-errors.ts";
+import { MemorySchedules } from "./memory-schedules.ts";
+import type { JobCall, RunTaskOptions } from "./run-task-types.ts";
+
+type Fields = Readonly<Record<string, unknown>>;
+
+export interface MemoryJob {
+  readonly task: string;
+  readonly id: string;
+  readonly jobId: string;
+  /** Set if the task has enqueued it. */
+  readonly enqueued: JobToEnqueue | undefined;
+  state: "waiting" | "cancelled" | "deleted";
+  /** JSON, by the names of the events. */
+  readonly events: Map<string, string>;
+}
+
+const bulkCalls = new Map<string, "cancelJobs" | "retryJobs" | "deleteJobs">([
+  [producerPaths.cancelJobs, "cancelJobs"],
+  [producerPaths.retryJobs, "retryJobs"],
+  [producerPaths.deleteJobs, "deleteJobs"],
+]);
+
+export class MemoryJobs {
+  readonly enqueued: JobToEnqueue[] = [];
+  readonly calls: JobCall[] = [];
+  readonly #jobs: MemoryJob[] = [];
+  readonly #schedules = new MemorySchedules(this.calls);
+  readonly #stubs: NonNullable<RunTaskOptions["children"]>;
+
+  constructor(stubs: RunTaskOptions["children"] = {}) {
+    this.#stubs = stubs;
+  }
+
+  /** The job that has the id now. */
+  find(task: string, id: string): MemoryJob | undefined {
+    return this.#jobs.findLast((job) => job.task === task && job.id === id);
+  }
+
+  add(task: string, id: string, enqueued?: JobToEnqueue): MemoryJob {
+    const jobId = (this.#jobs.length + 2).toString(16).padStart(16, "0");
+    const job: MemoryJob = { task, id, jobId, enqueued, state: "waiting", events: new Map() };
+    this.#jobs.push(job);
+    if (enqueued) this.enqueued.push(enqueued);
+    return job;
+  }
+
+  /** Responds to any request but an enqueue. */
+  async respond({ method, path: url, body = "{}" }: NamedRequest): Promise<unknown> {
+    const [path = ""] = url.split("?");
+    const [subject, name = "", , id = "", ...rest] = path.split("/").slice(2).map(decodeURIComponent);
+    // The producer has written it.
+    const fields = decodeValue(body) as Fields;
+    const bulk = bulkCalls.get(path);
+    if (bulk) return this.#bulk(bulk, fields);
+    if (subject === "tasks") return this.#ofJob(this.#existing(name, id), method, rest, fields);
+    if (subject === "schedules") return this.#schedules.respond(method, name, fields);
+    if (subject === "jobs" && method === "DELETE") return this.#delete(name);
+    if (subject !== "queues" || method !== "PATCH") throw noCluster("list jobs or read a queue");
+    this.calls.push({ call: "setQueue", name, settings: fields });
+    return {};
+  }
+
+  #existing(task: string, id: string): MemoryJob {
+    const job = this.find(task, id) ?? this.add(task, id);
+    if (job.state !== "deleted") return job;
+    throw new SkeinError("not_found", `Task ${task} has no job with the id ${JSON.stringify(id)}.`);
+  }
+
+  #ofJob(job: MemoryJob, method: string, [action, name = ""]: string[], options: Fields) {
+    const { task, id } = job;
+    if (action === "result") return this.#result(job);
+    if (action === "stream") throw noCluster("read the stream of another job");
+    if (action === "events") return { outcome: this.#send(job, name, options) };
+    if (action === "retry") {
+      this.calls.push({ call: "retry", task, id, options });
+      return viewOf(this.add(task, id));
+    }
+    if (action === "cancel") {
+      this.calls.push({ call: "cancel", task, id });
+      job.state = "cancelled";
+    }
+    if (method === "PATCH") this.calls.push({ call: "change", task, id, options });
+    return viewOf(job);
+  }
+
+  async #result({ task, jobId, state, enqueued }: MemoryJob): Promise<NamedResult> {
+    if (state === "cancelled") return { jobId, state };
+    if (!Object.hasOwn(this.#stubs, task)) {
+      throw new SkeinError("usage", `runTask does not run the job of ${task}, so it has no result.`, {
+        hint: `Pass a stub, as in { children: { ${task}: (input) => result } }.`,
+      });
+    }
+    try {
+      // The test has chosen the stub's type.
+      const result: unknown = await this.#stubs[task]?.(enqueued?.input as never);
+      return { jobId, state: "succeeded", encoded: encodeValue(result ?? null) };
+    } catch (error) {
+      return { jobId, state: "failed", error: toTaskError(error) };
+    }
+  }
+
+  #send({ task, id, state, events }: MemoryJob, name: string, { value = true, keepFirst }: Fields) {
+    const [first, json] = [events.get(name), encodeValue(value)];
+    checkEventSize(Buffer.byteLength(json));
+    if (first !== undefined) {
+      if (keepFirst || isSameJson(first, json)) return "duplicate";
+      throw eventConflict(name, "with another value");
+    }
+    this.calls.push({ call: "send", task, id, name, value });
+    if (state === "cancelled") return "late";
+    events.set(name, json);
+    return "accepted";
+  }
+
+  #delete(jobId: string): object {
+    for (const job of this.#jobs.filter((one) => one.jobId === jobId)) {
+      this.calls.push({ call: "delete", task: job.task, id: job.id });
+      job.state = "deleted";
+    }
+    return {};
+  }
+
+  /** A cancel or a deletion follows its plan, and a cancel takes children last. A retry ends with a plan that is empty. */
+  #bulk(call: "cancelJobs" | "retryJobs" | "deleteJobs", fields: Fields): BulkView {
+    const [terms, dryRun] = [String(fields["filter"]), fields["dryRun"] === true];
+    const isChange = call === "retryJobs" ? fields["upTo"] !== undefined : !dryRun;
+    if (isChange && !terms.endsWith(" child:true"))
+      this.calls.push({ call, filter: terms.replace(/ child:false$/, "") });
+    return { matched: 0, done: 0, dryRun, upTo: 1, items: [] };
+  }
+}
+
+export function noCluster(act: string): SkeinError {
+  return new SkeinError("usage", `runTask has no cluster, so the task cannot ${act}.`, {
+    hint: "Stub the step with `steps`, or pass the connection of startTestCluster() as { context: { skein } }.",
+  });
+}
+
+function viewOf({ task, id, jobId, state, enqueued }: MemoryJob): JobView {
+  const [now, isCancelled] = [new Date().toISOString(), state === "cancelled"];
+  const { queue = "default", priority = 0, labels = {}, tenant } = enqueued ?? {};
+  const none = { waiting: 0, ready: 0, backoff: 0, assigned: 0, succeeded: 0, failed: 0 };
+  // oxfmt-ignore
+  return {
+    id: jobId, number: Number.parseInt(jobId, 16), callerId: id, task, kind: "function",
+    queue, priority, labels, ...(typeof tenant === "string" && { tenant }),
+    namespace: "default", by: "test", parent: null, retryOf: null, after: [], reason: null,
+    tasks: 1, open: false, attempts: 0, attemptsLost: 0, runMs: 0, retired: false,
+    created: now, started: null, ended: isCancelled ? now : null,
+    ...(isCancelled ? { state: "cancelled" } : { state: "waiting", phase: "ready" }),
+    counts: { ...none, ready: Number(!isCancelled), cancelled: Number(isCancelled) },
+  };
+}
