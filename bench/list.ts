@@ -66,6 +66,13 @@ export const parts: readonly Part[] = [
     load: async () => (await import("./parts/rates.ts")).workflowRates,
   },
   {
+    name: "follow",
+    minutes: 4,
+    purpose: "one reader follows 1,000 and 100,000 jobs",
+    needs: ["BullMQ", "Redis"],
+    load: async () => (await import("./parts/follow.ts")).followedJobs,
+  },
+  {
     name: "replays",
     minutes: 3,
     purpose: "a workflow's CPU time for ten times the steps and waits",

@@ -66,6 +66,7 @@ function callsOf(
     ...bulkCallsOf(client),
     jobLogs: () => client.jobLogs("4f2a"),
     taskStream: () => first(client.taskStream("4f2a", 0)),
+    followJobs: () => first(client.followJobs({ tenant: "acme" })),
     namedStream: () => first(client.namedStream("order", "7")),
     jobAttempts: () => client.jobAttempts("4f2a"),
     findTasks: () => client.findTasks({ filter: "state:failed" }),

@@ -31,6 +31,7 @@ interface BullmqQueue<Data> {
   add(name: string, data: Data, options: object): Promise<BullmqJob<Data>>;
   addBulk(jobs: readonly { name: string; data: Data }[]): Promise<unknown>;
   getJob(id: string): Promise<BullmqJob<Data> | undefined>;
+  getJobs(states: string[], first: number, last: number): Promise<BullmqJob<Data>[]>;
   setMaxListeners(most: number): this;
   pause(): Promise<void>;
   resume(): Promise<void>;
@@ -40,6 +41,8 @@ interface BullmqQueue<Data> {
 }
 
 interface BullmqEvents {
+  on(event: "completed", listener: (job: { jobId: string }) => void): unknown;
+  close(): Promise<void>;
   setMaxListeners(most: number): this;
   waitUntilReady(): Promise<unknown>;
 }

@@ -1,8 +1,9 @@
 // The agent's web server. It starts jobs, and relays their streams to browsers, which never get Skein's token.
-import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { createProducer, SkeinError, type NamedJob } from "skein/producer";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createProducer, SkeinError } from "skein/producer";
 import type * as app from "./agent.ts";
 
 const jobs = createProducer<typeof app>();
@@ -13,8 +14,7 @@ const server = createServer((request, response) => {
     () => response.end(),
     (error: unknown) => {
       if (!response.destroyed) console.error(error);
-      // An EventSource reconnects if its response is cut off, and gives up after an error status.
-      if (error instanceof SkeinError && !error.kind.retryable && !response.headersSent)
+      if (error instanceof SkeinError && !response.headersSent)
         response.writeHead(error.kind.status, { "content-type": "text/plain" }).end(error.message);
       else response.destroy();
     },
@@ -26,43 +26,27 @@ server.listen(Number(process.env["PORT"] ?? 3000), "127.0.0.1", () => {
 });
 
 async function route(request: IncomingMessage, response: ServerResponse): Promise<unknown> {
-  const { pathname, searchParams } = new URL(request.url ?? "/", "http://localhost");
-  // A real server checks here that the trip belongs to the user.
-  const id = searchParams.get("trip") ?? "";
+  const url = new URL(request.url ?? "/", "http://localhost");
+  const { pathname, searchParams } = url;
+  // A real server takes the tenant from its session. With it in the id, nobody can address another's trip.
+  const tenant = "ada";
+  const id = `${tenant}/${searchParams.get("trip")}`;
   switch (`${request.method} ${pathname}`) {
     case "GET /":
       return response.writeHead(200, { "content-type": "text/html" }).write(page);
     case "POST /start":
-      return jobs.enqueue("agent", searchParams.get("city") ?? "", { id });
+      return jobs.enqueue("agent", searchParams.get("city") ?? "", { id, tenant });
     case "POST /approve":
       return jobs.job("agent", id).send("approved");
     case "POST /cancel":
       return jobs.job("agent", id).cancel();
-    case "GET /stream":
-      return relay(jobs.job("agent", id), request.headers["last-event-id"]?.toString(), response);
+    case "GET /stream": {
+      const headers = { "last-event-id": String(request.headers["last-event-id"] ?? "") };
+      const events = await jobs.job("agent", id).response(new Request(url, { headers }), { tenant });
+      response.writeHead(events.status, Object.fromEntries(events.headers));
+      return events.body && pipeline(Readable.fromWeb(events.body), response);
+    }
     default:
       return response.writeHead(404);
   }
-}
-
-/** Each cursor becomes an event's id, which the browser sends back when it reconnects. */
-async function relay(job: NamedJob, after: string | undefined, response: ServerResponse) {
-  const gone = new AbortController();
-  const { signal } = gone;
-  response.on("close", () => gone.abort());
-  response.setHeader("content-type", "text/event-stream");
-  response.setHeader("cache-control", "no-store");
-  response.setHeader("x-accel-buffering", "no");
-  // A proxy would time out while the job waits. Browsers ignore this line.
-  const keepAlive = setInterval(() => response.write(":\n\n"), 15_000);
-  try {
-    for await (const item of job.stream({ after, signal })) {
-      const hasRoom = response.write(`id: ${item.cursor}\ndata: ${JSON.stringify(item)}\n\n`);
-      if (!hasRoom) await once(response, "drain", { signal });
-    }
-  } finally {
-    clearInterval(keepAlive);
-  }
-  const { state } = await job.view({ signal });
-  response.write(`event: end\ndata: ${state}\n\n`);
 }

@@ -81,6 +81,7 @@ const signatures: AnySignatures = {
   eventList: [{ ...page, ...names("topics", "after", "journal") }, call],
   events: atOnce({ ...call, after: true, topics: "list" }),
   findTasks: [page, read],
+  followJobs: atOnce({ ...call, ...names("tenant", "since", "app", "after") }),
   forgetWorker: ["scalar", { ...call, force: "boolean" }],
   freeResults: ["scalar", call],
   gatewayBeat: ["scalar", gatewayBeat, waiting],

@@ -18,6 +18,7 @@ export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["pa
   deleteJob: "/v1/jobs/:job",
   jobs: "/v1/jobs",
   jobCounts: "/v1/jobs:counts",
+  followJobs: "/v1/jobs:follow",
   cancelJobs: "/v1/jobs:cancel",
   retryJobs: "/v1/jobs:retry",
   deleteJobs: "/v1/jobs:delete",
@@ -33,6 +34,7 @@ type ProducerRoute =
   | "deleteJob"
   | "jobs"
   | "jobCounts"
+  | "followJobs"
   | "cancelJobs"
   | "retryJobs"
   | "deleteJobs"
@@ -95,6 +97,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   jobLogs: ["GET", "/v1/jobs/:job/logs"],
   taskStream: ["GET", "/v1/jobs/:job/tasks/:task/stream"],
   namedStream: ["GET", "/v1/tasks/:task/jobs/:id/stream"],
+  followJobs: ["GET", "/v1/jobs:follow"],
   pushLogs: ["POST", "/v1/worker-logs"],
   putPayload: ["PUT", "/v1/payloads/:hash"],
   payload: ["GET", "/v1/payloads/:hash"],

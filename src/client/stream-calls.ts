@@ -1,12 +1,17 @@
 // The calls that stream the outcomes, results, logs and emitted values of a job.
 
+import { SkeinError } from "../protocol/errors.ts";
 import type { Caller, CallOptions } from "./calls.ts";
+import type { FollowOptions, JobChanges } from "./follow.ts";
 import type { JobClient } from "./job-calls.ts";
+import type { ReadBody } from "./named/named-stream.ts";
+import type { NamedRequest } from "./named/tries.ts";
 import { eventsType, outcomesType, pathOf, type Values } from "./paths.ts";
 import { closable } from "./resume.ts";
 import { lines, logRecords, outcomeEvents } from "./streams.ts";
 import { streamSilenceMs, taskStream, type StreamOptions, type TaskStream } from "./task-stream.ts";
 import type { TransportResponse } from "./transport.ts";
+import { onAbort } from "./wait.ts";
 
 export function streamCalls(caller: Caller) {
   const open = (path: string, options: CallOptions, headers: Readonly<Record<string, string>>) =>
@@ -66,24 +71,54 @@ export interface TaskStreamClient {
   taskStream(job: string, task: number, options?: StreamOptions & CallOptions): TaskStream;
   /** Like `taskStream`, for the job of a task that has a caller's id. */
   namedStream(task: string, id: string, options?: StreamOptions & CallOptions): TaskStream;
+  /** Yields the changes of a tenant's jobs, as a producer's `follow` does. */
+  followJobs(options: FollowOptions & CallOptions): JobChanges;
 }
 
 export function taskStreamCalls(caller: Caller): TaskStreamClient {
-  const request = {
-    method: "GET",
-    headers: { accept: eventsType },
-    silenceMs: streamSilenceMs,
-    streams: true,
-  };
-  const read = (name: keyof TaskStreamClient, params: Values, given?: StreamOptions) =>
+  const read = (name: "taskStream" | "namedStream", params: Values, given?: StreamOptions) =>
     closable(given, (options) =>
-      taskStream((after) => {
-        const path = pathOf(name, params, { after });
-        return caller.call({ ...request, path }, options, async (response) => response);
-      }, options),
+      taskStream((after) => openEvents(caller, pathOf(name, params, { after }), options), options),
     );
   return {
     taskStream: (job, task, options) => read("taskStream", { job, task }, options),
     namedStream: (task, id, options) => read("namedStream", { task, id }, options),
+    followJobs: (given) =>
+      closable(given, async (options) => {
+        // No command follows a tenant, so commands start without this module.
+        const { jobChanges } = await import("./follow.ts");
+        return jobChanges((path) => openEvents(caller, path, options), options);
+      }),
+  };
+}
+
+function openEvents(caller: Caller, path: string, options: CallOptions) {
+  const headers = { accept: eventsType };
+  const request = { method: "GET", path, headers, silenceMs: streamSilenceMs, streams: true };
+  return caller.call(request, options, async (response) => response);
+}
+
+/** The signal in `options` covers the wait for the response, and that of the reader its body. */
+export async function streamByPath(
+  caller: Caller,
+  { path }: NamedRequest,
+  options: CallOptions = {},
+): Promise<ReadBody> {
+  const over = new AbortController();
+  const abort = () => over.abort();
+  const forgetCall = options.signal && onAbort(options.signal, abort);
+  const opening = openEvents(caller, path, { ...options, signal: over.signal });
+  const { body } = await opening.finally(forgetCall);
+  return async function* (signal) {
+    const forget = signal && onAbort(signal, abort);
+    if (signal?.aborted) abort();
+    try {
+      yield* body;
+    } catch (error) {
+      // A hosted worker closes its transport when the masters have moved, and the reader reconnects through the next.
+      if (!(error instanceof SkeinError && error.details.closed)) throw error;
+    } finally {
+      forget?.();
+    }
   };
 }

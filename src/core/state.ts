@@ -279,6 +279,8 @@ export interface Kind {
   readonly phases: number[];
   /** Derived: the tallies of its queue and, if its jobs are named, of its task. */
   readonly tallies: readonly Tally[];
+  /** That of all kinds. */
+  readonly watched: WatchedJobs;
   /** Derived: the total run time of its latest `runCount` attempts. It is only a hint for placement. */
   runMicros: number;
   runCount: number;
@@ -306,6 +308,14 @@ export interface Kinds {
   /** Derived: the tallies by queue, and those of named jobs by task name. */
   readonly byQueue: Map<string, Tally>;
   readonly byTask: Map<string, Tally>;
+  readonly watched: WatchedJobs;
+}
+
+/** Tells a master which jobs of some tenants have changed their phases. No decision or digest reads it. */
+export interface WatchedJobs {
+  readonly tenants: Set<string>;
+  /** The master empties it after each batch. */
+  changed: Set<JobNumber>;
 }
 
 /** Its read-only collections may be shared with other jobs. Change them through lean.ts. */
@@ -841,6 +851,7 @@ export function createState(journalId: string, spill: Spill = new MemorySpill())
       lately: new Map(),
       byQueue: new Map(),
       byTask: new Map(),
+      watched: { tenants: new Set(), changed: new Set() },
     },
     ...createJobs(journalId),
     packing: createPacking(spill),

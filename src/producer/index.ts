@@ -21,6 +21,7 @@ export type {
   NamedResultOptions,
   NamedRetryOptions,
   NamedSendOptions,
+  ResponseOptions,
   SqlOptions,
   SqlStatement,
 } from "../client/named/types.ts";
@@ -47,7 +48,9 @@ export type {
 export type { RecoveredUndo } from "../client/recovery.ts";
 export type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";
 export type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
-export type { StreamEnd, StreamItem } from "../protocol/data/stream-items.ts";
+export type { FollowOptions, FollowSelection, JobChanges } from "../client/follow.ts";
+export type { FollowedJob, JobChange } from "../protocol/data/job-changes.ts";
+export type { StreamEnd, StreamEvent, StreamItem } from "../protocol/data/stream-items.ts";
 export type { StreamOptions, TaskStream } from "../client/task-stream.ts";
 export { defineTopic } from "../protocol/topics/topic.ts";
 export type { MessageSchema, Topic, TopicOptions } from "../protocol/topics/topic.ts";

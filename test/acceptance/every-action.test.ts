@@ -38,6 +38,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   retryNamedJob: "the same",
   changeNamedJob: "the same",
   sendNamedEvent: "the same",
+  followJobs: "it serves the pages of an application, and `skein job list` takes a tenant",
   findTasks: "`skein task list` and `skein worker get` ask for tasks of one job, or of one worker",
   jobAttempts: "`skein task get` tells the attempts of each task",
   graph: "`skein job get` names the jobs that a job waits for",

@@ -1,10 +1,10 @@
 // The calls through which a producer reaches a cluster. A connection has them under a symbol, because they are not public.
 
 import type { NamedJobs } from "./named-jobs.ts";
-import type { NamedJob } from "./types.ts";
+import type { JobCalls } from "./types.ts";
 
 export interface NamedCalls extends Omit<NamedJobs, "job"> {
-  job(task: string, id: string): NamedJob;
+  job(task: string, id: string): JobCalls;
 }
 
 export const namedCalls: unique symbol = Symbol.for("skein.namedCalls");

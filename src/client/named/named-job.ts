@@ -20,11 +20,11 @@ import { sentJson, taggedField, withoutFiles } from "../../protocol/data/sent-va
 import { valueRules } from "../../protocol/data/values.ts";
 import { checkSegment, timeText } from "./plain-json.ts";
 import { resend, unanswered } from "./resend.ts";
-import { namedJobSignatures } from "./signatures.ts";
+import { jobCallSignatures } from "./signatures.ts";
 import { isRetried } from "./tries.ts";
 import { newKey } from "../retry.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
-import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
+import type { JobCalls, NamedCallOptions, NamedResultOptions } from "./types.ts";
 import { parkedError } from "../../protocol/parked-error.ts";
 
 export interface Line {
@@ -65,11 +65,9 @@ export function waitBy(participant: WaitParticipant, waits = new WaitMultiplexer
 }
 
 /** A handle may outlive an attempt or predate it, so each call asks for its own `line`. */
-export function namedJob<Output>(line: () => Line, task: string, id: string): NamedJob<Output> {
+export function namedJob<Output>(line: () => Line, task: string, id: string): JobCalls<Output> {
   const limitOf = (options: NamedCallOptions = {}) => line().limitOf(options);
-  const path = producerPaths.namedJob
-    .replace(":task", segment(task, "A task's name"))
-    .replace(":id", segment(id, "A job's id"));
+  const path = namedJobPath(task, id);
   const read = <T>(request: NamedRequest, limit: Limit) =>
     resend<T>(line().send, request, limit, { id });
   const change = <T>(
@@ -95,7 +93,7 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
     await read({ method: "DELETE", path: own }, left).catch(unlessMissing);
     return true;
   };
-  const job: NamedJob<Output> = {
+  const job: JobCalls<Output> = {
     task,
     id,
     view: async (options) => view(limitOf(options)),
@@ -123,12 +121,18 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Na
       const body = json
         ? withField({ keepFirst, ...taggedField(json) }, "value", json)
         : { keepFirst };
-      type Sent = { readonly outcome: Awaited<ReturnType<NamedJob["send"]>> };
+      type Sent = { readonly outcome: Awaited<ReturnType<JobCalls["send"]>> };
       return (await change<Sent>("POST", to, body, options)).outcome;
     },
     delete: (options) => line().track(remove(options)),
   };
-  return checkMethods(job, namedJobSignatures, "job.");
+  return checkMethods(job, jobCallSignatures, "job.");
+}
+
+export function namedJobPath(task: string, id: string): string {
+  return producerPaths.namedJob
+    .replace(":task", segment(task, "A task's name"))
+    .replace(":id", segment(id, "A job's id"));
 }
 
 let keys: IdempotencyKeys | undefined;

@@ -7,7 +7,7 @@ import { resend } from "./resend.ts";
 import type { Send } from "./tries.ts";
 
 /** A stream may last for days, so it must outlast more than the `callTimeout` of a request. */
-const connectMs = 30_000;
+export const connectMs = 30_000;
 
 /** Reads the body of a response that has begun. It throws after a silence or an abort. */
 export type ReadBody = (signal: AbortSignal | undefined) => AsyncIterable<Uint8Array>;

@@ -14,7 +14,7 @@ import { invalid } from "../../protocol/errors.ts";
 import { checkFitsNamed } from "../../protocol/policy/fits-named.ts";
 import { removed } from "../../protocol/removed-names.ts";
 import type { NamedQueue, SelectedJobs } from "./queue-types.ts";
-import type { NamedJob } from "./types.ts";
+import type { JobCalls } from "./types.ts";
 
 const call = names("callTimeout", "signal");
 
@@ -85,7 +85,7 @@ export const namedSignatures = {
   schedules: [call],
 } as const;
 
-export const namedJobSignatures = {
+export const jobCallSignatures = {
   view: [call],
   result: [{ timeout: true, ...call }],
   cancel: [call],
@@ -94,7 +94,7 @@ export const namedJobSignatures = {
   send: ["scalar", "data", { keepFirst: "boolean", ...call }],
   delete: [call],
   stream: atOnce(streamNames),
-} as const satisfies Signatures<NamedJob>;
+} as const satisfies Signatures<JobCalls>;
 
 const filter = without(selectionNames, "queue");
 const page = { ...names("after", "limit"), ...booleans("oldestFirst") };

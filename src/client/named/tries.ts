@@ -19,6 +19,8 @@ export interface NamedRequest {
   /** The `callTimeout` of its call, which determines how long a silence may last. */
   readonly callMs?: number | undefined;
   readonly order?: RequestOrder | undefined;
+  /** The response has server-sent events, and the call resolves to a `ReadBody`. */
+  readonly streams?: boolean | undefined;
 }
 
 /** The same read, without the wait. */

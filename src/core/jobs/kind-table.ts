@@ -77,6 +77,7 @@ function createKind(kinds: Kinds, number: number, key: string): Kind {
     jobs: 0,
     phases,
     tallies,
+    watched: kinds.watched,
     runMicros: 0,
     runCount: 0,
     sleeps: false,

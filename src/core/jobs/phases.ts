@@ -118,7 +118,9 @@ function hasUpstream({ waitsFor, spec }: Job): boolean {
 export function countPhase(job: ScannedJob, sign: 1 | -1): void {
   if (job.ended !== "") return;
   const place = placeOf(job);
-  const { phases, tallies } = job.kind;
+  const { phases, tallies, watched } = job.kind;
+  if (watched.tenants.size > 0 && watched.tenants.has(job.spec.tenant ?? ""))
+    watched.changed.add(job.number);
   add(phases, place + (isChild(job) ? jobPhases.length : 0), sign);
   for (const { jobs, tasks } of tallies) {
     add(jobs, place, sign);

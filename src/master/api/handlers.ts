@@ -99,6 +99,7 @@ import { handleAttemptSteps } from "./steps/attempt.ts";
 import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
 import { handleAppActivity } from "./apps/activity.ts";
+import { handleFollowJobs } from "./follow/follow-jobs.ts";
 import { handleNamedStream, handleTaskStream } from "./logs/task-stream.ts";
 import { handleApps } from "./apps/list.ts";
 import { handleEarlierTasks } from "./jobs/resuming/earlier-tasks.ts";
@@ -181,6 +182,7 @@ const handlers = {
   pushLogs: handlePushLogs,
   taskStream: handleTaskStream,
   namedStream: handleNamedStream,
+  followJobs: handleFollowJobs,
 
   incidents: handleIncidents,
   loss: handleLoss,

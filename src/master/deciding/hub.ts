@@ -3,6 +3,7 @@
 // ask for a result soon after its job has ended.
 
 import type { Effect } from "../../core/effect.ts";
+import type { State } from "../../core/state.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { outcomeCount } from "../../protocol/outcome-block.ts";
@@ -29,6 +30,13 @@ export interface HubWatcher {
   readonly onMissed: () => void;
 }
 
+/** It is notified of every batch before the archive is, so that it can still read the jobs that the batch deletes. */
+export interface TenantWatcher {
+  readonly readers: number;
+  onBatch(state: State, index: number, effects: readonly Effect[]): void;
+  onMissed(): void;
+}
+
 export interface RecentBlock extends Position {
   readonly block: Uint8Array;
 }
@@ -46,6 +54,8 @@ export class OutcomeHub {
   #older = new Map<JobNumber, RecentBlock[]>();
   #recentBytes = 0;
   readonly #onListen: () => void;
+  /** Set while anybody follows the jobs of a tenant. */
+  tenants: TenantWatcher | undefined;
 
   /** `onListen` is called for each new listener, because the outcome that it waits for may have arrived already. */
   constructor(onListen = () => {}) {
@@ -139,6 +149,7 @@ export class OutcomeHub {
     this.#recent.clear();
     this.#older.clear();
     for (const watcher of this.#watchers) watcher.onMissed();
+    this.tenants?.onMissed();
     for (const listeners of [...this.#listeners.values()]) {
       for (const listener of [...listeners]) listener.onMissed?.();
     }

@@ -87,6 +87,7 @@ export function perform(
     if (rare.length > 0) services?.term?.performed(state, rare);
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);
+    master.hub.tenants?.onBatch(state, durable.index, durable.effects);
     const measures = feedArchive(state, durable, master.archive);
     if (loop.leads) for (const measure of measures) master.metrics?.named.count(measure);
     notifyHub(state, durable, master.hub);

@@ -37,6 +37,7 @@ export class Hints {
   readonly #progress: ByTask<Progress> = new Map();
   #progressCount = 0;
   #textLength = 0;
+  onProgress: ((state: State, job: number) => void) | undefined;
 
   /** Records a worker's hints. */
   take(state: State, worker: number, said: Pick<WorkerProgress, "started" | "tasks">): void {
@@ -44,6 +45,7 @@ export class Hints {
     for (const { job, task, attempt, percent, message } of said.tasks) {
       if (!runsOn(state, worker, [job, task, attempt])) continue;
       this.#keep(job, task, { said: message === undefined ? { percent } : { percent, message } });
+      this.onProgress?.(state, job);
     }
   }
 

@@ -19,6 +19,13 @@ export type StreamItem<Value = unknown> =
   /** Values are or may be missing here, and `message` says why. */
   | { readonly kind: "gap"; readonly cursor: string; readonly message: string };
 
+/** The data of an event of `job.response()`. Its value is plain JSON. */
+export type StreamEvent<Value = unknown> =
+  | { readonly kind: "value"; readonly step: string | null; readonly value: Value }
+  | { readonly kind: "reset"; readonly step: string | null }
+  | { readonly kind: "gap" }
+  | { readonly kind: "end"; readonly state: EndState | "deleted" };
+
 /** How the task of a stream has ended. */
 export interface StreamEnd {
   readonly state: EndState;

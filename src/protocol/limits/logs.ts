@@ -98,7 +98,7 @@ export const logLimits = {
    */
   emitBytesMax: 1 * mib,
   /**
-   * Maximum number of open streams of emitted values. The leader serves them all, and its port must keep
+   * Maximum number of open streams of emitted values and followers of tenants. The leader serves them all, and its port must keep
    * some of its connections for other requests.
    * @reached `overloaded`; retry in 5 s.
    * @user
@@ -116,6 +116,12 @@ export const logLimits = {
    * @reached The leader sends a `tick`. A client reconnects after 4 s without data.
    */
   streamTickMs: 1_500,
+  /**
+   * Maximum number of changes that the leader buffers for all followers of tenants together.
+   * @reached The followers of the tenant with the most changes catch up from the archive, as after a reconnect.
+   * @user
+   */
+  followedChangesMax: 50_000,
   /**
    * Maximum number of logs that a worker sends to one master at a time. Each reader of a running task's stream
    * needs one.

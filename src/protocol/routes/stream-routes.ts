@@ -1,4 +1,4 @@
-// The routes that stream the values of `ctx.emit` as server-sent events (docs/streams.md).
+// The routes that stream the values of `ctx.emit` and the jobs of a tenant as server-sent events (docs/streams.md).
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
@@ -10,6 +10,7 @@ const query = z.strictObject({
     description: "The cursor of the last item that was read. Last-Event-ID overrides it.",
   }),
 });
+const tenant = z.string().min(1);
 const gives = ["text/event-stream"] as const;
 
 export const streamRoutes = {
@@ -28,7 +29,28 @@ export const streamRoutes = {
     may: [...may.viewOwn, "producer"],
     summary: "The values that the job with this caller-assigned id emits, until it ends",
     params: callerPath,
-    query,
+    query: query.extend({
+      tenant: tenant.optional().meta({ description: "A job of any other tenant is not found." }),
+    }),
+    gives,
+  },
+  followJobs: {
+    method: "GET",
+    path: "/v1/jobs:follow",
+    may: may.viewOwn,
+    summary: "The states and progress of a tenant's jobs, as they change",
+    query: z.strictObject({
+      tenant,
+      app: z.string().min(1).optional().meta({
+        description: "It is required if there are several apps, unless the token is an app's.",
+      }),
+      sinceMs: z.coerce.number().int().min(0).default(60_000).meta({
+        description: "Includes the jobs that ended within this time before the first connection.",
+      }),
+      cursor: z.string().optional().meta({
+        description: "The id of the last event that was read. Last-Event-ID overrides it.",
+      }),
+    }),
     gives,
   },
 } as const satisfies Record<string, Route>;

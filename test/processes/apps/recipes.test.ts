@@ -46,33 +46,36 @@ test("each subscriber runs once for a message that is published twice", async ()
   expect(said.trim().split("\n").toSorted()).toEqual(["greeted Ada", "indexed Ada"]);
 });
 
-/** The relay has only a producer's token. The path stands in for the application's session. */
+/** The path stands in for the application's session. */
 const reportServer = `import { serve } from "srvx";
   import { EventSource } from "undici";
   import { createWorker } from "skein/worker";
-  import { showProgress } from "./page.js";
-  import { relay } from "./relay.ts";
+  import { showJobs } from "./page.js";
+  import { jobEvents } from "./route.ts";
   import { report } from "./report.ts";
 
-  const fetchProgress = (request) => {
-    const [, id, user] = new URL(request.url).pathname.split("/");
-    return relay(request, id, user);
-  };
-  const server = await serve({ hostname: "127.0.0.1", port: 0, silent: true, fetch: fetchProgress }).ready();
-  const worker = createWorker({ app: "shop", token: process.env.APP_TOKEN }).handle(report);
+  const fetchEvents = (request) => jobEvents(request, new URL(request.url).pathname.slice(1));
+  const server = await serve({ hostname: "127.0.0.1", port: 0, silent: true, fetch: fetchEvents }).ready();
+  const worker = createWorker({ app: "shop" }).handle(report);
   await worker.jobs.enqueue("report", 4, { id: "7", tenant: "ada" });
+  await worker.jobs.enqueue("report", 4, { id: "8", tenant: "bo" });
   await worker.jobs.enqueue("report", 4, { id: "unowned" });
-  for (const path of ["7/bo", "7", "8/ada", "unowned"]) console.log((await fetch(server.url + path)).status);
 
   globalThis.EventSource = EventSource;
-  const bar = { set value(percent) { console.log(percent); } };
-  const ended = new Promise((resolve) => showProgress(server.url + "7/ada", bar, resolve));
+  let shown = "";
+  const source = showJobs(server.url + "ada", (jobs) => (shown = jobs.map(({ id, state }) => id + " " + state).join()));
+  const until = async (text) => {
+    while (!shown.includes(text)) await new Promise((resolve) => setTimeout(resolve, 10));
+    console.log(shown);
+  };
+  await until("ready");
   await worker.start();
-  console.log(await ended);
+  await until("succeeded");
+  source.close();
   await worker.close();
   await server.close(true);`;
 
-test("a page gets the progress of its user's job, and of no other", async () => {
+test("a page gets the jobs of its tenant, and no other", async () => {
   const files = await recipeIn("streams.md", "Show progress in a browser");
   await using project = await projectWith(
     [...files, ["main.js", reportServer]],
@@ -81,8 +84,7 @@ test("a page gets the progress of its user's job, and of no other", async () => 
   expect(await project.compile()).toBe("");
   expect(await project.compile("--lib", "es2023,esnext.disposable,dom")).toBe("");
   await using cluster = await startTestCluster({ workers: 0 });
-  const { token } = await cluster.skein.client.createToken({ name: "web", role: "producer" });
-  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: token, APP_TOKEN: cluster.token };
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
   const said = await project.run("main.js", { ...env, NODE_NO_WARNINGS: "1" });
-  expect(said).toBe("404\n404\n404\n404\n25\n50\n75\n100\nsucceeded\n");
+  expect(said).toBe("7 ready\n7 succeeded\n");
 });

@@ -38,6 +38,7 @@ export type GaugeSources = Pick<
   | "troubles"
   | "code"
   | "clock"
+  | "hub"
   | "identity"
   | "journal"
   | "keptLogs"
@@ -66,6 +67,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addTasks(metrics, see, () => loop.time());
   addPhases(metrics, see);
   addFlows(metrics, see);
+  addFollowers(metrics, master);
   addWorkers(metrics, see);
   addUse(metrics, master, see);
   metrics.registry.gauge(
@@ -180,6 +182,11 @@ function addPhases({ registry, queues }: Metrics, see: ReadState): void {
       see(samples),
     );
   }
+}
+
+function addFollowers({ registry }: Metrics, { hub }: GaugeSources): void {
+  const help = "Connections that follow the jobs of a tenant. Only the leader has any.";
+  registry.gauge({ name: "skein_followers", help }, () => [[hub.tenants?.readers ?? 0]]);
 }
 
 function addFlows({ registry }: Metrics, see: ReadState): void {

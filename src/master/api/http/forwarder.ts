@@ -116,7 +116,7 @@ export class Forwarder {
 
   async #send(response: ServerResponse, origin: string): Promise<void> {
     const { method = "GET", url: path = "", headers: given } = response.req;
-    const isStream = /\/tasks\/.+\/stream(\?|$)/.test(path);
+    const isStream = /(\/tasks\/.+\/stream|:follow)(\?|$)/.test(path);
     const most = isStream ? limits.forwardedStreamsMax : openMax;
     if (this.#open >= most) return this.#refuse(response, most);
     const headers = {

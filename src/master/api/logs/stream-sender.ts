@@ -13,6 +13,7 @@ import { withField } from "../../../protocol/data/exact-json.ts";
 import type { StreamItem } from "../../../protocol/data/stream-items.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BodyStream } from "../http/body-stream.ts";
+import { eventText, writeEvents } from "../http/event-stream.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { AttemptValues, type Found } from "./attempt-values.ts";
 import { cursorText, finalSuffix, withStep, type StreamCursor } from "./stream-cursor.ts";
@@ -191,15 +192,10 @@ export class StreamSender implements Disposable {
     return this.#writeBytes(Buffer.from(text));
   }
 
-  /** Waits while the reader is behind, and disconnects one that has stalled. */
   async #writeBytes(bytes: Uint8Array): Promise<void> {
     this.#isWriting = true;
-    for (let from = 0; from < bytes.length; from += writeBytesMax) {
-      const drained = this.#body.write(bytes.subarray(from, from + writeBytesMax));
-      if (!drained) continue;
-      const cancel = this.#context.clock.after(limits.viewerStuckMs, () => this.#body.stop());
-      await drained.finally(cancel);
-    }
+    for (let from = 0; from < bytes.length; from += writeBytesMax)
+      await writeEvents(this.#context, this.#body, bytes.subarray(from, from + writeBytesMax));
     this.#isWriting = false;
   }
 
@@ -215,8 +211,4 @@ export class StreamSender implements Disposable {
     this.#stopTicks();
     this.#watch[Symbol.dispose]();
   }
-}
-
-function eventText(name: string, id: string, json: string): string {
-  return `id: ${id}\nevent: ${name}\ndata: ${json}\n\n`;
 }

@@ -1,27 +1,15 @@
 // GET /v1/jobs/:job/tasks/:task/stream and /v1/tasks/:task/jobs/:id/stream: the values that a task emits. This file
 // finds the job and checks the cursor, and stream-sender.ts does the rest.
 
-import { SkeinError } from "../../../protocol/errors.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { eventStreamType } from "../../../protocol/routes.ts";
+import { serveEvents } from "../http/event-stream.ts";
 import { answered, type ApiContext, type Call } from "../http/handler.ts";
-import { pulseHeaders, streamResponse } from "../http/stream-response.ts";
 import { isInScope } from "../jobs/app-scope.ts";
-import { findJob, isNotFound, seeJob } from "../jobs/lookup.ts";
+import { findJob, isNotFound, jobIsGone, seeJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { findByCaller } from "../named/find.ts";
 import { badCursor, finalSuffix, parseCursor, type StreamCursor } from "./stream-cursor.ts";
 import { StreamSender } from "./stream-sender.ts";
 import { attemptsOfTask } from "./streamed-attempts.ts";
-
-/** The last header, and "no-transform", keep proxies from buffering or compressing the events. */
-const headers = {
-  ...pulseHeaders,
-  "cache-control": "no-store, no-transform",
-  "x-accel-buffering": "no",
-};
-/** The number of open streams of each master in this process. */
-const counts = new WeakMap<ApiContext, { open: number }>();
 
 export async function handleTaskStream(
   context: ApiContext,
@@ -41,6 +29,12 @@ export async function handleNamedStream(
   await context.reads.ready({ strong: true });
   const resumed = after && (await jobWithId(context, call, after.job));
   const job = resumed ?? (await findByCaller(context, call)).number;
+  const { tenant } = call.query;
+  if (tenant !== undefined) {
+    // Otherwise the reader could tell an id of another tenant from one that is free.
+    if (after && resumed === undefined) throw jobIsGone();
+    if ((await seeJob(context, job, jobView, viewOfRow)).tenant !== tenant) throw jobIsGone();
+  }
   return serve(context, call, { job, task: 0, after });
 }
 
@@ -86,23 +80,10 @@ async function serve(
     void reply.code(204).header("cache-control", "no-store").send();
     return answered;
   }
-  const count = counts.get(context) ?? { open: 0 };
-  counts.set(context, count);
-  if (count.open >= limits.taskStreamsMax) {
-    const message = `The leader is already serving ${limits.taskStreamsMax} streams.`;
-    throw new SkeinError("overloaded", message, { retryAfter: 5 });
-  }
-  count.open++;
-  const options = { reply, type: eventStreamType, headers, whenStopped: "end" } as const;
-  await streamResponse(context, options, async (body) => {
+  return serveEvents(context, reply, async (body) => {
     using sender = new StreamSender(context, wanted.job, after, body);
-    await sender.send().catch((error: unknown) => {
-      // The response has begun, so the reader learns of a deletion or an election when it reconnects.
-      if (!(error instanceof SkeinError)) throw error;
-      body.stop();
-    });
-  }).finally(() => count.open--);
-  return answered;
+    await sender.send();
+  });
 }
 
 /** @throws SkeinError `bad_request`, `not_found` */

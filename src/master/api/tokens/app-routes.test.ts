@@ -17,7 +17,7 @@ import { stateOf, upgrade, type Holder } from "./holders.fixture.ts";
 const admitted = {
   both: `version whoami queue schedules jobs jobCounts jobErrors waitJobs cancelJobs retryJobs deleteJobs releaseJobs
     enqueue namedJob namedResult namedResults cancelNamedJob retryNamedJob changeNamedJob sendNamedEvent
-    job errors jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream
+    job errors jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream followJobs
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
     payload smallPayloads putPayload postPayload putSmallPayloads checkUpload declareTasks subscriptions`,
   token: "setQueue setSchedule removeSchedule pushLogs unsubscribe",
@@ -112,6 +112,7 @@ const unfit: Partial<Record<RouteName, string>> = {
   retryNamedJob: "conflict",
   retryTask: "conflict",
   logs: "not_found",
+  followJobs: "bad_request", // it lacks a tenant; test/follow.test.ts covers the scope
   part: "part_differs",
   waits: "cannot_wait",
   undoWork: "invalid",

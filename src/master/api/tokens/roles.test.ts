@@ -35,6 +35,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/jobs/:job/grid": people,
   "GET /v1/jobs/:job/errors": people,
   "GET /v1/jobs:counts": people,
+  "GET /v1/jobs:follow": people,
   "GET /v1/jobs/:job/use": people,
   "GET /v1/jobs:errors": people,
   "GET /v1/queues:activity": people,

@@ -34,6 +34,7 @@ import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { StepReads, StepsRecorded } from "./step-records.ts";
 import type { FactReads, FactsRecorded } from "./attempt-facts.ts";
 import type { TaskActivityReads, TaskFigures, TasksMeasured } from "./named/task-activity.ts";
+import type { TenantJobs, TenantJobsQuery } from "./tenant-jobs.ts";
 
 export interface Archive extends ArchiveReads, TaskFigures {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
@@ -98,6 +99,10 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
   job(ref: JobNumber | string): Promise<readonly JobRow[]>;
   jobs(query: JobsQuery): Promise<JobsPage>;
+  /** The rows of those of these jobs that it has, before any batch that is added after this call. */
+  jobRows(jobs: readonly JobNumber[]): Promise<readonly JobRow[]>;
+  /** Unlike `jobs`, it counts nothing, so a page costs the same however many follow. */
+  tenantJobs(query: TenantJobsQuery): Promise<TenantJobs>;
   /** For each caller's id, its newest job, unless that has given the id up. */
   callerJobs(callers: readonly CallerRef[]): Promise<readonly (CallerJob | null)[]>;
   /** Filters `ids` to the retired single-task jobs whose task ended on this worker. The result may be incomplete. */

@@ -8,11 +8,43 @@ import { listedJobs, outcome, type ArchiveCase } from "./conformance.fixture.ts"
 import type { AttemptsPlace, AttemptsQuery } from "./ended-attempts.ts";
 import { endEvent, jobEvent } from "./job-events.fixture.ts";
 import { decodeJob } from "./job-json.ts";
+import type { TenantJobsQuery } from "./tenant-jobs.ts";
 
 const bytesOf = (text: string) => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 
 export const listCases: readonly ArchiveCase[] = [
+  {
+    name: "a tenant's jobs in a window come in pages, and rows are read before a later deletion",
+    async run({ open }) {
+      await using archive = await open();
+      const acme = { own: { tenant: "acme" }, app: "shop" };
+      const others = [{ ...acme, app: "bank" }, { labels: { of: "acme" } }, { own: { tenant: "bo" } }];
+      // These lie in three spans of the SQLite archive's index.
+      const numbers = [1, 2, 65_536, 65_537, 140_000, 140_001];
+      archive.add(1, 100, numbers.map((job) => jobEvent(job, acme)));
+      archive.add(2, 100, others.map((job, i) => jobEvent(140_002 + i, job)));
+      archive.add(3, 200, [1, 2, 65_536].map((job) => endEvent(job, "succeeded", acme)));
+      archive.add(4, 300, [endEvent(140_000, "failed", acme)]);
+      const found = async (index: number, wall: number, app?: string) => {
+        const all: number[] = [];
+        for (let beyond: number | undefined = 0; beyond !== undefined;) {
+          const query: TenantJobsQuery = { tenant: "acme", app, window: { index, wall }, beyond, limit: 1 };
+          const { jobs, next } = await archive.tenantJobs(query);
+          all.push(...jobs.map(({ number }) => number));
+          beyond = next;
+        }
+        return all;
+      };
+      deepEqual(await found(4, 200, "shop"), numbers);
+      deepEqual(await found(3, 301, "shop"), [65_537, 140_000, 140_001]);
+      deepEqual(await found(4, 301), [65_537, 140_001, 140_002]);
+      const rows = archive.jobRows([2, 3]);
+      archive.add(5, 400, [{ kind: "retired", job: 2 }, { kind: "deleted", job: 2 }]);
+      deepEqual((await rows).map(({ number }) => number), [2]);
+      deepEqual(await archive.jobRows([2]), []);
+    },
+  },
   {
     name: "a page of jobs is as long as was asked",
     async run({ open }) {

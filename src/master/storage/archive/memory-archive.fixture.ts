@@ -3,7 +3,8 @@
 // crash.
 
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
-import { holds, type Term } from "../../../protocol/filter.ts";
+import { isInWindow, type TenantJobs, type TenantJobsQuery } from "./tenant-jobs.ts";
+import { fieldIs, holds, type Term } from "../../../protocol/filter.ts";
 import type { EndState } from "../../../protocol/model.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import {
@@ -236,6 +237,19 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     const sign = order === "newest" ? -1 : 1;
     const rest = rows.filter(({ number }) => beyond === undefined || (number - beyond) * sign > 0);
     return { items: rest.slice(0, limit), total: rows.length };
+  }
+
+  async jobRows(jobs: readonly number[]): Promise<JobRow[]> {
+    return jobs.flatMap((job) => this.#jobs.get(job)?.row ?? []);
+  }
+
+  async tenantJobs({ tenant, app, window, beyond, limit }: TenantJobsQuery): Promise<TenantJobs> {
+    const terms = [fieldIs("tenant", tenant), ...(app === undefined ? [] : [fieldIs("app", app)])];
+    const { items } = await this.jobs({ terms, limit, beyond, order: "oldest" });
+    const jobs = items
+      .filter((row) => isInWindow(row, window))
+      .map(({ number, created, endedIndex }) => ({ number, created, endedIndex }));
+    return { jobs, next: items.at(-1)?.number };
   }
 
   #errorOf(row: JobRow): string | null {

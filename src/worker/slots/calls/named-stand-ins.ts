@@ -5,13 +5,13 @@ import { checkList } from "../../../protocol/data/plain-json.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { standIn } from "../common/stand-in.ts";
 import { handledIfOver } from "./attempt-over.ts";
-import type { NamedCalls, NamedJob } from "./slot-sdk.ts";
+import type { NamedCalls, JobCalls } from "./slot-sdk.ts";
 
 type UseCalls = <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>;
 
 /** Returns a handle that passes each call to the handle that `use` provides. */
-export function namedStandIn(task: string, id: string, use: UseCalls): NamedJob {
-  return standIn<NamedJob>({ task, id }, { stream: true }, (act) =>
+export function namedStandIn(task: string, id: string, use: UseCalls): JobCalls {
+  return standIn<JobCalls>({ task, id }, { stream: true }, (act) =>
     use((jobs) => act(jobs.job(task, id))),
   );
 }

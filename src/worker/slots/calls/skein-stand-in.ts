@@ -99,6 +99,7 @@ function clientStandIn(use: Use): Skein["client"] {
       waitJobs: true,
       taskStream: true,
       namedStream: true,
+      followJobs: true,
     },
     (act) => use(({ client }) => act(checkedClient(client))),
   );

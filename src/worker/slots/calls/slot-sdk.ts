@@ -10,7 +10,7 @@ export { answersOf, partlyEnqueued } from "../../../client/named/partly-enqueued
 export { namedQueue } from "../../../client/named/queue.ts";
 export { selectedJobs } from "../../../client/named/selected-jobs.ts";
 export { enqueueSql } from "../../../client/named/sql.ts";
-export type { Enqueued, JobToEnqueue, NamedJob } from "../../../client/named/types.ts";
+export type { Enqueued, JobToEnqueue, JobCalls } from "../../../client/named/types.ts";
 export type { WaiterName } from "../../../client/named/waiter-line.ts";
 export { producerPaths } from "../../../client/paths.ts";
 export type { Transport } from "../../../client/transport.ts";

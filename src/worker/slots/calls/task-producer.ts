@@ -24,7 +24,7 @@ import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
 import type { Receipts } from "./receipts.ts";
 import { Removals } from "./removals.ts";
 import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
-import type { Enqueued, JobToEnqueue, NamedCalls, NamedJob } from "./slot-sdk.ts";
+import type { Enqueued, JobToEnqueue, NamedCalls, JobCalls } from "./slot-sdk.ts";
 import { declared, type EffectPorts, type Track, trackCall, trackStream } from "./tracking.ts";
 
 export interface ProducingAttempt extends EffectPorts {
@@ -274,7 +274,7 @@ export class TaskProducer {
 
   // ── other calls ────────────────────────────────────────────────────────────────────────
 
-  #handle(job: NamedJob): NamedJob {
+  #handle(job: JobCalls): JobCalls {
     const { task, id } = job;
     const change = <T>(what: string, act: () => Promise<T>) => this.#change([what, task, id], act);
     return {

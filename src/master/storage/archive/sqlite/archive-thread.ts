@@ -147,6 +147,8 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { lists, store } = await withAllJobs();
     return lists.page(query, (numbers) => numbers.flatMap((job) => store.jobs.byNumber(job)));
   },
+  jobRows: (jobs) => jobs.flatMap((job) => readable().store.jobs.byNumber(job)),
+  tenantJobs: async (query) => (await withAllJobs()).lists.ofTenant(query),
   callerJobs: (callers) => withJobsWritten().callers.find(callers),
   idFilter: () => withJobsWritten().callers.filter(),
   endedBy: (worker, ids) => withJobsWritten().store.jobs.endedBy(worker, ids),

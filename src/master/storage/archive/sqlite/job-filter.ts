@@ -30,6 +30,8 @@ export class JobFilter {
   readonly groups: string;
   /** The tables and conditions that find the matching jobs of the span `$span`. Absent if the groups decide all. */
   readonly inSpan: string | undefined;
+  /** With `inSpan`: its condition on a row. */
+  readonly onRow: string | undefined;
 
   constructor(terms: readonly Term[]) {
     const onGroups = terms.filter(({ field }) => groupFields.includes(field));
@@ -37,8 +39,8 @@ export class JobFilter {
     this.groups = this.#all(onGroups);
     if (onRows.length === 0) return;
     const ofGroups = `job_group IN (SELECT id FROM job_groups WHERE ${this.groups})`;
-    const rest = [this.#all(onRows), ...(onGroups.length > 0 ? [ofGroups] : [])].join(" AND ");
-    this.inSpan = `${this.#candidates(onRows, ofGroups)} AND ${rest}`;
+    this.onRow = [this.#all(onRows), ...(onGroups.length > 0 ? [ofGroups] : [])].join(" AND ");
+    this.inSpan = `${this.#candidates(onRows, ofGroups)} AND ${this.onRow}`;
   }
 
   /** The fewest rows of a span among which all matches are. */

@@ -6,12 +6,13 @@
 // again costs only the newest span.
 
 import { dropOldest } from "../../../../lib/drop-oldest.ts";
-import type { Term } from "../../../../protocol/filter.ts";
+import { fieldIs, type Term } from "../../../../protocol/filter.ts";
 import type { JobsQuery } from "../archive.ts";
 import type { FailedJob, JobCounts } from "../summary-reads.ts";
+import type { TenantJobs, TenantJobsQuery } from "../tenant-jobs.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { isCancelledLate, JobFilter } from "./job-filter.ts";
-import { spanJobs, type JobHashes, type Span } from "./job-hashes.ts";
+import { hashOfValue, inHashes, numberOfKey, spanJobs, type JobHashes, type Span } from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
 export interface Page<Item> {
@@ -26,6 +27,7 @@ const sliceMs = 5;
 /** The number of filters whose counts a span remembers. */
 const rememberedMax = 32;
 const sums = "total(n0), total(n1), total(n2), total(n3)";
+const byState = storedStates.map((_, state) => `total(state = ${state})`).join(", ");
 
 export class JobLists {
   readonly #connection: ArchiveConnection;
@@ -75,6 +77,39 @@ export class JobLists {
     return { items, total };
   }
 
+  /** A page has jobs of only one span. */
+  async ofTenant({ tenant, app, window, beyond, limit }: TenantJobsQuery): Promise<TenantJobs> {
+    const terms = [fieldIs("tenant", tenant), ...(app === undefined ? [] : [fieldIs("app", app)])];
+    const filter = new JobFilter(terms);
+    const entries =
+      `SELECT ${numberOfKey} AS job FROM hashes WHERE ${inHashes("$span", "$hash")} ` +
+      "AND key >= ($span << 43) | ($hash << 16) | $offset ORDER BY key LIMIT $limit";
+    const select = this.#query<[number, number | null, number | null]>(
+      `SELECT job, created, ended_index FROM (${entries}) LEFT JOIN job_rows ON number = job ` +
+        `AND (state = 0 OR ended >= $wall OR ended_index > $index) AND ${filter.onRow} ORDER BY job`,
+      filter,
+    );
+    const given = { $hash: hashOfValue(tenant), $wall: window.wall, $index: window.index };
+    const spans = this.#hashes.spans();
+    for (const span of spans) {
+      const offset = Math.max(0, beyond + 1 - span.span * spanJobs);
+      if (offset >= spanJobs) continue;
+      // Most of a tenant's history is in spans that have long been quiet, and whose counts are remembered.
+      const isQuiet = span.times.ended[1] < window.wall && span !== spans.at(-1);
+      if (isQuiet && offset <= 1 && !this.#countsIn(span, terms, filter)[0]) {
+        await this.#pause();
+        continue;
+      }
+      const rows = select({ ...given, $span: span.span, $offset: offset, $limit: limit });
+      if (rows.length === 0) continue;
+      const jobs = rows.flatMap(([number, created, endedIndex]) =>
+        created === null ? [] : [{ number, created, endedIndex }],
+      );
+      return { jobs, next: rows.at(-1)?.[0] };
+    }
+    return { jobs: [], next: undefined };
+  }
+
   async counts(terms: readonly Term[]): Promise<JobCounts> {
     const filter = new JobFilter(terms);
     if (filter.inSpan === undefined) return named(this.#ofGroups(filter));
@@ -114,20 +149,25 @@ export class JobLists {
     isNewest: boolean,
     take: (span: number, counts: Counts) => void,
   ): Promise<void> {
-    const byState = storedStates.map((_, state) => `total(state = ${state})`).join(", ");
-    const count = this.#query<number[]>(`SELECT ${byState} FROM ${filter.inSpan}`, filter);
     const spans = this.#hashes.spans();
     let until = performance.now() + sliceMs;
     for (const span of isNewest ? spans.toReversed() : spans) {
       if (terms.some((term) => excludes(term, span))) continue;
-      const key = JSON.stringify(terms.map((term) => within(span, term)));
-      const counts = span.counts.get(key) ?? count({ $span: span.span })[0] ?? [];
-      remember(span, key, counts);
-      take(span.span, counts);
+      take(span.span, this.#countsIn(span, terms, filter));
       if (performance.now() < until) continue;
       await this.#pause();
       until = performance.now() + sliceMs;
     }
+  }
+
+  #countsIn(span: Span, terms: readonly Term[], filter: JobFilter): Counts {
+    const key = JSON.stringify(terms.map((term) => within(span, term)));
+    const counts =
+      span.counts.get(key) ??
+      this.#query<number[]>(`SELECT ${byState} FROM ${filter.inSpan}`, filter)({ $span: span.span })[0] ??
+      [];
+    remember(span, key, counts);
+    return counts;
   }
 
   /** Prepares a query whose rows come as arrays. */

@@ -104,6 +104,8 @@ class SqliteArchive implements ArchiveFile {
   readonly endedAttempts = this.#remote("endedAttempts");
   readonly job = this.#remote("job");
   readonly jobs = this.#remote("jobs");
+  readonly jobRows = this.#remote("jobRows");
+  readonly tenantJobs = this.#remote("tenantJobs");
   readonly callerJobs = this.#remote("callerJobs");
   readonly endedBy = this.#remote("endedBy");
   readonly jobCounts = this.#remote("jobCounts");

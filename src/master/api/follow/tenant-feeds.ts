@@ -1,0 +1,182 @@
+// Collects the changes of the jobs of all followed tenants at the leader. Nothing here runs while nobody follows.
+//
+// The readers of a tenant share one log, and each has only a position in it. The logs are bounded together, and a
+// reader that has lost its position catches up from the archive.
+
+import type { Effect } from "../../../core/effect.ts";
+import type { State, WatchedJobs } from "../../../core/state.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { TenantWatcher } from "../../deciding/hub.ts";
+import type { JobRow } from "../../storage/archive/archive.ts";
+import type { TenantJobs, TenantJobsQuery } from "../../storage/archive/tenant-jobs.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { snapshotOf, snapshotOfRow, type JobSnapshot } from "./job-snapshots.ts";
+
+/** The newest state of a job. All its places in the log refer to it, so no reader gets an older one. */
+export interface LoggedJob {
+  snapshot: JobSnapshot;
+  /** The batch that has deleted the job, and its last row. */
+  deleted?: Deletion | undefined;
+  lastPlace: number;
+}
+
+interface Deletion extends Pick<JobRow, "ended" | "endedIndex"> {
+  readonly index: number;
+}
+
+export interface FeedReader {
+  /** The next place that it will read. */
+  readonly place: number;
+  wake(): void;
+  stop(): void;
+}
+
+export class TenantLog {
+  readonly readers = new Set<FeedReader>();
+  readonly #byNumber = new Map<number, LoggedJob>();
+  readonly #entries: LoggedJob[] = [];
+  /** The place of the first entry. */
+  start = 0;
+
+  get end(): number {
+    return this.start + this.#entries.length;
+  }
+
+  at(place: number): LoggedJob | undefined {
+    return this.#entries[place - this.start];
+  }
+
+  append(snapshot: JobSnapshot, deleted?: Deletion): void {
+    const now = { snapshot, deleted, lastPlace: this.end };
+    const entry = Object.assign(this.#byNumber.get(snapshot.number) ?? now, now);
+    this.#byNumber.set(snapshot.number, entry);
+    this.#entries.push(entry);
+  }
+
+  /** Returns the number of entries that it has dropped. */
+  dropBefore(place: number): number {
+    const dropped = this.#entries.splice(0, Math.max(0, place - this.start));
+    for (const { snapshot, lastPlace } of dropped)
+      if (lastPlace < place) this.#byNumber.delete(snapshot.number);
+    this.start += dropped.length;
+    return dropped.length;
+  }
+}
+
+export class TenantFeeds implements TenantWatcher {
+  readonly #master: Master;
+  readonly #watched: WatchedJobs;
+  readonly #logs = new Map<string, TenantLog>();
+  #entries = 0;
+  #lastPage: Promise<unknown> = Promise.resolve();
+  readers = 0;
+
+  /** Returns the feeds of this master, which exist from its first reader to its last. */
+  static of(master: Master): TenantFeeds {
+    const { tenants } = master.hub;
+    return tenants instanceof TenantFeeds ? tenants : new TenantFeeds(master);
+  }
+
+  private constructor(master: Master) {
+    this.#master = master;
+    this.#watched = master.loop.peek(({ kinds }) => kinds.watched);
+    master.hub.tenants = this;
+    master.sessions.hints.onProgress = (state, job) => this.#onProgress(state, job);
+  }
+
+  /** The log lacks the changes of a batch that is already in flight. */
+  join(tenant: string, reader: FeedReader): TenantLog {
+    const log = this.#logs.getOrInsertComputed(tenant, () => new TenantLog());
+    log.readers.add(reader);
+    this.#watched.tenants.add(tenant);
+    this.readers++;
+    return log;
+  }
+
+  leave(tenant: string, reader: FeedReader): void {
+    const log = this.#logs.get(tenant);
+    if (!log?.readers.delete(reader)) return;
+    this.readers--;
+    if (log.readers.size > 0) return;
+    this.#entries -= log.dropBefore(log.end);
+    this.#logs.delete(tenant);
+    this.#watched.tenants.delete(tenant);
+    if (this.readers > 0) return;
+    this.#watched.changed = new Set();
+    this.#master.hub.tenants = this.#master.sessions.hints.onProgress = undefined;
+  }
+
+  /** After a failover, all readers return at once. The archive gets one page at a time, so that results do not wait behind them. */
+  page(query: TenantJobsQuery): Promise<TenantJobs> {
+    const page = this.#lastPage.then(() => this.#master.archive.tenantJobs(query));
+    // Its reader gets the error.
+    this.#lastPage = page.catch(() => {});
+    return page;
+  }
+
+  onBatch(state: State, index: number, effects: readonly Effect[]): void {
+    const { changed } = this.#watched;
+    if (changed.size > 0) {
+      this.#watched.changed = new Set();
+      this.#append(state, changed);
+    }
+    const deleted = effects.filter((one) => one.kind === "deleted").map(({ job }) => job);
+    if (deleted.length > 0) this.#appendDeleted(deleted, index).catch(() => this.onMissed());
+  }
+
+  /** The readers resume from their cursors. */
+  onMissed(): void {
+    for (const [tenant, { readers }] of this.#logs) {
+      for (const reader of readers) {
+        this.leave(tenant, reader);
+        reader.stop();
+      }
+    }
+  }
+
+  /** The change of a job in `changed` is not durable yet. Its batch will bring the progress too. */
+  #onProgress(state: State, job: number): void {
+    if (!this.#watched.changed.has(job)) this.#append(state, [job]);
+  }
+
+  #append(state: State, numbers: Iterable<number>): void {
+    const grown = new Set<TenantLog>();
+    for (const number of numbers) {
+      const job = state.jobs.peek(number);
+      const log = this.#logs.get(job?.spec.tenant ?? "");
+      if (!job || !log) continue;
+      log.append(snapshotOf(this.#master, job));
+      this.#entries++;
+      grown.add(log);
+    }
+    this.#announce(grown);
+  }
+
+  /** Only the archive knows whose job a retired one is. This read precedes the batch that removes the rows. */
+  async #appendDeleted(numbers: readonly number[], index: number): Promise<void> {
+    const grown = new Set<TenantLog>();
+    for (const row of await this.#master.archive.jobRows(numbers)) {
+      const snapshot = snapshotOfRow(row);
+      const log = this.#logs.get(snapshot.tenant ?? "");
+      if (!log) continue;
+      log.append(snapshot, { index, ended: row.ended, endedIndex: row.endedIndex });
+      this.#entries++;
+      grown.add(log);
+    }
+    this.#announce(grown);
+  }
+
+  #announce(grown: ReadonlySet<TenantLog>): void {
+    for (const log of grown) {
+      const places = log.readers.values().map(({ place }) => place);
+      // A reader before the start no longer needs the log.
+      const needed = places.filter((place) => place >= log.start);
+      this.#entries -= log.dropBefore(needed.reduce((a, b) => Math.min(a, b), log.end));
+      for (const reader of log.readers) reader.wake();
+    }
+    while (this.#entries > limits.followedChangesMax) {
+      const longest = this.#logs.values().reduce((a, b) => (a.end - a.start > b.end - b.start ? a : b));
+      this.#entries -= longest.dropBefore(longest.end);
+    }
+  }
+}
