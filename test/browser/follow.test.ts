@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pipeline, Readable } from "node:stream";
-import { defineTask } from "skein";
-import { createWorker } from "skein/worker";
+
+import { createWorker, defineTask } from "skein/worker";
 import { expect, onTestFinished, test } from "vitest";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { chromiumFound, launchBrowser } from "./dashboard.fixture.ts";
@@ -67,10 +67,10 @@ test.skipIf(!chromiumFound)("a page shows its tenant's jobs through the death of
   await jobs.enqueue("upload", null, { id: "foreign", tenant: "globex", delay: "1d" });
   await shows("a suspended, b delayed, c delayed, convert of a running 40");
 
-  await (await cluster.leader()).kill();
+  await cluster.killMaster();
   await expect.poll(() => responses).toBeGreaterThan(2);
   await page.context().setOffline(true);
-  await cluster.startMaster("m1");
+  await cluster.startMaster();
   const patient = { callTimeout: "30s" } as const;
   await jobs.job("upload", "b").cancel(patient);
   await jobs.job("upload", "c").delete(patient);
