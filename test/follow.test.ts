@@ -29,7 +29,11 @@ afterEach(async () => {
 
 function producer(who?: Holder) {
   const own = who?.headers["authorization"]?.split(" ")[1] ?? token;
-  return createProducer({ url: `http://127.0.0.1:${world.port}`, token: own, callTimeout: "200ms" });
+  return createProducer({
+    url: `http://127.0.0.1:${world.port}`,
+    token: own,
+    callTimeout: "200ms",
+  });
 }
 
 const add = (id: string, more: object = {}) =>
@@ -45,15 +49,24 @@ class Reader {
   apply({ cursor, ...change }: JobChange & { cursor: string }): void {
     this.after = cursor;
     this.changes.push(change);
-    if (change.kind === "job") this.shown.set(change.job.jobId, `${change.job.id} ${change.job.state}`);
+    if (change.kind === "job")
+      this.shown.set(change.job.jobId, `${change.job.id} ${change.job.state}`);
     if (change.kind === "deleted") this.shown.delete(change.jobId);
     if (change.kind === "reset") this.shown.clear();
   }
 
   /** Reads until the list is complete, or for this many changes. */
-  async sync(most = Infinity, options: Partial<FollowOptions> = {}, who?: Holder): Promise<string[]> {
+  async sync(
+    most = Infinity,
+    options: Partial<FollowOptions> = {},
+    who?: Holder,
+  ): Promise<string[]> {
     const kinds: string[] = [];
-    for await (const change of producer(who).follow({ tenant: "acme", after: this.after, ...options })) {
+    for await (const change of producer(who).follow({
+      tenant: "acme",
+      after: this.after,
+      ...options,
+    })) {
       this.apply(change);
       if (kinds.push(change.kind) >= most || change.kind === "synced") break;
     }
@@ -150,7 +163,10 @@ describe("a follower", () => {
 
   test.each([
     ["is malformed", () => "17"],
-    ["is from another journal", (own: string) => own.replace(/\.[0-9a-f]{16}\./, `.${"f".repeat(16)}.`)],
+    [
+      "is from another journal",
+      (own: string) => own.replace(/\.[0-9a-f]{16}\./, `.${"f".repeat(16)}.`),
+    ],
   ])("whose cursor %s starts over", async (_, change) => {
     await add("7", later);
     const reader = new Reader();
@@ -177,7 +193,10 @@ describe("a follower", () => {
     const bank = await holder(world, "app", "bank");
     const listOf = async (options: Partial<FollowOptions>, who?: Holder) => {
       const own = new Reader();
-      return own.sync(Infinity, options, who).then(() => own.list, ({ code }) => code);
+      return own.sync(Infinity, options, who).then(
+        () => own.list,
+        ({ code }) => code,
+      );
     };
     expect(await listOf({}, bank)).toEqual(["8 delayed"]);
     expect(await listOf({ app: "shop" })).toEqual(["7 delayed"]);
@@ -206,10 +225,19 @@ describe("a follower", () => {
     Object.assign(limits, { followedChangesMax: count / 2 });
     onTestFinished(() => void Object.assign(limits, { followedChangesMax: most }));
     await world.post(`/v1/jobs/${first}/cancel`);
-    const jobs = Array.from({ length: count }, (_, i) => ({ task: "chat", id: `${i}`, tenant: "acme", delay: "1h" as const }));
+    const jobs = Array.from({ length: count }, (_, i) => ({
+      task: "chat",
+      id: `${i}`,
+      tenant: "acme",
+      delay: "1h" as const,
+    }));
     await createProducer({ url: `http://127.0.0.1:${world.port}`, token }).enqueueMany(jobs);
     await eventually(() => reader.list).toEqual(await trueList());
-    expect(reader.changes.filter(({ kind }) => kind !== "job").map(({ kind }) => kind)).toEqual(["reset", "synced", "synced"]);
+    expect(reader.changes.filter(({ kind }) => kind !== "job").map(({ kind }) => kind)).toEqual([
+      "reset",
+      "synced",
+      "synced",
+    ]);
   });
 
   test("nothing is left when the last follower has gone", async () => {
@@ -220,55 +248,73 @@ describe("a follower", () => {
     await expect.poll(() => world.master.hub.tenants).toBeUndefined();
     await add("8");
     expect(world.master.sessions.hints.onProgress).toBeUndefined();
-    expect(world.master.loop.peek(({ kinds }) => kinds.watched)).toEqual({ tenants: new Set(), changed: new Set() });
+    expect(world.master.loop.peek(({ kinds }) => kinds.watched)).toEqual({
+      tenants: new Set(),
+      changed: new Set(),
+    });
   });
 });
 
-test.each([1, 2, 3, 4, 5, 6])("a follower that is cut off after any event ends up with the true list (seed %i)", async (seed) => {
-  const random = new Random(`follow/${seed}`);
-  const reader = new Reader();
-  const ids: string[] = [];
-  const act = async () => {
-    const job = ids.length > 0 ? random.pick(ids) : "";
-    const what = job ? random.pick(["add", "add", "end", "cancel", "delete", "change", "wait"]) : "add";
-    const tenant = random.pick(["acme", "acme", "globex"]);
-    const retry = { attempts: 2, backoff: "1s" };
-    if (what === "add") ids.push(await add(`${ids.length}`, { tenant, retry, delay: random.pick([0, 500, "1h"]) }));
-    if (what === "end") await world.report(worker, job, [{ code: random.pick([0, endReasons.error.code]), value: Buffer.from("{}") }]);
-    if (what === "cancel") await world.post(`/v1/jobs/${job}/cancel`);
-    if (what === "delete") await world.call("DELETE", `/v1/jobs/${job}`);
-    if (what === "change") await world.call("PATCH", `/v1/jobs/${job}`, { body: '{"at":"now"}' });
-    if (what === "wait") await world.pass(random.between(1, 6) * 100);
-  };
-  const acts = async () => {
-    for (let left = random.between(0, 6); left > 0; left--) await act();
-  };
-  const differences = async () => {
-    const list = await trueList();
-    return [...new Set(list).symmetricDifference(new Set(reader.list))];
-  };
-  for (let round = 0; round < 12; round++) {
-    await acts();
-    if (random.chance(0.2)) await world.restartApi();
-    await Promise.all([reader.sync(random.between(1, 8)), acts()]);
-    if (random.chance(0.3)) continue;
-    const [stop] = await Promise.all([reader.follow(), acts()]);
-    await acts();
-    if (random.chance(0.6)) await eventually(differences).toEqual([]);
-    await stop();
-  }
-  await reader.follow();
-  await eventually(differences).toEqual([]);
-  expect(reader.list.length).toBeGreaterThan(2);
-});
+test.each([1, 2, 3, 4, 5, 6])(
+  "a follower that is cut off after any event ends up with the true list (seed %i)",
+  async (seed) => {
+    const random = new Random(`follow/${seed}`);
+    const reader = new Reader();
+    const ids: string[] = [];
+    const act = async () => {
+      const job = ids.length > 0 ? random.pick(ids) : "";
+      const what = job
+        ? random.pick(["add", "add", "end", "cancel", "delete", "change", "wait"])
+        : "add";
+      const tenant = random.pick(["acme", "acme", "globex"]);
+      const retry = { attempts: 2, backoff: "1s" };
+      if (what === "add")
+        ids.push(await add(`${ids.length}`, { tenant, retry, delay: random.pick([0, 500, "1h"]) }));
+      if (what === "end")
+        await world.report(worker, job, [
+          { code: random.pick([0, endReasons.error.code]), value: Buffer.from("{}") },
+        ]);
+      if (what === "cancel") await world.post(`/v1/jobs/${job}/cancel`);
+      if (what === "delete") await world.call("DELETE", `/v1/jobs/${job}`);
+      if (what === "change") await world.call("PATCH", `/v1/jobs/${job}`, { body: '{"at":"now"}' });
+      if (what === "wait") await world.pass(random.between(1, 6) * 100);
+    };
+    const acts = async () => {
+      for (let left = random.between(0, 6); left > 0; left--) await act();
+    };
+    const differences = async () => {
+      const list = await trueList();
+      return [...new Set(list).symmetricDifference(new Set(reader.list))];
+    };
+    for (let round = 0; round < 12; round++) {
+      await acts();
+      if (random.chance(0.2)) await world.restartApi();
+      await Promise.all([reader.sync(random.between(1, 8)), acts()]);
+      if (random.chance(0.3)) continue;
+      const [stop] = await Promise.all([reader.follow(), acts()]);
+      await acts();
+      if (random.chance(0.6)) await eventually(differences).toEqual([]);
+      await stop();
+    }
+    await reader.follow();
+    await eventually(differences).toEqual([]);
+    expect(reader.list.length).toBeGreaterThan(2);
+  },
+);
 
 describe("a response", () => {
   const requestWith = (id?: string, signal?: AbortSignal) =>
-    new Request("http://localhost", { headers: id ? { "last-event-id": id } : {}, signal: signal ?? null });
+    new Request("http://localhost", {
+      headers: id ? { "last-event-id": id } : {},
+      signal: signal ?? null,
+    });
 
   /** The messages that an EventSource would deliver, with its last id at each. */
   function messagesIn(text: string) {
-    return [...text.matchAll(/^id: (.*)\ndata: (.*)\n\n/gm)].map(([, id = "", data = ""]) => ({ id, data: JSON.parse(data) as unknown }));
+    return [...text.matchAll(/^id: (.*)\ndata: (.*)\n\n/gm)].map(([, id = "", data = ""]) => ({
+      id,
+      data: JSON.parse(data) as unknown,
+    }));
   }
 
   async function streamOf(id: string, tenant: string, after?: string) {
@@ -295,7 +341,11 @@ describe("a response", () => {
   test("has a job's values and its state but not its error, resumes after any event, and then stops the browser", async () => {
     await fail(await add("7"), '"a\\nb"', "2");
     const { text, messages } = await streamOf("7", "acme");
-    const all = [{ kind: "value", step: "say", value: "a\nb" }, { kind: "value", step: "say", value: 2 }, { kind: "end", state: "failed" }];
+    const all = [
+      { kind: "value", step: "say", value: "a\nb" },
+      { kind: "value", step: "say", value: 2 },
+      { kind: "end", state: "failed" },
+    ];
     expect(messages.map(({ data }) => data)).toEqual(all);
     expect(text).not.toContain("secret");
     const resumed = await streamOf("7", "acme", messages[0]?.id);
@@ -334,34 +384,54 @@ describe("a response", () => {
     await settled(200);
     await world.restartApi();
     const first = messagesIn(await reading);
-    expect(first.map(({ data }) => data)).toMatchObject([{ kind: "reset" }, { job: { id: "7", state: "delayed" } }, { kind: "synced" }]);
+    expect(first.map(({ data }) => data)).toMatchObject([
+      { kind: "reset" },
+      { job: { id: "7", state: "delayed" } },
+      { kind: "synced" },
+    ]);
     await producer().job("chat", "7").cancel();
-    const resumed = (await producer().response(requestWith(first.at(-1)?.id), { tenant: "acme" })).text();
+    const resumed = (
+      await producer().response(requestWith(first.at(-1)?.id), { tenant: "acme" })
+    ).text();
     await settled(200);
     await world.restartApi();
-    expect(messagesIn(await resumed).map(({ data }) => data)).toMatchObject([{ job: { state: "cancelled" } }, { kind: "synced" }]);
+    expect(messagesIn(await resumed).map(({ data }) => data)).toMatchObject([
+      { job: { state: "cancelled" } },
+      { kind: "synced" },
+    ]);
   });
 
   test("is an empty 200 during an outage, and throws for a token without the right", async () => {
     const web = producer(await holder(world, "producer", "web"));
-    await expect(web.response(requestWith(), { tenant: "acme" })).rejects.toMatchObject({ code: "forbidden" });
+    await expect(web.response(requestWith(), { tenant: "acme" })).rejects.toMatchObject({
+      code: "forbidden",
+    });
     const gone = producer();
     await world.restartApi();
     const tenant = { tenant: "acme" };
-    for (const response of [await gone.response(requestWith(), tenant), await gone.job("chat", "7").response(requestWith(), tenant)]) {
-      expect([response.status, response.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
+    for (const response of [
+      await gone.response(requestWith(), tenant),
+      await gone.job("chat", "7").response(requestWith(), tenant),
+    ]) {
+      expect([response.status, response.headers.get("content-type")]).toEqual([
+        200,
+        "text/event-stream",
+      ]);
       expect(await response.text()).toMatch(/^: unreachable\nretry: \d+\n\n$/);
     }
   });
 
-  test.each(["cancels the body", "aborts the request"])("frees its connection when the server %s", async (how) => {
-    const page = new AbortController();
-    const request = requestWith(undefined, page.signal);
-    const response = await producer().response(request, { tenant: "acme" });
-    expect(world.master.hub.tenants?.readers).toBe(1);
-    if (how === "cancels the body") await response.body?.cancel();
-    else page.abort();
-    await expect.poll(() => world.master.hub.tenants).toBeUndefined();
-    expect(request.signal.aborted).toBe(how !== "cancels the body");
-  });
+  test.each(["cancels the body", "aborts the request"])(
+    "frees its connection when the server %s",
+    async (how) => {
+      const page = new AbortController();
+      const request = requestWith(undefined, page.signal);
+      const response = await producer().response(request, { tenant: "acme" });
+      expect(world.master.hub.tenants?.readers).toBe(1);
+      if (how === "cancels the body") await response.body?.cancel();
+      else page.abort();
+      await expect.poll(() => world.master.hub.tenants).toBeUndefined();
+      expect(request.signal.aborted).toBe(how !== "cancels the body");
+    },
+  );
 });

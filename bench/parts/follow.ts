@@ -33,8 +33,16 @@ export async function followedJobs(quick: boolean): Promise<Row[]> {
     const rounds = await measure(quick ? 1 : 3, jobs);
     const count = jobs.toLocaleString("en-US");
     rows.push(
-      { what: `list ${count} waiting jobs`, unit: "ms", samples: samplesOf(rounds, ({ listMs }) => listMs) },
-      { what: `run and follow ${count} jobs`, unit: "ms", samples: samplesOf(rounds, ({ endMs }) => endMs) },
+      {
+        what: `list ${count} waiting jobs`,
+        unit: "ms",
+        samples: samplesOf(rounds, ({ listMs }) => listMs),
+      },
+      {
+        what: `run and follow ${count} jobs`,
+        unit: "ms",
+        samples: samplesOf(rounds, ({ endMs }) => endMs),
+      },
     );
   }
   return rows;
@@ -53,7 +61,10 @@ async function round({ servers, enqueue, follow }: Side, jobs: number) {
   const listed = await follow(open, (id) => left.delete(id) && left.size === 0 && ended.resolve());
   if (listed !== jobs) throw new Error(`the reader has listed ${listed} of ${jobs} jobs`);
   const resumed = performance.now();
-  const timer = setTimeout(() => ended.reject(new Error(`${left.size} ends are missing`)), endMsMax);
+  const timer = setTimeout(
+    () => ended.reject(new Error(`${left.size} ends are missing`)),
+    endMsMax,
+  );
   await servers.setPaused?.(false);
   await ended.promise.finally(() => clearTimeout(timer));
   return { listMs: resumed - began, endMs: performance.now() - resumed };

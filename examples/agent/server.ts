@@ -42,7 +42,9 @@ async function route(request: IncomingMessage, response: ServerResponse): Promis
       return jobs.job("agent", id).cancel();
     case "GET /stream": {
       const headers = { "last-event-id": String(request.headers["last-event-id"] ?? "") };
-      const events = await jobs.job("agent", id).response(new Request(url, { headers }), { tenant });
+      const events = await jobs
+        .job("agent", id)
+        .response(new Request(url, { headers }), { tenant });
       response.writeHead(events.status, Object.fromEntries(events.headers));
       return events.body && pipeline(Readable.fromWeb(events.body), response);
     }

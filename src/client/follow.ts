@@ -55,7 +55,9 @@ export function jobChanges(
 /** @throws SkeinError `invalid` */
 export function followPath({ tenant, since, app }: FollowSelection, cursor?: string): string {
   const sinceMs = since === undefined ? since : Math.ceil(parseDuration(since, "since"));
-  return producerPaths.followJobs + queryText({ tenant: checkTenant(tenant), app, sinceMs, cursor });
+  return (
+    producerPaths.followJobs + queryText({ tenant: checkTenant(tenant), app, sinceMs, cursor })
+  );
 }
 
 /** A missing tenant must never stand for any tenant. @throws SkeinError `invalid` */

@@ -106,7 +106,10 @@ async function relay(send: SendNamed, request: Request, path: string, show: Show
 }
 
 /** A tick becomes an event without data, which keeps proxies from timing out and shows a page that has closed. */
-async function* textsOf(open: () => Promise<ResponseBody>, show: Show): AsyncGenerator<string, undefined> {
+async function* textsOf(
+  open: () => Promise<ResponseBody>,
+  show: Show,
+): AsyncGenerator<string, undefined> {
   const messages = new MessageReader<Message>((json) => json);
   for await (const chunk of (await open()).body) {
     let text = "";
@@ -119,8 +122,16 @@ async function* textsOf(open: () => Promise<ResponseBody>, show: Show): AsyncGen
 }
 
 /** Opens a stream through any kind of connection. */
-export async function openEvents(send: SendNamed, path: string, options: NamedCallOptions): Promise<ResponseBody> {
+export async function openEvents(
+  send: SendNamed,
+  path: string,
+  options: NamedCallOptions,
+): Promise<ResponseBody> {
   // That is the response to a request with `streams`.
-  const read = (await send({ method: "GET", path, streams: true }, "the jobs", options)) as ReadBody;
+  const read = (await send(
+    { method: "GET", path, streams: true },
+    "the jobs",
+    options,
+  )) as ReadBody;
   return { body: read(options.signal) };
 }

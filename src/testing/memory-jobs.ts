@@ -66,7 +66,10 @@ export class MemoryJobs {
   /** Responds to any request but an enqueue. */
   async respond({ method, path: url, body = "{}" }: NamedRequest): Promise<unknown> {
     const [path = ""] = url.split("?");
-    const [subject, name = "", , id = "", ...rest] = path.split("/").slice(2).map(decodeURIComponent);
+    const [subject, name = "", , id = "", ...rest] = path
+      .split("/")
+      .slice(2)
+      .map(decodeURIComponent);
     // The producer has written it.
     const fields = decodeValue(body) as Fields;
     const bulk = bulkCalls.get(path);
@@ -105,9 +108,13 @@ export class MemoryJobs {
   async #result({ task, jobId, state, enqueued }: MemoryJob): Promise<NamedResult> {
     if (state === "cancelled") return { jobId, state };
     if (!Object.hasOwn(this.#stubs, task)) {
-      throw new SkeinError("usage", `runTask does not run the job of ${task}, so it has no result.`, {
-        hint: `Pass a stub, as in { children: { ${task}: (input) => result } }.`,
-      });
+      throw new SkeinError(
+        "usage",
+        `runTask does not run the job of ${task}, so it has no result.`,
+        {
+          hint: `Pass a stub, as in { children: { ${task}: (input) => result } }.`,
+        },
+      );
     }
     try {
       // The test has chosen the stub's type.

@@ -33,7 +33,7 @@ export class MemorySchedules {
 
   #set(name: string, { task, inputs: [input], enqueueOptions: options, ...timing }: Settings) {
     const { cron, timezone = "UTC" } = timing;
-    if (cron !== undefined) checkCron({ cron, timezone }, Date.now());
+    if (cron !== undefined) checkCron({ kind: "cron", cron, timezone }, Date.now());
     const declared: Declared = { call: "schedule", name, timing, task, input, options };
     const changed = !isDeepStrictEqual(this.#known.get(name), declared);
     this.#known.set(name, declared);
@@ -50,7 +50,12 @@ export class MemorySchedules {
   }
 }
 
-function viewOf({ name, task, timing, options: { queue = "default", labels = {} } }: Declared): ScheduleView {
+function viewOf({
+  name,
+  task,
+  timing,
+  options: { queue = "default", labels = {} },
+}: Declared): ScheduleView {
   const { cron = null, everyMs = null, missed = "last", overlap = "follow" } = timing;
   const timezone = cron === null ? null : (timing.timezone ?? "UTC");
   // oxfmt-ignore

@@ -47,7 +47,13 @@ describe("an order", () => {
     const { steps, emitted, ...rest } = await runTask(order, { id: 7 }, { events });
     expect(emitted).toEqual([]);
     const enqueued = [{ task: "review", id: "r", input: { id: 7 } }];
-    expect(rest).toEqual({ result: "pdf 7", enqueued, calls: [], attempts: 4, elapsedMs: 7 * 86_400_000 });
+    expect(rest).toEqual({
+      result: "pdf 7",
+      enqueued,
+      calls: [],
+      attempts: 4,
+      elapsedMs: 7 * 86_400_000,
+    });
     expect(log).toEqual(["start", "reserve", "start", "start", "start"]);
     expect(steps.map(({ kind, name }) => `${kind} ${name}`).join()).toBe(
       "step reserve,event paid,child invoice,sleep before-review,step review",

@@ -24,17 +24,20 @@ export const contextNames = withRule(
   },
 ) satisfies Names<TaskContext<unknown>>;
 
-export const runTaskNames = withRule({
-  events: "record",
-  eventDelays: "record",
-  children: "record",
-  steps: "record",
-  advanceDate: "boolean",
-  cancelAt: true,
-  context: contextNames,
-} as const, ({ steps }) => {
-  for (const [name, stub] of Object.entries(steps ?? {})) {
-    if (typeof stub === "function") continue;
-    throw invalid(`The stub of step ${name} is not a function.`, "Write () => value.");
-  }
-}) satisfies Names<RunTaskOptions>;
+export const runTaskNames = withRule(
+  {
+    events: "record",
+    eventDelays: "record",
+    children: "record",
+    steps: "record",
+    advanceDate: "boolean",
+    cancelAt: true,
+    context: contextNames,
+  } as const,
+  ({ steps }) => {
+    for (const [name, stub] of Object.entries(steps ?? {})) {
+      if (typeof stub === "function") continue;
+      throw invalid(`The stub of step ${name} is not a function.`, "Write () => value.");
+    }
+  },
+) satisfies Names<RunTaskOptions>;

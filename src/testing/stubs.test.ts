@@ -64,7 +64,10 @@ describe("a stubbed step", () => {
     [{ "pgae:*": () => 1 }, 'no step for the stub "pgae:*"'],
     [{ charge: "ch_1" as never }, "is not a function"],
   ])("is refused if it is %o", async (steps, text) => {
-    const run = ran((ctx) => Promise.all([ctx.step("charge", Number), ctx.step("page:1", Number)]), { steps });
+    const run = ran(
+      (ctx) => Promise.all([ctx.step("charge", Number), ctx.step("page:1", Number)]),
+      { steps },
+    );
     await expect(run).rejects.toThrow(text);
   });
 });
@@ -95,7 +98,14 @@ describe("calls to other jobs", () => {
       { call: "cancel", ...order },
       { call: "retry", ...order, options: { fromStart: true } },
       { call: "delete", ...order },
-      { call: "schedule", name: "digest", timing: { everyMs: hour }, task: "mail", input: { to: "ada" }, options: { tenant: "acme" } },
+      {
+        call: "schedule",
+        name: "digest",
+        timing: { everyMs: hour },
+        task: "mail",
+        input: { to: "ada" },
+        options: { tenant: "acme" },
+      },
       { call: "unschedule", name: "old" },
       { call: "setQueue", name: "mail", settings: { paused: true } },
       { call: "cancelJobs", filter: ofAcme },
@@ -109,8 +119,16 @@ describe("calls to other jobs", () => {
       const job = jobs.job("mail", "7");
       await jobs.enqueue("mail", 1, { id: "7", tenant: "acme" });
       const { state, tenant } = await job.view();
-      const sent = [await job.send("go", 1), await job.send("go", 1), await codeOf(job.send("go", 2))];
-      const cancelled = [(await job.cancel()).state, await job.send("stop"), await codeOf(job.result())];
+      const sent = [
+        await job.send("go", 1),
+        await job.send("go", 1),
+        await codeOf(job.send("go", 2)),
+      ];
+      const cancelled = [
+        (await job.cancel()).state,
+        await job.send("stop"),
+        await codeOf(job.result()),
+      ];
       const { created } = await jobs.enqueue("mail", 2, { id: "7", reuseId: true });
       const deleted = [await job.delete(), await job.delete(), await codeOf(job.view())];
       return { state, tenant, sent, cancelled, created, deleted };

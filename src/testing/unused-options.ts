@@ -25,7 +25,9 @@ export function checkStepStubs(stubs: readonly string[], called: ReadonlySet<str
   const real = [...called].filter((name) => !isListed(stubs, name));
   for (const stub of stubs) {
     if (called.values().some((name) => isListed([stub], name))) continue;
-    const wanted = stub.endsWith("*") ? real.map((name) => name.replace(/(?<=[:-]).*$/, "*")) : real;
+    const wanted = stub.endsWith("*")
+      ? real.map((name) => name.replace(/(?<=[:-]).*$/, "*"))
+      : real;
     checkSpelling([stub], wanted, "has no step for the stub");
   }
 }

@@ -113,7 +113,7 @@ export class WorkerSessions {
     return [...this.#sessions.values()].some((one) => one.hello?.id === id && one.heardAt >= since);
   }
 
-  get hints(): Pick<Hints, "progressOf" | "stepsOf"> {
+  get hints(): Pick<Hints, "progressOf" | "stepsOf" | "onProgress"> {
     return this.#hints;
   }
 

@@ -31,7 +31,11 @@ function appOf({ master }: ApiContext, { query, bearer: { scope } }: Call<"follo
   }
   const apps = master.loop.peek((state) => [...state.apps.keys()]);
   if (app !== undefined || apps.length <= 1) return app;
-  throw new SkeinError("invalid", "The cluster has several apps, whose tenants may have equal names.", {
-    hint: `Pass the option app, such as { app: ${JSON.stringify(apps[0])} }, or use the app's own token.`,
-  });
+  throw new SkeinError(
+    "invalid",
+    "The cluster has several apps, whose tenants may have equal names.",
+    {
+      hint: `Pass the option app, such as { app: ${JSON.stringify(apps[0])} }, or use the app's own token.`,
+    },
+  );
 }

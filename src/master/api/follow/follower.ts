@@ -55,7 +55,12 @@ export class Follower implements FeedReader, Disposable {
     this.#body = body;
     const position = this.#position();
     const wall = Math.max(0, Math.floor(context.clock.wall() - wanted.sinceMs));
-    this.#at = wanted.after ?? { position, window: { index: position.index, wall }, last: 0, sum: 0 };
+    this.#at = wanted.after ?? {
+      position,
+      window: { index: position.index, wall },
+      last: 0,
+      sum: 0,
+    };
     this.#feeds = TenantFeeds.of(context.master);
     this.#log = this.#feeds.join(wanted.tenant, this);
     this.place = this.#log.end;
@@ -123,7 +128,9 @@ export class Follower implements FeedReader, Disposable {
     for await (const page of this.#pages(0, last)) {
       const jobs = page.filter(({ number }) => number <= last);
       for (const job of jobs) found = withJob(found, job);
-      await this.#sendCurrent(jobs.filter(({ endedIndex }) => (endedIndex ?? Infinity) > position.index));
+      await this.#sendCurrent(
+        jobs.filter(({ endedIndex }) => (endedIndex ?? Infinity) > position.index),
+      );
     }
     return found === sum;
   }
@@ -143,7 +150,9 @@ export class Follower implements FeedReader, Disposable {
     if (jobs.length === 0) return;
     const { master } = this.#context;
     const live = await readState(master, (state) =>
-      jobs.flatMap(({ number }) => state.jobs.peek(number) ?? []).map((job) => snapshotOf(master, job)),
+      jobs
+        .flatMap(({ number }) => state.jobs.peek(number) ?? [])
+        .map((job) => snapshotOf(master, job)),
     );
     const inState = new Set(live.map(({ number }) => number));
     const retired = jobs.map(({ number }) => number).filter((number) => !inState.has(number));
@@ -179,9 +188,14 @@ export class Follower implements FeedReader, Disposable {
   // ── writing ────────────────────────────────────────────────────────────────────────────
 
   /** Moves the cursor past the changes. The last one completes `position`. */
-  async #eventsOf(changes: readonly Change[], position?: FollowCursor["position"]): Promise<string> {
+  async #eventsOf(
+    changes: readonly Change[],
+    position?: FollowCursor["position"],
+  ): Promise<string> {
     const { master } = this.#context;
-    const jobs = await Promise.all(changes.map(async ({ snapshot }) => completed(master, snapshot)));
+    const jobs = await Promise.all(
+      changes.map(async ({ snapshot }) => completed(master, snapshot)),
+    );
     const events = changes.map(({ snapshot, deleted }, i) => {
       const job = jobs[i] ?? snapshot.job;
       const { last, sum } = this.#at;
@@ -213,7 +227,8 @@ export class Follower implements FeedReader, Disposable {
   /** A tick has no id, because the cursor may be ahead of what has been written. */
   #tick(): void {
     this.#check();
-    if (!this.#body.over && this.#body.waiting === 0) this.#body.pushText("event: tick\ndata: {}\n\n");
+    if (!this.#body.over && this.#body.waiting === 0)
+      this.#body.pushText("event: tick\ndata: {}\n\n");
   }
 
   [Symbol.dispose](): void {

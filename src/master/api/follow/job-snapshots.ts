@@ -4,7 +4,6 @@ import { appOfJob } from "../../../core/apps/scope.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
 import { isPacked, taskCountOf } from "../../../core/packing/scanned.ts";
 import type { JobSettings, ScannedJob } from "../../../core/state.ts";
-import { iso } from "../../../lib/clock.ts";
 import type { FollowedJob } from "../../../protocol/data/job-changes.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
@@ -72,14 +71,28 @@ export function snapshotOfRow(row: JobRow): JobSnapshot & { readonly tenant: str
 
 function namesOf(jobId: string, callerId: string, { task, childOf, undoOf, retryOf }: JobSettings) {
   const id = callerId || undefined;
-  return { jobId, id, task, parent: childOf?.job, undoOf: undoOf?.job, retryOf: retryOf ?? undefined };
+  return {
+    jobId,
+    id,
+    task,
+    parent: childOf?.job,
+    undoOf: undoOf?.job,
+    retryOf: retryOf ?? undefined,
+  };
 }
 
 /** Adds the progress that a view of the job would have. */
-export function completed(master: Master, snapshot: JobSnapshot): FollowedJob | Promise<FollowedJob> {
+export function completed(
+  master: Master,
+  snapshot: JobSnapshot,
+): FollowedJob | Promise<FollowedJob> {
   const { number, job, mayHaveProgress } = snapshot;
   if (!mayHaveProgress) return job;
   return (snapshot.withProgress ??= readProgress(master, number, 0).then((progress) => {
     return { ...job, progress };
   }));
+}
+
+function iso(wall: number): string {
+  return new Date(wall).toISOString();
 }

@@ -175,7 +175,9 @@ export class TenantFeeds implements TenantWatcher {
       for (const reader of log.readers) reader.wake();
     }
     while (this.#entries > limits.followedChangesMax) {
-      const longest = this.#logs.values().reduce((a, b) => (a.end - a.start > b.end - b.start ? a : b));
+      const longest = this.#logs
+        .values()
+        .reduce((a, b) => (a.end - a.start > b.end - b.start ? a : b));
       this.#entries -= longest.dropBefore(longest.end);
     }
   }

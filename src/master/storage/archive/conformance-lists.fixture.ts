@@ -19,17 +19,39 @@ export const listCases: readonly ArchiveCase[] = [
     async run({ open }) {
       await using archive = await open();
       const acme = { own: { tenant: "acme" }, app: "shop" };
-      const others = [{ ...acme, app: "bank" }, { labels: { of: "acme" } }, { own: { tenant: "bo" } }];
+      const others = [
+        { ...acme, app: "bank" },
+        { labels: { of: "acme" } },
+        { own: { tenant: "bo" } },
+      ];
       // These lie in three spans of the SQLite archive's index.
       const numbers = [1, 2, 65_536, 65_537, 140_000, 140_001];
-      archive.add(1, 100, numbers.map((job) => jobEvent(job, acme)));
-      archive.add(2, 100, others.map((job, i) => jobEvent(140_002 + i, job)));
-      archive.add(3, 200, [1, 2, 65_536].map((job) => endEvent(job, "succeeded", acme)));
+      archive.add(
+        1,
+        100,
+        numbers.map((job) => jobEvent(job, acme)),
+      );
+      archive.add(
+        2,
+        100,
+        others.map((job, i) => jobEvent(140_002 + i, job)),
+      );
+      archive.add(
+        3,
+        200,
+        [1, 2, 65_536].map((job) => endEvent(job, "succeeded", acme)),
+      );
       archive.add(4, 300, [endEvent(140_000, "failed", acme)]);
       const found = async (index: number, wall: number, app?: string) => {
         const all: number[] = [];
         for (let beyond: number | undefined = 0; beyond !== undefined;) {
-          const query: TenantJobsQuery = { tenant: "acme", app, window: { index, wall }, beyond, limit: 1 };
+          const query: TenantJobsQuery = {
+            tenant: "acme",
+            app,
+            window: { index, wall },
+            beyond,
+            limit: 1,
+          };
           const { jobs, next } = await archive.tenantJobs(query);
           all.push(...jobs.map(({ number }) => number));
           beyond = next;
@@ -40,8 +62,14 @@ export const listCases: readonly ArchiveCase[] = [
       deepEqual(await found(3, 301, "shop"), [65_537, 140_000, 140_001]);
       deepEqual(await found(4, 301), [65_537, 140_001, 140_002]);
       const rows = archive.jobRows([2, 3]);
-      archive.add(5, 400, [{ kind: "retired", job: 2 }, { kind: "deleted", job: 2 }]);
-      deepEqual((await rows).map(({ number }) => number), [2]);
+      archive.add(5, 400, [
+        { kind: "retired", job: 2 },
+        { kind: "deleted", job: 2 },
+      ]);
+      deepEqual(
+        (await rows).map(({ number }) => number),
+        [2],
+      );
       deepEqual(await archive.jobRows([2]), []);
     },
   },

@@ -12,7 +12,14 @@ import type { FailedJob, JobCounts } from "../summary-reads.ts";
 import type { TenantJobs, TenantJobsQuery } from "../tenant-jobs.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { isCancelledLate, JobFilter } from "./job-filter.ts";
-import { hashOfValue, inHashes, numberOfKey, spanJobs, type JobHashes, type Span } from "./job-hashes.ts";
+import {
+  hashOfValue,
+  inHashes,
+  numberOfKey,
+  spanJobs,
+  type JobHashes,
+  type Span,
+} from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
 export interface Page<Item> {
@@ -164,7 +171,10 @@ export class JobLists {
     const key = JSON.stringify(terms.map((term) => within(span, term)));
     const counts =
       span.counts.get(key) ??
-      this.#query<number[]>(`SELECT ${byState} FROM ${filter.inSpan}`, filter)({ $span: span.span })[0] ??
+      this.#query<number[]>(
+        `SELECT ${byState} FROM ${filter.inSpan}`,
+        filter,
+      )({ $span: span.span })[0] ??
       [];
     remember(span, key, counts);
     return counts;
