@@ -145,7 +145,10 @@ const signatures: AnySignatures = {
   removeSchedule: ["scalar", call],
   removeService: ["scalar", waiting],
   report: [names("since", "until", "incident"), call],
-  request: [{ ...names("method", "path", "body", "key", "waitMs", "callMs", "order"), streams: "boolean" }, call],
+  request: [
+    { ...names("method", "path", "body", "key", "waitMs", "callMs", "order"), streams: "boolean" },
+    call,
+  ],
   results: atOnce("scalar", { ...call, ...names("from"), ...booleans("follow") }),
   retryJob: [
     "scalar",

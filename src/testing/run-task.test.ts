@@ -50,6 +50,7 @@ describe("an order", () => {
     expect(rest).toEqual({
       result: "pdf 7",
       enqueued,
+      published: [],
       calls: [],
       attempts: 4,
       elapsedMs: 7 * 86_400_000,
