@@ -10,9 +10,9 @@ import type { Servers } from "../systems/system.ts";
 
 interface Side {
   readonly servers: Servers;
-  enqueue(numbers: readonly number[]): Promise<unknown>;
+  readonly enqueue: (numbers: readonly number[]) => Promise<unknown>;
   /** Resolves to the number of waiting jobs, once a new reader has them all and follows their changes. */
-  follow(open: AsyncDisposableStack, onSuccess: (id: string) => void): Promise<number>;
+  readonly follow: (open: AsyncDisposableStack, onSuccess: (id: string) => void) => Promise<number>;
 }
 
 const setup = { work: "plain" } as const;

@@ -1,7 +1,6 @@
 // The agent's web server. It starts jobs, and relays their streams to browsers, which never get Skein's token.
 import { readFile } from "node:fs/promises";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createProducer, SkeinError } from "skein/producer";
 import type * as app from "./agent.ts";
@@ -46,7 +45,7 @@ async function route(request: IncomingMessage, response: ServerResponse): Promis
         .job("agent", id)
         .response(new Request(url, { headers }), { tenant });
       response.writeHead(events.status, Object.fromEntries(events.headers));
-      return events.body && pipeline(Readable.fromWeb(events.body), response);
+      return events.body && pipeline(events.body, response);
     }
     default:
       return response.writeHead(404);

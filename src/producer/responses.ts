@@ -1,17 +1,23 @@
-// Relays a tenant's jobs or a job's stream to a browser, as server-sent events.
+// Follows a tenant's jobs, and relays them or a job's stream to a browser as server-sent events.
 //
 // One response is one connection to the leader. When that ends, so does the response, and the browser reconnects
 // with Last-Event-ID. An EventSource does so after a 200 or a network error, but gives up after any other status. So
 // an outage is an empty 200, and the end of a job is a last event whose id gets 204.
 
-import { checkTenant, followPath, type FollowSelection } from "../client/follow.ts";
+import {
+  checkTenant,
+  followPath,
+  jobChanges,
+  type FollowOptions,
+  type FollowSelection,
+} from "../client/follow.ts";
 import { MessageReader } from "../client/message-reader.ts";
 import { namedJobPath } from "../client/named/named-job.ts";
-import type { ReadBody } from "../client/named/named-stream.ts";
+import { connectMs, type ReadBody } from "../client/named/named-stream.ts";
 import type { SendNamed } from "../client/named/tries.ts";
 import type { NamedCallOptions, ResponseOptions } from "../client/named/types.ts";
 import { queryText } from "../client/paths.ts";
-import type { ResponseBody } from "../client/resume.ts";
+import { closable, type ResponseBody } from "../client/resume.ts";
 import { isRetryable } from "../client/retry.ts";
 import { toPlain } from "../protocol/data/decode.ts";
 import type { StreamEnd, StreamEvent, StreamItem } from "../protocol/data/stream-items.ts";
@@ -30,9 +36,16 @@ const uncached = { "cache-control": "no-store, no-transform" };
 const headers = { ...uncached, "content-type": "text/event-stream", "x-accel-buffering": "no" };
 const utf8 = new TextEncoder();
 
-export function tenantResponse(send: SendNamed, request: Request, selection: FollowSelection) {
-  const path = followPath(selection, lastEventId(request));
-  return relay(send, request, path, ({ data }) => data);
+export function followCalls(send: SendNamed) {
+  return {
+    follow: (given: FollowOptions) =>
+      closable(given, (options) => {
+        const call = { callTimeout: connectMs, signal: options.signal };
+        return jobChanges((path) => openEvents(send, path, call), options);
+      }),
+    response: async (request: Request, given: FollowSelection) =>
+      relay(send, request, followPath({ ...given }, lastEventId(request)), ({ data }) => data),
+  };
 }
 
 export async function jobResponse(
@@ -122,7 +135,7 @@ async function* textsOf(
 }
 
 /** Opens a stream through any kind of connection. */
-export async function openEvents(
+async function openEvents(
   send: SendNamed,
   path: string,
   options: NamedCallOptions,

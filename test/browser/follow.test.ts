@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { pipeline, Readable } from "node:stream";
+import { pipeline } from "node:stream";
 
 import { createWorker, defineTask } from "skein/worker";
 import { expect, onTestFinished, test } from "vitest";
@@ -59,7 +59,7 @@ test.skipIf(!chromiumFound)(
       void jobs.response(request, { tenant: "acme" }).then(({ status, headers: own, body }) => {
         responses++;
         out.writeHead(status, Object.fromEntries(own));
-        return body && pipeline(Readable.fromWeb(body), out, () => {});
+        return body && pipeline(body, out, () => {});
       });
     }).listen(0, "127.0.0.1");
     onTestFinished(() => void server.close().closeAllConnections());
