@@ -48,6 +48,8 @@ test.skipIf(!chromiumFound)(
       .handle(upload)
       .handle(convert);
     await worker.start();
+    // The worker would wait for this attempt when it closes.
+    using _ = { [Symbol.dispose]: converted.resolve };
     const { jobs } = worker;
     let responses = 0;
     const server = createServer(({ url, headers }, out) => {
@@ -86,7 +88,7 @@ test.skipIf(!chromiumFound)(
     await shows("a suspended, b cancelled, convert of a running 40");
 
     converted.resolve();
-    for (const _ of ["live", "after a reload"]) {
+    for (const _when of ["live", "after a reload"]) {
       await shows("a suspended 90, b cancelled, convert of a succeeded");
       await page.reload();
     }

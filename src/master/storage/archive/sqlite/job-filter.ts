@@ -30,8 +30,10 @@ export class JobFilter {
   readonly groups: string;
   /** The tables and conditions that find the matching jobs of the span `$span`. Absent if the groups decide all. */
   readonly inSpan: string | undefined;
-  /** With `inSpan`: its condition on a row. */
-  readonly onRow: string | undefined;
+  /** With `inSpan`: its condition on a row, and the parameters of that alone. */
+  readonly onRow:
+    | { readonly sql: string; readonly parameters: JobFilter["parameters"] }
+    | undefined;
 
   constructor(terms: readonly Term[]) {
     const onGroups = terms.filter(({ field }) => groupFields.includes(field));
@@ -39,8 +41,9 @@ export class JobFilter {
     this.groups = this.#all(onGroups);
     if (onRows.length === 0) return;
     const ofGroups = `job_group IN (SELECT id FROM job_groups WHERE ${this.groups})`;
-    this.onRow = [this.#all(onRows), ...(onGroups.length > 0 ? [ofGroups] : [])].join(" AND ");
-    this.inSpan = `${this.#candidates(onRows, ofGroups)} AND ${this.onRow}`;
+    const rest = [this.#all(onRows), ...(onGroups.length > 0 ? [ofGroups] : [])].join(" AND ");
+    this.onRow = { sql: rest, parameters: { ...this.parameters } };
+    this.inSpan = `${this.#candidates(onRows, ofGroups)} AND ${rest}`;
   }
 
   /** The fewest rows of a span among which all matches are. */

@@ -93,8 +93,8 @@ export class JobLists {
       "AND key >= ($span << 43) | ($hash << 16) | $offset ORDER BY key LIMIT $limit";
     const select = this.#query<[number, number | null, number | null]>(
       `SELECT job, created, ended_index FROM (${entries}) LEFT JOIN job_rows ON number = job ` +
-        `AND (state = 0 OR ended >= $wall OR ended_index > $index) AND ${filter.onRow} ORDER BY job`,
-      filter,
+        `AND (state = 0 OR ended >= $wall OR ended_index > $index) AND ${filter.onRow?.sql} ORDER BY job`,
+      filter.onRow,
     );
     const given = { $hash: hashOfValue(tenant), $wall: window.wall, $index: window.index };
     const spans = this.#hashes.spans();
@@ -181,7 +181,7 @@ export class JobLists {
   }
 
   /** Prepares a query whose rows come as arrays. */
-  #query<Values>(sql: string, filter?: JobFilter) {
+  #query<Values>(sql: string, filter?: Pick<JobFilter, "parameters">) {
     const statement = this.#connection.db.prepare(sql);
     statement.setReturnArrays(true);
     return (more: JobFilter["parameters"] = {}) =>
