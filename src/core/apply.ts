@@ -60,6 +60,7 @@ import { applyAttemptOverdue } from "./hosted/overdue.ts";
 import { applyWorkerProbed } from "./retries/streaks.ts";
 import { applyParking } from "./parking/apply.ts";
 import { applyLossNarrowed } from "./losses/apply.ts";
+import { applyLimitEntry } from "./call-limits/holds.ts";
 
 // oxlint-disable-next-line max-lines-per-function -- It only dispatches, with one case per kind of entry.
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
@@ -153,6 +154,13 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyKeyPaused(state, entry);
     case "keyResumed":
       return applyKeyResumed(state, entry);
+    case "limitDeclared":
+    case "limitsTaken":
+    case "holdChanged":
+    case "limitPaused":
+    case "bucketForgotten":
+    case "inputFieldsRead":
+      return applyLimitEntry(state, entry);
     case "keysForgotten":
       return applyKeysForgotten(state, entry);
     case "payloadsFreed":

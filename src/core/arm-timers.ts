@@ -18,6 +18,7 @@ import { armForgetting } from "./workers/forget-worker.ts";
 import { isAway } from "./workers/worker.ts";
 import { keyBlockerOf } from "./settling/ordered-keys.ts";
 import { isParked } from "./parking/parking.ts";
+import { armLedger } from "./call-limits/stored.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -46,6 +47,7 @@ export function armTimers(state: State): void {
   // The review arms its own timers.
   state.parking.areAllDue = true;
   armRates(state);
+  armLedger(state);
   for (const { nextTime: at } of state.hooks.values())
     if (at > state.time) addTimer(timers, { at, kind: "hook" });
   armPauses(state);

@@ -18,6 +18,7 @@ import type { Hook } from "./hooks/hook.ts";
 import { describeTopics } from "./topics/records.ts";
 import { isStoreUsed } from "./store/list.ts";
 import { describeStreaks } from "./retries/streaks.ts";
+import { describeLedger } from "./call-limits/stored.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. A job keeps its own. */
 export interface DigestMemory {
@@ -375,6 +376,7 @@ function describeRest(state: State): string {
     ...storedPaces(state),
     ...(state.deleting.size === 0 ? [] : [["deleting", ...state.deleting]]),
     ...state.keyPauses,
+    ...describeLedger(state.ledger),
     ...[...state.streaks.values()].map(describeStreaks),
     ...(isStoreUsed(state.store) ? [[state.store.bucket, state.store.sum]] : []),
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),

@@ -43,6 +43,7 @@ import type { WorkerProbed } from "./retries/records.ts";
 import type { LossNarrowed } from "./losses/loss.ts";
 import type { SessionEnded } from "./tokens/session-table.ts";
 import type { ParkingEntry } from "./parking/parking.ts";
+import type { LimitEntry } from "./call-limits/ledger.ts";
 
 export type { RequestKey };
 
@@ -602,6 +603,7 @@ export type Entry =
   | JobAdded
   | JobChanged
   | MemoryRaised
+  | LimitEntry
   | JobRetried
   | JobReplaced
   | IdReused

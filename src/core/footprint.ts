@@ -44,6 +44,9 @@ const bytesPerClient = 400;
 const bytesPerClientKey = 200;
 const bytesPerUniqueName = 24;
 export const bytesPerTenant = 110;
+/** A bucket, a lane or a line of limits on calls, and a job or a step in a lane. */
+const bytesPerLimitRecord = 900;
+const bytesPerWaiter = 70;
 const bytesPerTimer = 24;
 const bytesPerTimerObject = 76;
 /** A job that is loaded with its inputs in a buffer no longer shares its columns. */
@@ -137,8 +140,20 @@ export function bytesUnpacked(state: State): number {
     state.classes.size * bytesPerClass +
     state.unique.size * bytesPerUniqueName +
     (entries + settling) * bytesPerMapEntry +
+    bytesOfLimits(state) +
     timers * bytesPerTimer +
     timerObjects * bytesPerTimerObject
+  );
+}
+
+function bytesOfLimits({ ledger, waiters }: State): number {
+  if (ledger.limits.size + ledger.buckets.size === 0) return 0;
+  const calls = ledger.holds.size + waiters.invitations.size;
+  const records =
+    ledger.limits.size + ledger.buckets.size + waiters.lanes.size + waiters.lines.size;
+  return (
+    (records + calls) * bytesPerLimitRecord +
+    (waiters.jobs.size + waiters.steps.size) * bytesPerWaiter
   );
 }
 

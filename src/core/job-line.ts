@@ -21,6 +21,11 @@ export function makeLine({ jobs }: Pick<State, "jobs">): JobLine {
   return { jobs, blocks: [], tickets: null, size: 0 };
 }
 
+export function copyOfLine({ jobs, blocks, tickets, size }: JobLine): JobLine {
+  const copyOf = (all: number[][]) => all.map((block) => block.slice());
+  return { jobs, blocks: copyOf(blocks), tickets: tickets && copyOf(tickets), size };
+}
+
 /** The number of the first job, or 0. */
 export function firstOf({ blocks }: JobLine): JobNumber {
   return blocks[0]?.[0] ?? 0;

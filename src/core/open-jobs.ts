@@ -1,12 +1,14 @@
 // Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the first
 // job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
-// A job that halts until it gets more memory is left out too, and so is one that a loss holds back (X31).
+// A job that halts until it gets more memory is left out too, and so is one that a loss holds back (X31), or that
+// placement has set aside for a limit (S20).
 
-import { insertJob, peekFront, removeJob } from "./job-line.ts";
+import { copyOfLine, insertJob, peekFront, removeJob } from "./job-line.ts";
 import { blockingLoss } from "./losses/exposure.ts";
 import { isPacked } from "./packing/scanned.ts";
 import { roomUnderKey } from "./settling/key-sharing.ts";
 import type { KeyLine, ScannedJob, State, TaskClass } from "./state.ts";
+import { dropJob, endInvitations, rouseKey } from "./call-limits/lanes.ts";
 
 /** Called when the job gets its first ready task. */
 export function openJob(state: State, own: TaskClass, job: ScannedJob): void {
@@ -16,17 +18,24 @@ export function openJob(state: State, own: TaskClass, job: ScannedJob): void {
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key, lineName(state, job));
   insertJob(line, job.number, job.ticket);
+  if (line.admitted) insertJob(line.admitted, job.number, job.ticket);
   show(state, key, line);
 }
 
 /** Called when the job has no ready tasks left. */
 export function closeJob(state: State, own: TaskClass, job: ScannedJob): void {
   if (halts(job)) return;
-  if (job.spec.concurrency === null)
-    return blockingLoss(state, job) ? undefined : removeJob(own.open, job.number, job.ticket);
+  const { jobs, invitations } = state.waiters;
+  const isHidden = jobs.size > 0 && dropJob(state, job);
+  if (invitations.size > 0) endInvitations(state, job.number, -1);
+  if (job.spec.concurrency === null) {
+    if (!isHidden && !blockingLoss(state, job)) removeJob(own.open, job.number, job.ticket);
+    return;
+  }
   const { key } = job.spec.concurrency;
   const line = lineOf(state, own, key, lineName(state, job));
   removeJob(line, job.number, job.ticket);
+  if (line.admitted && !isHidden) removeJob(line.admitted, job.number, job.ticket);
   show(state, key, line);
   if (line.size > 0) return;
   const lines = state.keyLines.get(key) ?? [];
@@ -34,10 +43,28 @@ export function closeJob(state: State, own: TaskClass, job: ScannedJob): void {
   else state.keyLines.delete(key);
 }
 
+/** Takes a job out of `open` that must wait for a limit. It stays in its key's line, because tickets depend on that. */
+export function hideJob(state: State, own: TaskClass, job: ScannedJob): void {
+  if (job.spec.concurrency === null) return removeJob(own.open, job.number, job.ticket);
+  const { key } = job.spec.concurrency;
+  const line = lineOf(state, own, key, lineName(state, job));
+  removeJob((line.admitted ??= copyOfLine(line)), job.number, job.ticket);
+  show(state, key, line);
+}
+
+export function unhideJob(state: State, own: TaskClass, job: ScannedJob): void {
+  if (job.spec.concurrency === null) return insertJob(own.open, job.number, job.ticket);
+  const { key } = job.spec.concurrency;
+  const line = lineOf(state, own, key, lineName(state, job));
+  if (line.admitted) insertJob(line.admitted, job.number, job.ticket);
+  show(state, key, line);
+}
+
 /** Called when the key's limit, its number of active attempts, its holder, its pause, or its wait for a rate has changed. */
 export function keyChanged(state: State, key: string): void {
   const lines = state.keyLines.get(key);
   if (lines) for (const line of lines) show(state, key, line);
+  if (state.waiters.behindKeys.size > 0) rouseKey(state, key);
 }
 
 /**
@@ -62,7 +89,7 @@ function lineOf(state: State, own: TaskClass, key: string, name: KeyLine["name"]
 
 function show(state: State, key: string, line: KeyLine): void {
   const use = state.concurrency.get(key);
-  const first = peekFront(line);
+  const first = peekFront(line.admitted ?? line);
   const front = first && !blockingLoss(state, first) ? first : undefined;
   const hasRoom =
     front && (!use || roomUnderKey(state, front, use) > 0) && !state.keyPauses.has(key);

@@ -29,6 +29,7 @@ import type { JobRetries, Streaks } from "./retries/records.ts";
 import type { Losses } from "./losses/loss.ts";
 import type { Parking, ParkingIndex } from "./parking/parking.ts";
 import type { EndedSessions } from "./tokens/session-table.ts";
+import { createLedger, createWaiters, type Ledger, type Waiters } from "./call-limits/ledger.ts";
 
 export interface State {
   readonly journalId: string;
@@ -79,6 +80,8 @@ export interface State {
   readonly keyPaces: Map<string, KeyPace>;
   /** The concurrency keys that are paused (S11). */
   readonly keyPauses: Map<string, KeyPause>;
+  /** The limits on calls, and what has been taken from them (S19). */
+  readonly ledger: Ledger;
   /** By `parentKey`, in the order of their last failures (S16). */
   readonly streaks: Map<string, Streaks>;
   readonly clients: Map<string, ClientKeys>;
@@ -140,6 +143,8 @@ export interface State {
   readonly classesOf: Map<Queue, Set<TaskClass>>;
   /** Derived: concurrency key → its ready jobs, in one line for each class. Those with `hold` are apart. */
   readonly keyLines: Map<string, readonly KeyLine[]>;
+  /** Derived: the jobs and steps that wait for limits (S20). */
+  readonly waiters: Waiters<JobLine>;
   /** Derived: worker → the class that has reserved it. */
   readonly reserved: Map<WorkerNumber, TaskClass>;
   /** Derived: the classes that found no room during a placement pass that spans several turns. */
@@ -391,6 +396,8 @@ export interface Job {
   /** Absent unless the job is a gang. */
   gang?: Gang;
   saves?: JobSaves;
+  /** By hash and name: the JSON of the fields of stored inputs that its limits read (see call-limits/charges.ts). */
+  storedFields?: Record<string, string | null>;
   /** Set while one of its unfinished tasks has steps or events, or an ended one has an undo that has not succeeded. */
   steps?: JobSteps | undefined;
   /** The rank of the newest version of its app that has run it with steps, or run its parent (see apps/pins.ts). */
@@ -593,6 +600,8 @@ export interface TaskClass extends JobLine {
 export interface KeyLine extends JobLine {
   readonly name: "plain" | "held" | "lost";
   readonly own: TaskClass;
+  /** Its jobs that are not set aside for a limit. Absent until one is. */
+  admitted?: JobLine;
   /** The job that represents this line in the class's `open` list, or 0, and its ticket. */
   shown: JobNumber;
   shownTicket: number;
@@ -867,6 +876,7 @@ export function createState(journalId: string, spill: Spill = new MemorySpill())
     concurrency: new Map(),
     keyPaces: new Map(),
     keyPauses: new Map(),
+    ledger: createLedger(),
     streaks: new Map(),
     clients: new Map(),
     userKeys: new Map(),
@@ -921,6 +931,7 @@ function createDerived() {
     retirable: new Set(),
     classesOf: new Map(),
     keyLines: new Map(),
+    waiters: createWaiters<JobLine>(),
     reserved: new Map(),
     passedOver: new Set(),
     isolation: { suspects: new Map(), closed: new Set() },

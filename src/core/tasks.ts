@@ -45,6 +45,7 @@ import { pinByAttempt } from "./apps/pins.ts";
 import { forgetRetry, noteRetryReady } from "./retries/history.ts";
 import { isParked } from "./parking/parking.ts";
 import { forgetRefusals } from "./parking/records.ts";
+import { releaseHolds } from "./call-limits/holds.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -65,8 +66,8 @@ export function addTasks(state: State, job: Job, added: number, areReady: boolea
   for (let task = first; task < first + added; task++) sumTask(job, task, 1);
 }
 
-/** Waiting or backed-off tasks in the range become ready, unless they are parked. Others stay as they are. */
-export function wake(state: State, job: Job, first: number, count: number): number {
+/** Waiting or backed-off tasks in the range become ready, unless they are parked. `isBack`: they have had their tenant's turn. */
+export function wake(state: State, job: Job, first: number, count: number, isBack = false): number {
   let woken = 0;
   for (let task = first; task < first + count; task++) {
     const before = stateOf(job.tasks, task);
@@ -80,7 +81,7 @@ export function wake(state: State, job: Job, first: number, count: number): numb
     if (job.retries) noteRetryReady(state, job, task, true);
     woken++;
   }
-  becameReady(state, job, first, woken);
+  becameReady(state, job, first, woken, isBack);
   return woken;
 }
 
@@ -255,7 +256,7 @@ function takeBack(
     if (job.tasks.state[task] !== taskState.assigned)
       broken(`task ${job.id}/${task} is not assigned`);
     if (job.flow !== null) stopWaiting(state, job, task);
-    endOverdue(state, job, task);
+    endAttempt(state, job, task);
     sumTask(job, task, -1);
     job.tasks.state[task] = range.to;
     run.worker[task] = 0;
@@ -297,7 +298,7 @@ export function endTask(
   if (before === taskState.assigned) queue.assigned--;
   else queue.waiting--;
   if (before === taskState.assigned && end.attemptOver) {
-    endOverdue(state, job, task);
+    endAttempt(state, job, task);
     useKey(state, job, -1);
   }
   const run = end.reason === 0 ? job.tasks.run : runOf(state, job);
@@ -321,6 +322,12 @@ export function endTask(
   state.touched.jobs.add(job.number);
 }
 
+/** Called when an attempt no longer runs, or its worker is lost. */
+function endAttempt(state: State, job: Job, task: number): void {
+  endOverdue(state, job, task);
+  if (state.ledger.holds.size > 0) releaseHolds(state, job.number, task);
+}
+
 /** Called just before a task ends. It is no longer asleep or held, and its children become orphans (F3). */
 function leaveFlow(state: State, job: Job, task: number): void {
   const flow = flowOf(job);
@@ -333,7 +340,7 @@ function leaveFlow(state: State, job: Job, task: number): void {
 /** Frees the amounts held by the attempt of an ended task. */
 export function release(state: State, job: Job, task: number, worker: Worker): void {
   assert(isTerminating(job.tasks, task), `task ${job.id}/${task} holds nothing`);
-  endOverdue(state, job, task);
+  endAttempt(state, job, task);
   if (job.steps) dropSteps(state, job, task);
   sumTask(job, task, -1);
   job.tasks.state[task] = stateOf(job.tasks, task);

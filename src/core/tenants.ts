@@ -62,8 +62,12 @@ function beginTickets(state: State, queue: Queue, priority: number): Tickets {
   for (const line of [...state.keyLines.values()].flat()) {
     if (line.own.queue !== queue.name || line.own.priority !== priority) continue;
     setTickets(line, ticketOf);
+    if (line.admitted) setTickets(line.admitted, ticketOf);
     line.shownTicket = ticketOf(line.shown);
   }
+  const keys = new Set(classes.map(({ key }) => key));
+  for (const { classKey, members } of state.waiters.lanes.values())
+    if (keys.has(classKey)) setTickets(members, ticketOf);
   return tickets;
 }
 

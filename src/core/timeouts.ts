@@ -44,6 +44,7 @@ import { releasedWallOf } from "./losses/exposure.ts";
 import { reviewLosses } from "./losses/withhold.ts";
 import { reviewTrials } from "./parking/trials.ts";
 import { isParked } from "./parking/parking.ts";
+import { fireLimit } from "./call-limits/stored.ts";
 
 const timersPerTurn = 5_000;
 
@@ -118,6 +119,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "keys") forgetClient(turn, timer.client);
   else if (timer.kind === "step") endWaitsAt(turn, timer);
   else if (timer.kind === "rate") fireRate(turn, timer);
+  else if (timer.kind === "limit") fireLimit(turn, timer);
   else if (timer.kind === "pause") resumeKey(turn, timer.key);
   else if (timer.kind === "build") resumeBuilds(turn, timer.worker);
   else if (timer.kind === "forget") forgetHosted(turn, timer.worker);

@@ -9,6 +9,7 @@ export type Timer =
   | HeldTimer
   | StepTimer
   | RateTimer
+  | LimitTimer
   | WakeTimer
   | { readonly at: number; readonly kind: "hook" }
   | { readonly at: number; readonly kind: "probation" }
@@ -21,6 +22,14 @@ export type Timer =
   | { readonly at: number; readonly kind: "keys"; readonly client: string }
   | { readonly at: number; readonly kind: "name"; readonly name: string }
   | { readonly at: number; readonly kind: "payload"; readonly hash: string };
+
+/** A line of limits may move, a bucket may be forgotten, or an invitation may expire. */
+export interface LimitTimer {
+  readonly at: number;
+  readonly kind: "limit";
+  readonly of: "line" | "bucket" | "invitations";
+  readonly id: string;
+}
 
 /** The end of a job's delay. */
 export interface WakeTimer {

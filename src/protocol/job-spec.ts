@@ -9,6 +9,7 @@ import { backoffWith, defaultBackoff } from "./model/backoff.ts";
 import type { FieldName } from "./model/job-fields.ts";
 import { plainNames } from "./model/job-options.ts";
 import { unlimitedAttempts } from "./model/unlimited-attempts.ts";
+import { taskUsesSchema } from "./limit-schemas.ts";
 
 export const rateSchema = z.strictObject({
   count: z.int().min(1).max(limits.rateCountMax),
@@ -243,6 +244,8 @@ export const jobSpecSchema = z.strictObject({
   undoRetry: undoRetrySchema.optional(),
   /** Replaces `tenant` or `concurrency.key` with the prefix and a top-level field of the inputs, which must agree. */
   keysFrom: z.strictObject({ tenant: keySourceSchema, key: keySourceSchema }).partial().optional(),
+  /** The limits that each attempt takes when it starts. */
+  uses: taskUsesSchema.optional(),
 } satisfies Record<Exclude<FieldName, FieldName<"master">>, z.ZodType>);
 
 type Shape = typeof jobSpecSchema.shape;

@@ -50,7 +50,7 @@ export function waitingText(job: JobView, now: number): string | undefined {
   if (phase !== "suspended" || !suspended) return undefined;
   const [first, ...others] = suspended.waits.filter(({ kind }) => kind !== "sleep");
   if (first)
-    return `for ${first.kind} ${JSON.stringify(first.name)}${others[0] ? " and more" : ""}`;
+    return `for ${first.kind} ${first.limits?.join(", ") ?? JSON.stringify(first.name)}${others[0] ? " and more" : ""}`;
   const [soonest] = suspended.waits.flatMap(({ until }) => until ?? []).sort();
   return soonest && dueText(soonest, now);
 }

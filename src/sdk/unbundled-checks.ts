@@ -7,6 +7,7 @@ import { refuseRemovedOptions } from "../protocol/removed-names.ts";
 import { retryNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
 import { copied, names, orScalar, withRule } from "../protocol/calls/signature.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { declarationOf, taskUsesOf } from "../protocol/data/limit-uses.ts";
 
 const fromInput = orScalar(names("from", "prefix"));
 
@@ -54,7 +55,8 @@ const command = withRule(common, ({ undo }) => {
 const signatures = {
   defineTask: [
     {
-      ...common,
+      ...withRule(common, ({ uses }) => void taskUsesOf(uses === undefined ? [] : uses)),
+      uses: "list",
       ...names("run", "setup", "undo", "errors", "module", "events", "emits", "subscribe"),
       undoRetry: retryNames,
       changes: {
@@ -67,6 +69,7 @@ const signatures = {
     },
   ],
   defineCommand: [{ ...command, ...names("fill", "cwd", "stdin"), argv: "list", env: "record" }],
+  defineLimit: [withRule(names("name", "per", "concurrency", "rate"), declarationOf)],
   defineApp: [names("name", "perSlot", "wrap")],
   typeOnly: [],
 } as const;

@@ -68,7 +68,7 @@ export function asInSlot<T>(skein: Skein, producer: TaskProducer, act: () => T):
   }
   const [sink, connection] = [producer.once(unclosable(namedCallsOf(skein))), unclosable(skein)];
   const calls = { sink, isOffline: inMemory.has(skein), connect: async () => connection };
-  return running.run({ loading: false, isApp: true, ...calls }, act);
+  return running.run({ loading: false, isApp: true, hasLimits: true, ...calls }, act);
 }
 
 /** As in a slot, closing does nothing. The connection may be the test's own. */

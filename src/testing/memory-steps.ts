@@ -69,6 +69,10 @@ export class MemorySteps implements StepPort {
   }
 
   #add(ask: StepAsk): void {
+    if (ask.type === "limit")
+      return void (
+        ask.action === "take" && this.records.push({ type: "granted", name: ask.name, value: "" })
+      );
     if (ask.type === "backoff") return ask.ofKey ? undefined : this.#beginBackoff(ask);
     const { type, name, call } = ask;
     if (type === "value" || type === "exhausted") this.#backoffs.delete(name);

@@ -23,6 +23,7 @@ import { carryHoldersOver } from "../data/holders.ts";
 import { slotsMaxOf } from "../workers/register.ts";
 import { claimStoredKeys } from "../rates/key-limits.ts";
 import { forgetsOnceTasks, keepsStrictestLimit } from "./old-rules.ts";
+import { armLedger } from "../call-limits/stored.ts";
 
 type LeadingEntry =
   | Elected
@@ -76,6 +77,7 @@ function applyElected(state: State, entry: Elected, effects: Effect[]): void {
   const { term, incarnation } = entry;
   noteElection(state.elections, { term, index: state.index, incarnation, wall: state.wall });
   armRates(state);
+  armLedger(state);
   effects.push({ kind: "elected" });
   const note = { about: "master.elected", master: entry.id, term: entry.term } as const;
   effects.push({ kind: "note", note });

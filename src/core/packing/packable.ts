@@ -30,7 +30,7 @@ type PackedName =
 const residentNames = Object.keys({
   retriedBy: 0, idReusedBy: 0, gang: 0, saves: 0, waivesUndos: 0, suspects: 0, outgrown: 0, raisedMemory: 0,
   cached: 0, overtakenBy: 0, failingSince: 0, lateCancel: 0, closedBySilence: 0,
-  parking: 0,
+  parking: 0, storedFields: 0,
 } satisfies Record<Exclude<OptionalName, PackedName>, 0>) as OptionalName[];
 
 export function mayPack(state: State, job: Job): boolean {

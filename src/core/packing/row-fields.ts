@@ -1,6 +1,5 @@
 // Writes and reads the fields of a row that are more than one number: texts, steps, and what earlier attempts have left.
 
-import type { WaitType } from "../../protocol/model/steps.ts";
 import { ByteWriter, type ByteReader } from "../../protocol/varint.ts";
 import { isDormant, ownColumns, runColumns, sumTask } from "../columns.ts";
 import { restoreRetries } from "../retries/history.ts";
@@ -98,10 +97,11 @@ export function writeSteps(rest: SectionWriter, steps: TaskSteps): void {
   for (const one of [count, used, bytes, attempt, request, lastEnd, confirmBy, unstarted])
     rest.integer(one);
   rest.varint(steps.waits.length);
-  for (const { type, name, time, wall, byWall, child } of steps.waits) {
+  for (const { type, name, time, wall, byWall, child, limit } of steps.waits) {
     rest.text(type);
     rest.text(name);
     for (const one of [time, wall, Number(byWall), child]) rest.integer(one);
+    if (limit) rest.text(JSON.stringify(limit));
   }
   rest.texts(steps.events);
   rest.texts(steps.missed);
@@ -123,14 +123,15 @@ export function readSteps(reader: ByteReader, isSuspended: boolean): TaskSteps {
 }
 
 function readWait(reader: ByteReader): OpenWait {
-  return {
-    type: readText(reader) as WaitType, // `writeSteps` wrote it
+  const wait = {
+    type: readText(reader) as OpenWait["type"], // `writeSteps` wrote it
     name: readText(reader),
     time: reader.zigzag(),
     wall: reader.zigzag(),
     byWall: reader.zigzag() === 1,
     child: reader.zigzag(),
   };
+  return wait.type === "limit" ? { ...wait, limit: JSON.parse(readText(reader)) } : wait;
 }
 
 function readList<T>(reader: ByteReader, readItem: (reader: ByteReader) => T): readonly T[] {

@@ -10,7 +10,7 @@ import { noLabels, rareOf } from "../jobs/kinds.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { bytesOfRetries } from "../retries/records.ts";
 import type { Job, Part } from "../state.ts";
-import { bytesOfSteps, stepsOf } from "../steps/steps.ts";
+import { bytesOfSteps, hasDeadline, stepsOf } from "../steps/steps.ts";
 import { delayEndWall } from "../wall-waits.ts";
 import { hasPast, SectionWriter, writePast, writeSteps } from "./row-fields.ts";
 import { inlineBytesMax, noWall, numberNames, traits, writePrefix } from "./rows.ts";
@@ -88,8 +88,8 @@ function writeDeadlines(job: Job): void {
   const steps = stepsOf(job, 0);
   if (!steps) return;
   if (steps.confirmBy > 0) write(steps.confirmBy);
-  for (const { type, time, wall, byWall } of steps.waits)
-    if (type !== "child") write(time, byWall ? wall : noWall);
+  for (const { time, wall, byWall } of steps.waits.filter(hasDeadline))
+    write(time, byWall ? wall : noWall);
 }
 
 function writeTexts(job: Job): void {

@@ -14,6 +14,7 @@ import { areSideBySide, isShared, perSlotOf } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { isEligible, queueRoom, waitsForOthers } from "./filters.ts";
 import { goesByKind, measureOf } from "./small-jobs.ts";
+import { usesOf } from "../call-limits/charges.ts";
 
 /** Only this many stuck classes are checked before sending ahead, to keep turns short. */
 export const stuckClassesMax = 8;
@@ -48,6 +49,7 @@ export function aheadDepth(state: State, job: Job): number {
 function mayWait(state: State, job: Job): boolean {
   // An attempt that waits on its worker would start later than its rate has counted it.
   if (state.queues.get(job.spec.queue)?.pace || keyPaceOf(state, job)) return false;
+  if (usesOf(state, job.spec)) return false;
   return job.spec.group === null && !job.spec.gang && !sleeps(job);
 }
 

@@ -10,6 +10,7 @@ import { keyPaceOf } from "../rates/rates.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { mayBeQueued } from "./borrow.ts";
 import { couldEverRun, queueRoom } from "./filters.ts";
+import { isHoldAwaited } from "../call-limits/step-waits.ts";
 
 /** With `wanted` from `wantedPlaces`, the answer needs no scan of the queues. */
 export function isRoomAwaited(
@@ -20,6 +21,7 @@ export function isRoomAwaited(
 ): boolean {
   if (mayBeQueued(worker, job) || isKeyAwaited(state, job) || isLimitAwaited(state, job))
     return true;
+  if (isHoldAwaited(state, job)) return true;
   // A suspect and a borrower also block tasks that need other places (H7, F15).
   const blocksAll = job.suspects !== undefined || (worker.loans?.size ?? 0) > 0;
   const own = placesOn(worker, job);

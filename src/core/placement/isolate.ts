@@ -95,7 +95,7 @@ class Isolator {
     const { state } = this.#turn;
     const waits = this.#isInTime(job, task);
     const likeness = `${keyOfClass(job)} ${job.deaths.get(task)?.join()} ${waits}`;
-    if (this.#stuck.has(likeness) || !mayStartNow(this.#turn, job)) return false;
+    if (this.#stuck.has(likeness) || !mayStartNow(this.#turn, job, task)) return false;
     const workers = this.#candidates(job, task);
     const worker = workers.find((one) => this.#fits(job, task, one, waits));
     if (worker) {

@@ -41,6 +41,9 @@ import type { AttemptWaits } from "./attempt-waits.ts";
 import { Borrowing } from "./borrow.ts";
 import { isolateSuspects } from "./isolate.ts";
 import { assignRun, nextTask, pastIsolated, type Run } from "./runs.ts";
+import { usesOf } from "../call-limits/charges.ts";
+import { hasDueWaiters, resumeStalled, serveWaiters } from "../call-limits/serve.ts";
+import { admit } from "../call-limits/starts.ts";
 
 export interface PlaceOptions extends ExemptWorkers {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
@@ -66,7 +69,15 @@ const looksPerClass = 6;
 
 /** Emits `assigned`, `placeLent` and `reserved`, and their counterparts for gangs. */
 export function place(turn: Turn, options: PlaceOptions): Placed {
-  if (!options.waits || options.tasksMax === 0) return placeInOrder(turn, options);
+  if (options.tasksMax === 0) return placeInOrder(turn, options);
+  serveWaiters(turn);
+  const placed = placeOrBorrow(turn, options);
+  resumeStalled(turn);
+  return hasDueWaiters(turn.state) ? { ...placed, more: true } : placed;
+}
+
+function placeOrBorrow(turn: Turn, options: PlaceOptions): Placed {
+  if (!options.waits) return placeInOrder(turn, options);
   const borrowing = new Borrowing(turn, options.waits, options);
   borrowing.beforePlacement();
   const { more, recalls, lookAt } = placeInOrder(turn, options);
@@ -239,6 +250,9 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     for (const task of tasks) {
       const run = chooseRun(turn, { job, task, own }, most, step);
       if (!run) continue;
+      // The line has changed if the job was set aside, so the search begins again.
+      if (usesOf(state, job.spec) && !admit(turn, own, run, room))
+        return placeSome(turn, queue, own, step);
       const { apartKey } = job;
       const count = assignRun(turn, run);
       if (job.apartKey !== apartKey && firstReady(job.tasks) >= 0) room.hasRegrouped = true;

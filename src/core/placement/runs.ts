@@ -12,6 +12,8 @@ import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isIsolated } from "../workers/suspects.ts";
 import type { Choice } from "./choose.ts";
+import { usesOf } from "../call-limits/charges.ts";
+import { declaredCharges, takeLimits } from "../call-limits/take.ts";
 
 export interface Run extends Pick<Choice, "worker" | "count" | "isProbe"> {
   readonly job: Job;
@@ -39,7 +41,10 @@ export function pastIsolated(job: Job, heads: readonly number[]): number[] {
 /** Returns the number of tasks that it has assigned. */
 export function assignRun(turn: Turn, run: Run): number {
   const { job, task: first, worker } = run;
-  const count = job.suspects ? runWithoutSuspects(job, first, run.count) : run.count;
+  const charges = usesOf(turn.state, job.spec) && declaredCharges(turn, job, first);
+  // Each task has costs and keys of its own.
+  const most = charges ? 1 : run.count;
+  const count = job.suspects ? runWithoutSuspects(job, first, most) : most;
   worker.assignedElsewhere = 0;
   if (run.isProbe)
     emit(turn, { kind: "workerProbed", v: 1, job: job.number, worker: worker.number });
@@ -52,5 +57,6 @@ export function assignRun(turn: Turn, run: Run): number {
     attempt: attemptOf(job.tasks, first) + 1,
     worker: worker.number,
   });
+  if (charges) takeLimits(turn, job, first, charges);
   return count;
 }

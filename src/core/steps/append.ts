@@ -6,6 +6,7 @@ import {
   failuresAfter,
   inlineBytesOf,
   isOfBackoff,
+  isOfLimit,
   isStart,
   isWaitType,
   type StepRecord,
@@ -28,6 +29,7 @@ import { isInStepBackoff } from "./backoffs.ts";
 import { changeSteps } from "./hold.ts";
 import { noteStart } from "./once.ts";
 import {
+  hasDeadline,
   isSuspended,
   nothing,
   stepsOf,
@@ -39,6 +41,8 @@ import { resetsFailuresAfterWait } from "../masters/old-rules.ts";
 import { pinByRecords } from "../apps/pins.ts";
 import { noteUndoProgress } from "../undos/failing.ts";
 import { foldWithheld } from "../losses/withhold.ts";
+import { dropStep } from "../call-limits/lanes.ts";
+import { beginLimitWait } from "../call-limits/step-waits.ts";
 
 export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect[]): void {
   const { task, attempt, request, records, blobs } = entry;
@@ -82,7 +86,7 @@ function isCounted({ type }: Pick<StepRecord, "type">): boolean {
 }
 
 export function armWait(state: State, job: number, task: number, wait: OpenWait): void {
-  if (wait.type === "child") return;
+  if (!hasDeadline(wait)) return;
   addTimer(state.timers, { at: wait.time, kind: "step", job, task });
   if (wait.byWall) addTimer(state.wallTimers, { at: wait.wall, kind: "step", job, task });
 }
@@ -98,6 +102,7 @@ function append(
   let hasEndedWait = false;
   changeSteps(state, job, task, (steps) => {
     for (const record of records) {
+      if (steps.waits.length > 0) endLimitWait(state, job, steps, record);
       const open = steps.waits.length;
       fold(state, job, steps, record);
       hasEndedWait ||= steps.waits.length < open && !isOfBackoff(record);
@@ -106,9 +111,22 @@ function append(
   for (const record of records) foldChildRecord(state, job, task, record);
   effects.push({ kind: "steps", job: job.number, task, first, records });
   if (isWakeable && ((stepsOf(job, task)?.lastEnd ?? 0) >= first || records.some(isOfBackoff)))
-    wake(state, job, task, 1);
+    // Room is reserved for a step whose turn has come, so its job must not line up behind a backlog.
+    wake(state, job, task, 1, records.some(isOfLimit));
   // This follows the wake, because a suspended task may share its columns.
   if (hasEndedWait && resetsFailuresAfterWait(state)) setFailures(state, job, task, 0);
+}
+
+/** The wait also ends with its step, which `ctx.stopWaiting` may end, or a deploy may have freed of its limits. */
+function endLimitWait(state: State, job: Job, steps: TaskSteps, record: StepRecord): void {
+  const { type, name, value } = record;
+  const isOver = type === "over" && value === "limit";
+  if (!isOver && !endsBackoff.includes(type)) return;
+  const limit = steps.waits.find((one) => one.limit && one.name === name)?.limit;
+  if (!limit) return;
+  dropStep(state, job.number, limit);
+  remove(steps, "limit", name);
+  if (isOver) steps.lastEnd = steps.count + 1;
 }
 
 const endsBackoff: readonly StepRecord["type"][] = ["value", "exhausted", "backoff"];
@@ -124,6 +142,17 @@ function fold(state: State, job: Job, steps: TaskSteps, record: StepRecord): voi
     const wait = openWait(state, type, record);
     steps.waits = steps.waits.concat(wait);
     armWait(state, job.number, steps.task, wait);
+  } else if (type === "limit") {
+    const limit = beginLimitWait(state, job, steps.task, value);
+    steps.waits = steps.waits.concat({
+      type,
+      name,
+      time: 0,
+      wall: 0,
+      byWall: false,
+      child: 0,
+      limit,
+    });
   } else if (type === "event") {
     steps.events = steps.events.concat(name);
     close(steps, "wait", name);

@@ -3,6 +3,7 @@
 import {
   begunIn,
   isOfBackoff,
+  isOfLimit,
   isOfSubmit,
   isStepStop,
   startsIn,
@@ -35,7 +36,7 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
     const { type, name } = record;
     if (type === "started" || type === "withdrawn") return starts.has(record) ? [record] : [];
     if (type === "skipped" && record.value === "resumed") return [];
-    if (type === "withheld" || isOfBackoff(record)) return [];
+    if (type === "withheld" || isOfBackoff(record) || isOfLimit(record)) return [];
     if (type === "passed") return submits.has(name) ? [record] : [];
     if (isOfSubmit(record)) return submits.get(name) === record ? [record] : [];
     const outcome = outcomes.get(name) ?? [];

@@ -10,7 +10,7 @@ import type { StepTimer } from "../timers.ts";
 import type { Turn } from "../turn.ts";
 import { endOf } from "./append.ts";
 import { addRecords } from "./record.ts";
-import { stepsOf, type OpenWait } from "./steps.ts";
+import { hasDeadline, stepsOf, type OpenWait } from "./steps.ts";
 import { wakeIfUnconfirmed } from "./suspensions.ts";
 import { blockingLoss } from "../losses/exposure.ts";
 
@@ -66,7 +66,7 @@ export function endWaitsAtWall(turn: Turn, timer: StepTimer): boolean {
 function waitsOf({ state }: Turn, { job: number, task }: StepTimer): readonly OpenWait[] {
   const job = state.jobs.peek(number);
   if (!job || isStopping(job) || blockingLoss(state, job)) return [];
-  return stepsOf(job, task)?.waits.filter(({ type }) => type !== "child") ?? [];
+  return stepsOf(job, task)?.waits.filter(hasDeadline) ?? [];
 }
 
 function end(turn: Turn, { job, task }: StepTimer, waits: readonly OpenWait[]): void {

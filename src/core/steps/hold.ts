@@ -13,6 +13,7 @@ import { bytesOfSteps, nothing, stepsOf } from "./steps.ts";
 import type { ManySteps, TaskSteps, UndoStatus } from "./steps.ts";
 import { keepsStepsWhileRunning } from "../masters/old-rules.ts";
 import { withheldKey } from "../losses/loss.ts";
+import { dropWaits } from "../call-limits/lanes.ts";
 
 /** Calls `change` with the task's steps, which are created on first use. Only `apply` may call this. */
 export function changeSteps(
@@ -77,6 +78,8 @@ function indexUndo({ failedUndos }: State, before?: UndoStatus, after?: UndoStat
 export function endSteps(state: State, job: Job, task: number, isRunning: boolean): void {
   const { withheld } = state.losses;
   if (withheld.size > 0) withheld.delete(withheldKey(job.number, task));
+  if (state.ledger.waitsBegun > 0)
+    dropWaits(state, { job: job.number, task }, stepsOf(job, task)?.waits ?? nothing);
   leaveSuspension(state, job, task);
   if (!isRunning || !keepsStepsWhileRunning(state)) dropSteps(state, job, task);
   if (stepsOf(job, task)) changeSteps(state, job, task, (steps) => void (steps.waits = nothing));

@@ -3,6 +3,7 @@
 
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import type { StepRecord, WaitType } from "../../protocol/model/steps.ts";
+import type { LimitWait } from "../call-limits/ledger.ts";
 
 export interface TaskSteps {
   readonly task: number;
@@ -36,14 +37,19 @@ export type UndoStatus =
   | { readonly kind: "running" | "failed"; readonly job: JobNumber };
 
 export interface OpenWait {
-  readonly type: WaitType | "backoff";
+  readonly type: WaitType | "backoff" | "limit";
   readonly name: string;
-  /** The deadline in cluster time and on the wall clock. Both are 0 for a child. */
+  /** The deadline in cluster time and on the wall clock. Both are 0 for a child and for limits. */
   readonly time: number;
   readonly wall: number;
   /** False if the wall clock had been set back, so that only cluster time ends the wait (T1). */
   readonly byWall: boolean;
   readonly child: JobNumber;
+  readonly limit?: LimitWait | undefined;
+}
+
+export function hasDeadline({ type }: OpenWait): boolean {
+  return type !== "child" && type !== "limit";
 }
 
 /** Most jobs have one task, and a map would take more memory than its steps. */
@@ -60,8 +66,8 @@ export interface ManySteps {
 /** Appends records to those of a task. */
 export interface StepsAdded {
   readonly kind: "stepsAdded";
-  /** Version 2 adds `call` and most types of records, version 3 adds `started`, and version 4 `level11StepTypes`. */
-  readonly v: 1 | 2 | 3 | 4;
+  /** Version 2 adds `call` and most types of records, version 3 adds `started`, 4 `level11StepTypes`, and 5 `limitStepTypes`. */
+  readonly v: 1 | 2 | 3 | 4 | 5;
   readonly job: JobNumber;
   readonly task: number;
   /** The attempt that asked for them, and the number of its request. Both are 0 if no attempt did. */
@@ -130,7 +136,8 @@ export function undosIn({ steps }: HasSteps, kind: UndoStatus["kind"]): number {
 /** The estimated memory. A wait has two timers. */
 export function bytesOfSteps({ waits, events, missed }: TaskSteps): number {
   let bytes = 130;
-  for (const { name } of waits) bytes += 240 + 2 * name.length;
+  for (const { name, limit } of waits)
+    bytes += 240 + 2 * name.length + 150 * (limit?.charges.length ?? 0);
   for (const name of [...events, ...missed]) bytes += 40 + 2 * name.length;
   return bytes;
 }

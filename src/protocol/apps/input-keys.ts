@@ -28,7 +28,7 @@ interface InputLines {
 }
 
 /** Returns the JSON of a field, null if the input lacks it, and undefined if that is unknown. */
-type FieldReader = (name: string) => string | null | undefined;
+export type FieldReader = (name: string) => string | null | undefined;
 
 type KeyedSpec = Pick<JobSpec, "task" | "keysFrom">;
 
@@ -50,7 +50,7 @@ export function keysOfParts(
   let keys = known;
   for (const { bytes, storedFields = [] } of names.length > 0 ? parts : []) {
     for (const line of new TextDecoder().decode(bytes).split("\n").slice(0, -1)) {
-      const own = keysOf(spec, readerOf(line, names, storedFields), keys);
+      const own = keysOf(spec, readerOf(line, names, storedIn(storedFields)), keys);
       if ("message" in own) return own;
       keys = own;
     }
@@ -64,7 +64,7 @@ export function keysOfInput(
   json: string,
   known: InputKeys = {},
 ): InputKeys | KeyFault {
-  return keysOf(spec, readerOf(json, keyFieldsOf(spec.keysFrom), []), known);
+  return keysOf(spec, readerOf(json, keyFieldsOf(spec.keysFrom), storedIn([])), known);
 }
 
 /** Returns undefined if the input has no valid tenant. */
@@ -73,16 +73,23 @@ export function tenantIn(tenant: KeySource, json: string): string | undefined {
   return "message" in keys ? undefined : keys.tenant;
 }
 
-function readerOf(
+/** Like a `FieldReader`, for the stored input with this hash. */
+type StoredReader = (hash: string, name: string) => ReturnType<FieldReader>;
+
+export function storedIn(fields: readonly StoredField[]): StoredReader {
+  return (hash, name) => fields.find((one) => one.hash === hash && one.name === name)?.json;
+}
+
+export function readerOf(
   line: string,
   names: readonly string[],
-  storedFields: readonly StoredField[],
+  readStored: StoredReader,
 ): FieldReader {
   const reference = line.startsWith("@") ? fieldsIn(line, ["stored", "value"]) : undefined;
   const stored = reference?.get("stored");
   if (stored !== undefined) {
     const hash = stringOf(fieldsIn(stored, ["hash"]).get("hash") ?? "");
-    return (name) => storedFields.find((one) => one.hash === hash && one.name === name)?.json;
+    return (name) => readStored(hash ?? "", name);
   }
   const fields = fieldsIn(reference ? (reference.get("value") ?? "") : line, names);
   return (name) => fields.get(name) ?? null;
@@ -115,7 +122,7 @@ function keysOf(spec: KeyedSpec, read: FieldReader, known: InputKeys): InputKeys
   return keys;
 }
 
-function keyOf(
+export function keyOf(
   { prefix = "" }: KeySource,
   json: string | null | undefined,
 ): string | { readonly problem: string } {

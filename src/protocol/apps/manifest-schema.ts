@@ -24,7 +24,8 @@ export const manifestTaskSchema = jobSpecSchema
     undo: true,
     undoRetry: true,
     keysFrom: true,
-  } satisfies Record<FieldName<"policy"> | "undo" | "undoRetry" | "keysFrom", true>)
+    uses: true,
+  } satisfies Record<FieldName<"policy"> | "undo" | "undoRetry" | "keysFrom" | "uses", true>)
   .extend({
     name,
     statedDefaults: z

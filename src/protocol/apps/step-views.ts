@@ -7,8 +7,10 @@ import { endStates, jobStates } from "../model.ts";
 /** A wait that has not ended. It is a `ctx.sleep`, a `ctx.waitFor` or a `ctx.invoke`. */
 export const waitSchema = lazyObject(() => ({
   name: z.string(),
-  kind: z.enum(["sleep", "event", "child"]),
-  /** Its deadline. It is null for a child. */
+  kind: z.enum(["sleep", "event", "child", "limit"]),
+  /** The limits that the step with its name is waiting for. */
+  limits: z.array(z.string()).optional(),
+  /** Its deadline. It is null for a child and for limits. */
   until: z.string().nullable(),
   /** This sleep is the backoff of the step with its name. */
   isBackoff: z.literal(true).optional(),

@@ -10,7 +10,11 @@ import { durationUnits, msOfWords, notA } from "./duration.ts";
  *
  * @throws SkeinError `invalid` when it is not a rate; `what` names the field in the message.
  */
-export function parseRate(text: string, what = "rate"): Rate {
+export function parseRate(
+  text: string,
+  what = "rate",
+  countMax: number = limits.rateCountMax,
+): Rate {
   const pattern = /^(\d+)(?:\.(\d{1,3}))?(?:r\/| ?\/ ?| per )(.+)$/i;
   // A program without types may pass anything.
   const [, whole, fraction = "", period = ""] =
@@ -22,12 +26,12 @@ export function parseRate(text: string, what = "rate"): Rate {
   let periods = 1;
   while (periods < scale && (starts * periods) % scale !== 0) periods++;
   const [count, perMs] = [(starts * periods) / scale, Math.round(periodMs * periods)];
-  const { rateCountMax, ratePeriodMaxMs } = limits;
-  if (count >= 1 && count <= rateCountMax && perMs >= 1 && perMs <= ratePeriodMaxMs) {
+  const { ratePeriodMaxMs } = limits;
+  if (count >= 1 && count <= countMax && perMs >= 1 && perMs <= ratePeriodMaxMs) {
     return { count, perMs };
   }
   const most = periodText(ratePeriodMaxMs);
-  throw notA(what, "rate", text, `of 1 to ${rateCountMax} starts per 1ms to ${most}`);
+  throw notA(what, "rate", text, `of 1 to ${countMax} starts per 1ms to ${most}`);
 }
 
 /** The inverse of `parseRate`. */

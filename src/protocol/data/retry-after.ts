@@ -4,6 +4,9 @@ import { limits } from "../limits.ts";
 import { duration } from "../text.ts";
 import { msOfWords, type Duration } from "./duration.ts";
 import { exactTime } from "./time.ts";
+import type { PausedLimit } from "../model/call-limits.ts";
+import { pausedLimitOf } from "./limit-uses.ts";
+import type { LimitUse } from "./limit-types.ts";
 
 /** A duration, a date, or the value of a `Retry-After` header. A number is milliseconds, and "120" is seconds. */
 export type RetryTime = Duration | Date | null | undefined;
@@ -11,6 +14,8 @@ export type RetryTime = Duration | Date | null | undefined;
 export interface RetryAfterOptions {
   /** Pauses all jobs with this job's concurrency key until then. Without a key, it pauses the job's queue. */
   readonly pauseKey?: boolean | undefined;
+  /** Pauses this limit until then, for all tasks and steps. A limit per tenant is paused only for this job's tenant. */
+  readonly pause?: LimitUse<never> | undefined;
 }
 
 /** A task's bundle has its own copy of this file, so `instanceof` would not do. */
@@ -21,6 +26,7 @@ export class RetryAfter extends Error {
   /** Undefined if the time could not be read. The task then waits for its usual backoff. */
   readonly afterMs: number | undefined;
   readonly pauseKey: boolean;
+  declare readonly pause?: PausedLimit;
 
   constructor(when: RetryTime, options: RetryAfterOptions | undefined, now: number) {
     const ms = msUntil(when, now);
@@ -31,6 +37,7 @@ export class RetryAfter extends Error {
     this.name = "RetryAfter";
     this.afterMs = afterMs;
     this.pauseKey = options?.pauseKey === true;
+    if (options?.pause !== undefined) this.pause = pausedLimitOf(options.pause);
     Object.defineProperty(this, mark, { value: true });
   }
 }

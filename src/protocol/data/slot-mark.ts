@@ -10,6 +10,8 @@ export interface SlotMark<Connection = unknown> {
   readonly loading: boolean;
   /** An app is not bundled, so it imports the full SDK, whose `connect` must behave like that of a bundle. */
   readonly isApp?: boolean;
+  /** It enforces the `uses` of steps, which a slot of 0.11.0 would ignore. */
+  readonly hasLimits?: true;
   /** Registers a definition, so that the slot can find a child task that is not exported. */
   readonly note?: (task: { readonly name: string }) => void;
   /** Returns the running attempt's `ctx.skein`. Absent until a replica has offered it. */

@@ -48,6 +48,18 @@ export const optionLimits = {
    */
   concurrencyMax: 1_000_000,
   /**
+   * Maximum number of limits in the `uses` of a task or a step.
+   * @reached `invalid`.
+   * @user
+   */
+  usesMax: 10,
+  /**
+   * Maximum count in the rate of `defineLimit`.
+   * @reached `invalid`. Use a larger unit for its costs, or a shorter period.
+   * @user
+   */
+  limitCountMax: 10 ** 12,
+  /**
    * Maximum weight of a queue.
    * @reached `invalid`.
    * @user

@@ -144,6 +144,31 @@ export const placementLimits = {
    */
   rateStepMs: 100,
   /**
+   * How long a limit keeps room for a call whose turn has come, while its job waits for a worker.
+   * @reached Other calls get the room, and this one gets the next turn when its job runs.
+   */
+  invitationMs: 5_000,
+  /**
+   * The same while the job is replaying, and how long its task then gets no other turn unless one of its jobs starts.
+   * @reached Other calls get the room.
+   */
+  invitationMaxMs: 60_000,
+  /**
+   * The longest wait for a rate or a pause that a step spends in its process.
+   * @reached The task is suspended, unless another of its steps is running.
+   */
+  limitLingerMs: 2_000,
+  /**
+   * The number of steps that may wait for one limit in their processes although other jobs need their places.
+   * @reached They are suspended.
+   */
+  limitLingerersMax: 32,
+  /**
+   * The number of limits from `defineLimit` that the cluster remembers.
+   * @reached The oldest one that is not in use is forgotten until its next use.
+   */
+  declaredLimitsMax: 1_000,
+  /**
    * Maximum number of starts per period in a rate limit, which keeps the arithmetic exact.
    * @reached `invalid`; use a shorter period.
    * @user

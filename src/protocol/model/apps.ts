@@ -43,6 +43,7 @@ type PolicyField =
   | "onFailure"
   | "concurrency"
   | "keysFrom"
+  | "uses"
   | "fenced"
   | "scratch"
   | "gang"

@@ -12,7 +12,7 @@ const invoke = [
 ] as const;
 
 const stepSignatures = {
-  step: ["scalar", "scalar", { once: "boolean", timeout: true, retry: retryNames }],
+  step: ["scalar", "scalar", { once: "boolean", timeout: true, retry: retryNames, uses: "list" }],
   sleep: ["scalar", "scalar"],
   waitFor: ["scalar", names("timeout")],
   stopWaiting: ["scalar"],
@@ -40,7 +40,7 @@ export const attemptSignatures = {
       without: "list",
     },
   ],
-  retryAfter: atOnce("scalar", booleans("pauseKey")),
+  retryAfter: atOnce("scalar", { ...booleans("pauseKey"), pause: true }),
   checkpoint: ["scalar", "data"],
   lastCheckpoint: [],
 } as const;
@@ -49,6 +49,7 @@ export const contextSignatures = {
   ...stepSignatures,
   ...attemptSignatures,
   emit: atOnce("data"),
+  setCost: atOnce("data", "scalar"),
 } as const;
 
 const line = atOnce("data", "data");

@@ -10,6 +10,7 @@ import { isStepName, stepNameRule } from "../apps/step-name.ts";
 import { stepsSchema } from "../apps/step-views.ts";
 import { callerPath } from "../fields.ts";
 import { waitQuery } from "./time-queries.ts";
+import { limitAskSchema } from "../limit-schemas.ts";
 
 const name = z.string().refine(isStepName, stepNameRule);
 const task = z.coerce.number().int().min(0);
@@ -71,6 +72,7 @@ const askSchema = z.union([
     ofKey: z.literal(true).optional(),
     call,
   }),
+  limitAskSchema,
 ]);
 
 const recordSchema = z.object({

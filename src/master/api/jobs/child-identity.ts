@@ -39,6 +39,7 @@ const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = 
   onFailure: false,
   concurrency: false,
   keysFrom: false,
+  uses: false,
   perSlot: false,
   fenced: false,
   scratch: false,

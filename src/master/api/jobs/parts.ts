@@ -12,7 +12,7 @@ import { requireKnown, securePart } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
 import { closeResumed } from "./resuming/reuse-results.ts";
 import { startRun } from "./retrying/submitted.ts";
-import { withStoredFields } from "./stored-fields.ts";
+import { inputFieldsOf, withStoredFields } from "./stored-fields.ts";
 import { checkCapacityForJobs } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
 import { referredJobs, requireUpstreamInScope } from "./app-scope.ts";
@@ -38,8 +38,9 @@ export async function handlePart(
   if (scope) await requireUpstreamInScope(context, scope, referredJobs(input.bytes));
   requireKnown(master, call.bearer, input.payloads, input.bytes);
   await securePart(master, job, input);
-  const keysFrom = master.loop.peek(({ jobs }) => jobs.get(job)?.spec.keysFrom);
-  const read = keysFrom ? await withStoredFields(master, keysFrom, input) : input;
+  const spec = master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
+  const fields = spec ? inputFieldsOf(master, spec) : [];
+  const read = fields.length > 0 ? await withStoredFields(master, fields, input) : input;
   try {
     const request = { kind: "part", job, part: params.part, input: read, ...sender(call) } as const;
     const { tasks } = await propose(master, request, bytes.length + 256);

@@ -1,24 +1,32 @@
-// Reads the fields that a job's keys come from out of its stored inputs, which the core cannot see into (K18).
+// Reads the fields that a job's keys and costs come from out of its stored inputs, which the core cannot see into (K18).
 
+import { usesOf } from "../../../core/call-limits/charges.ts";
 import type { PartInput } from "../../../core/jobs/create.ts";
+import type { JobSettings } from "../../../core/state.ts";
 import { timeoutSignal } from "../../../lib/deadline.ts";
 import { FieldScanner } from "../../../protocol/apps/input-fields.ts";
 import { keyFieldsOf, type StoredField } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { KeysFrom } from "../../../protocol/model.ts";
+import { useFieldsOf } from "../../../protocol/model/call-limits.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { referredPayloads } from "./app-scope.ts";
 
 /** An input has up to 512 MiB, and may have to come from a worker or a bucket. */
 const readMs = 120_000;
 
+/** The fields of a job's inputs that its keys and the charges of its limits come from. */
+export function inputFieldsOf(master: Master, spec: JobSettings): string[] {
+  const uses = master.loop.peek((state) => usesOf(state, spec));
+  if (!uses && !spec.keysFrom) return [];
+  return [...new Set([...keyFieldsOf(spec.keysFrom), ...useFieldsOf(uses)])];
+}
+
 /** Returns a promise only if it must read, because a submit that awaits can be overtaken by the next. */
 export function withStoredFields(
   master: Master,
-  keysFrom: KeysFrom | undefined,
+  names: readonly string[],
   part: PartInput,
 ): PartInput | Promise<PartInput> {
-  const names = keysFrom ? keyFieldsOf(keysFrom) : [];
   const hashes = names.length > 0 ? referredPayloads(part.bytes) : [];
   if (hashes.length === 0) return part;
   return readFields(master, hashes, names).then((storedFields) => ({ ...part, storedFields }));

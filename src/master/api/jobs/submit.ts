@@ -34,7 +34,7 @@ import { awaitEnd, type JobWait } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
 import { requireKnown, securePayloads } from "./named-payloads.ts";
 import { smallOutcomes } from "./small-outcomes.ts";
-import { withStoredFields } from "./stored-fields.ts";
+import { inputFieldsOf, withStoredFields } from "./stored-fields.ts";
 import { readSubmit, type SubmitBody, type SubmitHead } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
@@ -149,8 +149,9 @@ async function decide<Answer>(
   const resolving = needsNone ? nothingAfter : resolveAfter(context, spec.after);
   const { after, archived } = resolving instanceof Promise ? await resolving : resolving;
   const parts = toParts(lines, head.payloads);
-  for (const [at, part] of spec.keysFrom ? parts.entries() : []) {
-    const read = withStoredFields(master, spec.keysFrom, part);
+  const fields = inputFieldsOf(master, spec);
+  for (const [at, part] of fields.length > 0 ? parts.entries() : []) {
+    const read = withStoredFields(master, fields, part);
     if (read instanceof Promise) parts[at] = await read;
   }
   const { id, isOwn } = authorshipOf(context, submission);

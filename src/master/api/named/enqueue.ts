@@ -17,7 +17,6 @@ import type { PassAttempt } from "../../../protocol/access/token.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
-import { keyFieldsOf } from "../../../protocol/apps/input-keys.ts";
 import { type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { subscriberJobId, topicAt } from "../../../protocol/model/topics.ts";
 import { withCause } from "../../../core/steps/causes.ts";
@@ -33,7 +32,7 @@ import { IdLocks } from "../http/id-locks.ts";
 import { blockedIfFull } from "../http/problems.ts";
 import { isFromOwnClient, statusOfRejections } from "../http/rejections.ts";
 import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
-import { storedFieldsOf } from "../jobs/stored-fields.ts";
+import { inputFieldsOf, storedFieldsOf } from "../jobs/stored-fields.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkReserve, newJobId } from "../jobs/submit.ts";
 import { EnqueueTry } from "../resends/enqueue-try.ts";
@@ -515,7 +514,7 @@ function prepare(
     open: false,
     key: member.key ?? key ?? null,
     trigger: member.trigger,
-    parts: [partOf(member, spec)],
+    parts: [partOf(member, master, spec)],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
     enqueued: { callerId: wanted.id, term, atWall, sender: from, reuses },
@@ -596,9 +595,13 @@ function withOwnOptions(common: JobSpec, { own }: Member): JobSpec | SkeinError 
 }
 
 /** A large input is still in memory, so its payload need not be read. */
-function partOf({ input: { part, large } }: Member, { keysFrom }: JobSpec): PartInput {
-  if (!large || !keysFrom) return part;
-  const names = keyFieldsOf(keysFrom);
+function partOf(
+  { input: { part, large } }: Member,
+  master: ApiContext["master"],
+  spec: JobSpec,
+): PartInput {
+  const names = large ? inputFieldsOf(master, spec) : [];
+  if (!large || names.length === 0) return part;
   const found = fieldsIn(new TextDecoder().decode(large.bytes), names);
   return { ...part, storedFields: storedFieldsOf(large.hash, names, found) };
 }

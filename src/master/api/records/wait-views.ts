@@ -7,16 +7,25 @@ import type { JobView } from "../../../protocol/views.ts";
 
 const shownMax = 10;
 /** Programs may switch over the released kinds, so a backoff has none of its own. */
-const kinds = { wait: "event", sleep: "sleep", backoff: "sleep", child: "child" } as const;
+const kinds = {
+  wait: "event",
+  sleep: "sleep",
+  backoff: "sleep",
+  child: "child",
+  limit: "limit",
+} as const;
 
 /** The first open waits of a task. */
 export function waitViews(job: Job, task: number): WaitView[] {
-  return (stepsOf(job, task)?.waits ?? []).slice(0, shownMax).map(({ type, name, wall }) => ({
-    name,
-    kind: kinds[type],
-    ...(type === "backoff" && { isBackoff: true }),
-    until: type === "child" ? null : new Date(wall).toISOString(),
-  }));
+  return (stepsOf(job, task)?.waits ?? [])
+    .slice(0, shownMax)
+    .map(({ type, name, wall, limit }) => ({
+      name,
+      kind: kinds[type],
+      ...(type === "backoff" && { isBackoff: true }),
+      ...(limit && { limits: limit.charges.map((one) => one.limit) }),
+      until: type === "child" || limit ? null : new Date(wall).toISOString(),
+    }));
 }
 
 export function suspensionOf(job: Job): Pick<JobView, "suspended"> | undefined {

@@ -15,7 +15,7 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
-import { withStoredFields } from "../jobs/stored-fields.ts";
+import { inputFieldsOf, withStoredFields } from "../jobs/stored-fields.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { retryableIfFreed } from "../named/large-inputs.ts";
@@ -60,7 +60,11 @@ export async function handleSetSchedule(
   }
   const named = code.kind === "function" ? [code.bundle, ...payloads] : payloads;
   await securePayloads(master, named, { lines, code, environment: settings.spec.environment });
-  const input = await withStoredFields(master, settings.spec.keysFrom, settings.input);
+  const input = await withStoredFields(
+    master,
+    inputFieldsOf(master, settings.spec),
+    settings.input,
+  );
   const whole = withInput(settings, input);
   const request = { kind: "setSchedule", ...askedBy(call), settings: whole, calendar } as const;
   const bytes = Math.min(call.bytes.length, limits.deployBytesMax + lines.length);

@@ -210,6 +210,12 @@ export class SlotTaskContext {
     });
   }
 
+  get setCost(): (limit: unknown, cost: unknown) => void {
+    return checked("ctx.setCost", contextSignatures.setCost, (limit: unknown, cost: unknown) =>
+      SlotTaskContext.stepsOf(this).setCost(limit, cost),
+    );
+  }
+
   get stepKey(): (name: string) => string {
     return (name) => {
       const attempt = this.#attempt;

@@ -40,6 +40,7 @@ const definedTasks: TaskDefinition[] = [];
 const mark: { -readonly [Name in keyof SlotMark]: SlotMark[Name] } = {
   loading: false,
   isApp: false,
+  hasLimits: true,
   ...oldSlotFlags,
   note(task) {
     noteDefinition(task);

@@ -46,10 +46,11 @@ export interface TaskDefinition {
   readonly kind?: string;
   readonly name: string;
   readonly input?: InputSchema;
-  /** For a job, the submit has read it. Only a replica and an undo read it here. */
+  /** For a job, the submit has read it. Only a replica, an undo and the limits read it here. */
   readonly policy?: {
     readonly timeouts?: { readonly run?: number | string };
     readonly environment?: unknown;
+    readonly uses?: unknown;
     readonly retry?: { readonly attempts?: number };
     readonly undoRetry?: { readonly attempts?: number };
   };

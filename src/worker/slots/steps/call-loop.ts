@@ -41,6 +41,7 @@ import { SuspensionDelay } from "./suspension-delay.ts";
 import { Turns } from "./turns.ts";
 import { UndoOutages } from "./undo-outages.ts";
 import { UnrecordedCalls } from "./unrecorded-calls.ts";
+import { StepLimits } from "./step-limits.ts";
 
 export class CallLoop {
   readonly log: StepLog;
@@ -52,6 +53,7 @@ export class CallLoop {
   readonly backoffs: StepBackoffs;
   readonly recorder: StepRecorder;
   readonly outages: UndoOutages;
+  readonly limits: StepLimits;
   readonly work: StepWork;
   readonly deadline: RunDeadline | undefined;
   readonly #host: StepHost;
@@ -102,13 +104,18 @@ export class CallLoop {
     const inputs = (this.#inputs = new InvokeInputs(host, log));
     const outages = (this.outages = new UndoOutages({ host, log, errors, recorder }));
     const parts = { host, log, calls, status, errors, backoffs, recorder };
-    this.work = new StepWork({ ...parts, inputs, outages });
+    const limits = (this.limits = new StepLimits(host, log));
+    this.work = new StepWork({ ...parts, inputs, outages, limits });
     this.deadline = host.extensions && new RunDeadline(host.extensions);
     this.#outcomes = new CallOutcomes({ host, log, errors, recorder });
     this.#unrecorded = new UnrecordedCalls(host.bursts, () => turns.soon());
     const pending = (this.#pending = new PendingTries(
       { ...parts, turns },
-      { begin: (call) => this.#beginAgain(call), suspend: () => this.#idle.suspend() },
+      {
+        begin: (call) => this.#beginAgain(call),
+        suspend: () => this.#idle.suspend(),
+        poll: () => this.#idle.poll(),
+      },
     ));
     const delay = (this.#delay = new SuspensionDelay(
       log,
@@ -460,6 +467,7 @@ export class CallLoop {
 
   #keep(call: Call): void {
     if (call.failure) this.#pending.add(call, "failed");
+    else if (call.isLimited) this.#pending.add(call, "limited");
     else if (call.withheldAfter !== undefined) this.#pending.add(call, "withheld");
     else this.calls.move(call, "open");
     this.calls.add(call);
@@ -513,8 +521,8 @@ export class CallLoop {
   #cutOffWaits(): void {
     if (this.calls.running.size === 0) return;
     const error = this.work.cutOff();
-    for (const { parent, request, reject } of this.calls.waiting)
-      if (!parent && request.type !== "effect") reject(error);
+    for (const { parent, request, state, reject } of this.calls.waiting)
+      if (!parent && request.type !== "effect" && state !== "limited") reject(error);
   }
 
   // ── failing and halting ────────────────────────────────────────────────────────────────

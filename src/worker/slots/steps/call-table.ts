@@ -147,7 +147,7 @@ export class CallTable {
 }
 
 function noCalls(): Record<CallState, number> {
-  return { new: 0, held: 0, open: 0, failed: 0, backoff: 0, withheld: 0, stopping: 0 };
+  return { new: 0, held: 0, open: 0, failed: 0, backoff: 0, withheld: 0, limited: 0, stopping: 0 };
 }
 
 function isOutermost({ parent, request }: Call): boolean {

@@ -34,6 +34,8 @@ export type CallState =
   | "backoff"
   /** It waits for the acknowledgement of a loss. */
   | "withheld"
+  /** It waits for its limits. */
+  | "limited"
   /** A `stopWaiting` whose step has no outcome yet. */
   | "stopping";
 
@@ -72,6 +74,9 @@ export interface Call {
   hasRecord?: boolean;
   /** Set if the leader has withheld its start: the number of records before that request. */
   withheldAfter?: number | undefined;
+  /** The number of records before it first asked for its limits, and whether it must wait for them. */
+  askedAfter?: number | undefined;
+  isLimited?: boolean;
   isConcurrent?: true;
   /** Set once a step's function has ended. */
   timing?: StepTiming | undefined;

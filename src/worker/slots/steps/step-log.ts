@@ -9,6 +9,7 @@ import {
   countedStepTypes,
   hasStepValue,
   inlineBytesOf,
+  isOfLimit,
   isStepStop,
   type NoteKind,
   type StepAsk,
@@ -55,6 +56,7 @@ export class StepLog {
   readonly #known = new RecordIndex<NumberedRecord>();
   readonly #notes = new RecordIndex<NumberedRecord>();
   readonly #lastInvoked = new Map<string, NumberedRecord>();
+  readonly #lastOfLimits = new Map<string, NumberedRecord>();
   /** The names of the steps directly inside each step. */
   readonly #nested = new Map<string, Set<string>>();
   /** How often each step has thrown since the task was last retried by hand. */
@@ -70,6 +72,7 @@ export class StepLog {
   readonly #records: NumberedRecord[] = [];
   #requests = 0;
   #isSending = false;
+  #needsFlush = false;
   #opening: Promise<unknown> | undefined;
   /** The number of records that earlier attempts have left, once they are read. */
   inherited: number | undefined;
@@ -114,6 +117,11 @@ export class StepLog {
 
   lastInvoked(name: string): NumberedRecord | undefined {
     return this.#lastInvoked.get(name);
+  }
+
+  /** The latest record about the limits of a step. */
+  lastOfLimits(name: string): NumberedRecord | undefined {
+    return this.#lastOfLimits.get(name);
   }
 
   nestedIn(step: string): Iterable<string> {
@@ -189,6 +197,16 @@ export class StepLog {
     this.#queue.push({ ask, resolve() {}, reject() {} });
   }
 
+  /** Like `addLater`, for an ask that `flush` sends if no other has followed. */
+  addSoon(ask: StepAsk): void {
+    this.addLater(ask);
+    this.#needsFlush = true;
+  }
+
+  flush(): void {
+    if (this.#needsFlush && !this.#isSending) void this.#sendAll();
+  }
+
   async #sendAll(): Promise<void> {
     this.#isSending = true;
     // The calls of one `Promise.all` share a request.
@@ -201,7 +219,7 @@ export class StepLog {
         await this.#rescueValues(batch, error);
       }
     }
-    this.#isSending = false;
+    this.#isSending = this.#needsFlush = false;
   }
 
   async #send(batch: readonly Queued[]): Promise<void> {
@@ -212,7 +230,9 @@ export class StepLog {
 
   /** The leader refuses a request as a whole, and a finished step must not be lost with a wait beside it. */
   async #rescueValues(batch: readonly Queued[], error: unknown): Promise<void> {
-    const values = batch.filter(({ ask }) => hasStepValue(ask) && !this.finished(ask.name));
+    const values = batch.filter(({ ask }) =>
+      ask.type === "limit" ? ask.action !== "take" : hasStepValue(ask) && !this.finished(ask.name),
+    );
     if (values.length > 0 && values.length < batch.length && isRefusal(error)) {
       // Whatever is still unsettled gets the first error below.
       await this.#send(values).catch(() => {});
@@ -224,6 +244,7 @@ export class StepLog {
     let chars = 0;
     const over = this.#queue.findIndex(({ ask }) => {
       chars += 400 + 3 * ask.name.length + ("value" in ask ? ask.value.length : 0);
+      if ("uses" in ask) chars += 1_200 * ask.uses.length;
       return chars > requestCharsMax;
     });
     return over < 0 ? this.#queue.length : Math.max(1, over);
@@ -261,6 +282,7 @@ export class StepLog {
     const kind = type === "over" ? (endKinds[value] ?? `over ${value}`) : type;
     if (type === "skipped") this.#notes.set(value, record);
     else if (!this.#known.get(kind, name)) this.#known.set(kind, record);
+    if (isOfLimit(record)) this.#lastOfLimits.set(name, record);
     if (type === "invoked") this.#lastInvoked.set(name, record);
     if (call?.parent !== undefined)
       this.#nested.getOrInsertComputed(call.parent, () => new Set()).add(name);

@@ -9,12 +9,16 @@ import { backoffWith, defaultBackoff, longestBackoff } from "../../../protocol/m
 import { parseBackoff } from "../../../protocol/policy/backoff.ts";
 import type { StepOptions } from "../../../protocol/policy/policy.ts";
 import { invalid } from "./step-texts.ts";
+import { stepUsesOf } from "../../../protocol/data/limit-uses.ts";
+import type { StepUse } from "../../../protocol/model/call-limits.ts";
 
 export interface StepPolicy {
   readonly once: boolean;
   readonly timeoutMs: number | undefined;
   /** What it omits is taken from the task's policy. */
   readonly retry: OwnRetry | undefined;
+  /** Never empty. */
+  readonly uses: readonly StepUse[] | undefined;
 }
 
 interface OwnRetry extends Pick<StepRetry, "backoff"> {
@@ -48,11 +52,13 @@ function policyOf(given: unknown): StepPolicy {
   // Each member is checked below.
   const options = objectOf("the third argument", given, '{ timeout: "2m" }') as StepOptions;
   const { once = false, timeout, retry } = options;
+  const uses = options.uses === undefined ? [] : stepUsesOf(options.uses);
   if (typeof once !== "boolean") throw invalid("once must be true or false.", "Use once: true.");
   return {
     once,
     timeoutMs: timeout === undefined ? undefined : timeoutOf(timeout),
     retry: retry === undefined ? undefined : retryOf(retry),
+    uses: uses.length > 0 ? uses : undefined,
   };
 }
 

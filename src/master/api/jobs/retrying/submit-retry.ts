@@ -11,7 +11,7 @@ import type { ApiContext } from "../../http/handler.ts";
 import { requestSubmit, resolveAfter } from "../dependencies.ts";
 import { checkNotDeleted } from "../lookup.ts";
 import { securePayloads } from "../named-payloads.ts";
-import { withStoredFields } from "../stored-fields.ts";
+import { inputFieldsOf, withStoredFields } from "../stored-fields.ts";
 import { piecesOf } from "../submit-body.ts";
 import { partsOf, type RetryPart } from "./parts.ts";
 import { plannedSpec, type RetryPlan } from "./plan.ts";
@@ -50,7 +50,7 @@ export async function submitRetry(
   // A dependency that was pruned from the archive has ended too.
   const { after, archived } = await resolveAfter(context, whole, "leave out");
   for (const part of first.items) await secure(master, plan, part);
-  const parts = await withKeyField(master, request.spec, first.items);
+  const parts = await withFields(master, request.spec, first.items);
   // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
   await checkNotDeleted(context, source.number);
   // If this master fails between two parts, the retry must not succeed without the rest.
@@ -70,12 +70,18 @@ export async function submitRetry(
   return answer;
 }
 
-/** A job without a key gets the one that its task has since declared, which may come from a stored input (S17). */
-async function withKeyField(master: Master, spec: RetrySubmit["spec"], parts: FirstParts["items"]) {
-  if (spec.concurrency || spec.code.kind !== "app") return parts;
-  const key = master.loop.peek(({ definitions }) => definitions.get(spec.task)?.task.keysFrom?.key);
-  if (!key) return parts;
-  return Promise.all(parts.map(async (part) => withStoredFields(master, { key }, part)));
+/** A stored input may have the costs of limits, or the key that the task has declared since the job was created (S17). */
+async function withFields(master: Master, spec: RetrySubmit["spec"], parts: FirstParts["items"]) {
+  const isUnkeyed = !spec.concurrency && spec.code.kind === "app";
+  const defined = master.loop.peek(
+    ({ definitions }) => definitions.get(spec.task)?.task.keysFrom?.key,
+  );
+  const fields = inputFieldsOf(master, {
+    ...spec,
+    keysFrom: isUnkeyed && defined ? { key: defined } : undefined,
+  });
+  if (fields.length === 0) return parts;
+  return Promise.all(parts.map(async (part) => withStoredFields(master, fields, part)));
 }
 
 /** Completes a retry that an earlier request has left open. */
@@ -124,9 +130,11 @@ async function addRest(
   if (!(await readState(master, ({ jobs }) => jobs.get(job)?.open))) return;
   let part = items.length;
   context.watch.opened(job);
-  for await (const input of rest) {
-    await secure(master, plan, input);
-    await propose(master, { kind: "part", job, part: part++, input }, input.size + 256);
+  const fields = inputFieldsOf(master, { ...plan.source.spec, keysFrom: undefined });
+  for await (const given of rest) {
+    await secure(master, plan, given);
+    const input = await withStoredFields(master, fields, given);
+    await propose(master, { kind: "part", job, part: part++, input }, given.size + 256);
     context.watch.touch(job);
   }
   await propose(master, { kind: "close", job, parts: part, confirmsInputs: true });

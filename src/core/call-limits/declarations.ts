@@ -1,0 +1,103 @@
+// Decides which declaration of a limit holds (S21). Every use brings its own, and the newest that is still deployed wins.
+// So old workers cannot bring an old limit back during a deploy, and a rollback does once the new ones have left.
+
+import { limits } from "../../protocol/limits.ts";
+import type { Manifest } from "../../protocol/model/apps.ts";
+import { isSameLimit, type LimitDeclaration } from "../../protocol/model/call-limits.ts";
+import { isLive, type Definition } from "../apps/app.ts";
+import { checkLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { JobSettings, State, Worker } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import type { Source } from "./ledger.ts";
+
+export function checkLimitsLevel(state: State): Refusal | undefined {
+  return checkLevel(state, levelOf("limitDeclared"), "limits on calls");
+}
+
+export function checkDeclarations(state: State, { tasks }: Manifest): Refusal | undefined {
+  const known = new Map<string, { readonly task: string; readonly limit: LimitDeclaration }>();
+  for (const { name: task, uses = [], gang } of tasks) {
+    if (gang && uses.length > 0) return gangRefusal();
+    for (const { limit } of uses) {
+      const other = known.get(limit.name);
+      known.set(limit.name, { task, limit });
+      if (!other || isSameLimit(other.limit, limit)) continue;
+      const message = `Tasks ${other.task} and ${task} use different limits that are both named ${limit.name}.`;
+      return refuse("invalid", message, { hint: "Define the limit once, and import it." });
+    }
+  }
+  return known.size > 0 ? checkLimitsLevel(state) : undefined;
+}
+
+export function gangRefusal(): Refusal {
+  return refuse(
+    "invalid",
+    "A gang cannot use limits, because its members cannot wait separately.",
+    {
+      hint: "Invoke the gang from a task that uses the limit in a step, or give it a concurrency key.",
+    },
+  );
+}
+
+/** The source of the limits in a task's `uses`. `createdTime` is that of its job. */
+export function sourceOfTask(state: State, spec: JobSettings, createdTime: number): Source {
+  const definition = spec.code.kind === "app" && state.definitions.get(spec.task);
+  return definition ? sourceOfDefinition(definition) : { ...noSource, time: createdTime };
+}
+
+export function sourceOfDefinition({ app, version }: Definition): Source {
+  return { ...noSource, app: app.name, version: version.name, time: version.seenTime };
+}
+
+/** The source of the limits of a step that runs on this worker. */
+export function sourceOfStep(
+  { apps }: State,
+  { spec, createdTime }: { readonly spec: JobSettings; readonly createdTime: number },
+  { info: { app }, number, registeredTime }: Worker,
+): Source {
+  const version = app && spec.code.kind === "app" && apps.get(app.name)?.versions.get(app.version);
+  if (!version) return { ...noSource, time: createdTime };
+  const { name, seenTime: time } = version;
+  return { app: app.name, version: name, time, worker: number, workerTime: registeredTime };
+}
+
+const noSource: Source = { app: "", version: "", time: 0, worker: 0, workerTime: 0 };
+
+/** The declaration that would hold after this one was offered. */
+export function winnerOf(state: State, limit: LimitDeclaration, source: Source): LimitDeclaration {
+  const known = state.ledger.limits.get(limit.name);
+  if (!known) return limit;
+  if (isSameLimit(known.limit, limit)) return known.limit;
+  const [own, other] = [rankOf(state, source), rankOf(state, known.source)];
+  const at = own.findIndex((one, i) => one !== other[i]);
+  return (own[at] ?? 0) >= (other[at] ?? 0) ? limit : known.limit;
+}
+
+/** A hosted app's version does not cover its code, so within one version the younger process wins. */
+function rankOf({ apps, workers, away }: State, source: Source): number[] {
+  if (source.app === "") return [1, source.time, 0];
+  const version = apps.get(source.app)?.versions.get(source.version);
+  const runs = workers.get(source.worker)?.registeredTime === source.workerTime;
+  const workerTime = runs && !away.has(source.worker) ? source.workerTime : -1;
+  return [version && isLive(version) ? 2 : 0, source.time, workerTime];
+}
+
+export function declare(turn: Turn, limit: LimitDeclaration, source: Source): void {
+  const { state } = turn;
+  const known = state.ledger.limits.get(limit.name);
+  const winner = winnerOf(state, limit, source);
+  if (winner === known?.limit) return;
+  const isFull = !known && state.ledger.limits.size >= limits.declaredLimitsMax;
+  const forgets = isFull ? unusedLimit(state) : "";
+  emit(turn, { kind: "limitDeclared", v: 1, limit, source, forgets });
+}
+
+/** Its next use declares it again. */
+function unusedLimit({ ledger, waiters }: State): string {
+  const used = new Set(waiters.stepCounts.keys());
+  for (const { limit } of ledger.buckets.values()) used.add(limit);
+  for (const name of ledger.limits.keys()) if (!used.has(name)) return name;
+  return "";
+}

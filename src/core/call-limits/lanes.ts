@@ -1,0 +1,287 @@
+// Keeps the calls that wait for limits in lanes, and the lanes in the lines of buckets (S20). serve.ts moves them.
+//
+// A line serves higher priorities first, and shares the rest among tenants by cost (self-clocked fair queueing). Its first
+// lane keeps its place until there is room, so cheaper calls cannot overtake it forever.
+
+import { insertJob, makeLine, removeJob, firstOf } from "../job-line.ts";
+import { Heap } from "../placement/heap.ts";
+import type { JobLine, ScannedJob, State } from "../state.ts";
+import { addTimer } from "../timers.ts";
+import { createBucket, fitsAt, pacedAt, unreserved } from "./buckets.ts";
+import { bucketId, taskKey } from "./ledger.ts";
+import type * as Of from "./ledger.ts";
+import type { Charge, Invitation, LimitWait } from "./ledger.ts";
+
+export type Lane = Of.Lane<JobLine>;
+export type Line = Of.Line<JobLine>;
+type Place = Of.Place<JobLine>;
+
+const noCharges: readonly Charge[] = [];
+const newBucket = createBucket("");
+
+// ── room ─────────────────────────────────────────────────────────────────────────────────
+
+/** When the call fits into its limit, whatever others are waiting for. */
+export function allowedAt({ ledger }: State, charge: Charge): number {
+  const declared = ledger.limits.get(charge.limit);
+  const bucket = ledger.buckets.get(bucketId(charge)) ?? newBucket;
+  return declared ? fitsAt(declared.limit, bucket, charge.cost, unreserved) : bucket.pausedUntil;
+}
+
+/** When it also keeps the pace, and leaves what is reserved. */
+export function roomAt(state: State, charge: Charge): number {
+  const { limit } = state.ledger.limits.get(charge.limit) ?? {};
+  if (!limit) return allowedAt(state, charge);
+  const id = bucketId(charge);
+  const bucket = state.ledger.buckets.get(id) ?? newBucket;
+  const reserved = state.waiters.lines.get(id) ?? unreserved;
+  return Math.max(fitsAt(limit, bucket, charge.cost, reserved), pacedAt(limit, bucket, reserved));
+}
+
+/** Whether a call that has just arrived must wait for this limit. */
+export function isBlocked(state: State, charge: Charge, time: number): boolean {
+  return Boolean(state.waiters.lines.get(bucketId(charge))?.size) || roomAt(state, charge) > time;
+}
+
+/** Called when a bucket may have more room. */
+export function bucketChanged({ waiters }: State, id: string): void {
+  const line = waiters.lines.get(id);
+  if (line) waiters.dueLines.add(line);
+}
+
+export function lineOf({ waiters }: State, id: string): Line {
+  let line = waiters.lines.get(id);
+  if (line) return line;
+  // oxfmt-ignore
+  line = {
+    id, places: undefined, size: 0, serving: 0, turns: undefined, reservedCalls: 0, reservedCost: 0, timerAt: Infinity,
+  };
+  waiters.lines.set(id, line);
+  return line;
+}
+
+export function serveAgainAt(state: State, line: Line, at: number): void {
+  if (at >= line.timerAt) return;
+  line.timerAt = at;
+  addTimer(state.timers, { at, kind: "limit", of: "line", id: line.id });
+}
+
+export function reserve(state: State, charges: readonly Charge[], sign: 1 | -1): void {
+  for (const charge of charges) {
+    const line = lineOf(state, bucketId(charge));
+    line.reservedCalls += sign;
+    line.reservedCost += sign * charge.cost;
+    if (sign < 0) lineChanged(state, line);
+  }
+}
+
+/** A standby serves no line, so it must not keep the empty ones. */
+export function lineChanged({ waiters }: State, line: Line): void {
+  if (line.size > 0) return void waiters.dueLines.add(line);
+  waiters.dueLines.delete(line);
+  if (line.reservedCalls === 0) waiters.lines.delete(line.id);
+  else [line.places, line.turns] = [undefined, undefined];
+}
+
+// ── members ──────────────────────────────────────────────────────────────────────────────
+
+/** `classKey` is empty for steps. */
+export function laneIdOf(
+  classKey: string,
+  { spec }: ScannedJob,
+  charges: readonly Charge[],
+  isKeyed: boolean,
+): string {
+  const buckets = charges.map((one) => (isKeyed || one.per !== "key" ? bucketId(one) : one.limit));
+  const key = isKeyed && classKey !== "" && spec.concurrency?.key;
+  return JSON.stringify([classKey || [spec.task, spec.priority], spec.tenant, buckets, key]);
+}
+
+function laneFor(state: State, ...of: Parameters<typeof laneIdOf>): Lane {
+  const id = laneIdOf(...of);
+  let lane = state.waiters.lanes.get(id);
+  if (lane) return lane;
+  const [classKey, { spec }, , isKeyed] = of;
+  // oxfmt-ignore
+  lane = {
+    id, classKey, tenant: spec.tenant ?? "", priority: spec.priority, isKeyed, members: makeLine(state),
+    place: undefined, restsIn: undefined, moves: 0, reserved: noCharges,
+  };
+  state.waiters.lanes.set(id, lane);
+  state.waiters.dueLanes.add(lane);
+  return lane;
+}
+
+export function addJob(state: State, task: number, ...of: Parameters<typeof laneIdOf>): void {
+  const [lane, job] = [laneFor(state, ...of), of[1]];
+  insertJob(lane.members, job.number, job.ticket);
+  state.waiters.jobs.set(job.number, lane);
+  if (task > 0) state.waiters.taskOfJob.set(job.number, task);
+  if (lane.place && firstOf(lane.members) === job.number) lineChanged(state, lane.place.line);
+}
+
+/** Returns whether the job was in a lane. */
+export function dropJob(state: State, { number, ticket }: ScannedJob): boolean {
+  const lane = state.waiters.jobs.get(number);
+  if (!lane) return false;
+  state.waiters.jobs.delete(number);
+  state.waiters.taskOfJob.delete(number);
+  leave(state, lane, number, ticket);
+  return true;
+}
+
+export function addStep(
+  state: State,
+  { job, task }: { readonly job: ScannedJob; readonly task: number },
+  { ticket, charges }: LimitWait,
+  isKeyed = false,
+): void {
+  const lane = laneFor(state, "", job, charges, isKeyed);
+  insertJob(lane.members, job.number, ticket);
+  state.waiters.steps.set(ticket, lane);
+  if (task > 0) state.waiters.taskOfStep.set(ticket, task);
+  for (const { limit } of charges) count(state.waiters.stepCounts, limit, 1);
+  if (lane.place && firstTicket(lane) === ticket) lineChanged(state, lane.place.line);
+}
+
+export function dropStep(state: State, job: number, { ticket, charges }: LimitWait): void {
+  const lane = state.waiters.steps.get(ticket);
+  if (!lane) return;
+  state.waiters.steps.delete(ticket);
+  state.waiters.taskOfStep.delete(ticket);
+  for (const { limit } of charges) count(state.waiters.stepCounts, limit, -1);
+  leave(state, lane, job, ticket);
+}
+
+export function firstTicket({ members }: Lane): number {
+  return members.tickets?.[0]?.[0] ?? 0;
+}
+
+function count(counts: Map<string, number>, name: string, change: 1 | -1): void {
+  const now = (counts.get(name) ?? 0) + change;
+  if (now === 0) counts.delete(name);
+  else counts.set(name, now);
+}
+
+function leave(state: State, lane: Lane, job: number, ticket: number): void {
+  const wasFirst = firstOf(lane.members) === job && firstTicket(lane) === ticket;
+  removeJob(lane.members, job, ticket);
+  if (!wasFirst) return;
+  lane.moves = 0;
+  setReserved(state, lane, noCharges);
+  unplace(state, lane);
+  if (lane.members.size > 0) state.waiters.dueLanes.add(lane);
+  else state.waiters.lanes.delete(lane.id);
+}
+
+export function setReserved(state: State, lane: Lane, charges: readonly Charge[]): void {
+  if (lane.reserved.length + charges.length === 0) return;
+  reserve(state, charges, 1);
+  reserve(state, lane.reserved, -1);
+  lane.reserved = charges;
+  if (charges.length > 0) state.waiters.reserving.add(lane);
+  else state.waiters.reserving.delete(lane);
+}
+
+// ── places ───────────────────────────────────────────────────────────────────────────────
+
+export function enterLine(state: State, lane: Lane, charge: Charge): void {
+  unplace(state, lane);
+  const line = lineOf(state, bucketId(charge));
+  const turns = (line.turns ??= new Map<string, number>());
+  const turn = Math.max(line.serving, turns.get(lane.tenant) ?? 0) + Math.max(1, charge.cost);
+  turns.set(lane.tenant, turn);
+  lane.place = { lane, line, turn, arrival: state.waiters.arrivals++ };
+  (line.places ??= new Heap([], isBefore)).push(lane.place);
+  line.size++;
+  state.waiters.dueLines.add(line);
+}
+
+function isBefore(a: Place, b: Place): boolean {
+  if (a.lane.priority !== b.lane.priority) return a.lane.priority > b.lane.priority;
+  return a.turn === b.turn ? a.arrival < b.arrival : a.turn < b.turn;
+}
+
+export function firstLane({ places }: Line): Lane | undefined {
+  while (places?.first && places.first.lane.place !== places.first) places.pop();
+  return places?.first?.lane;
+}
+
+/** Call this when the first lane of a line has had its turn. */
+export function noteTurn({ place, tenant }: Lane): void {
+  if (!place) return;
+  const { line, turn } = place;
+  line.serving = Math.max(line.serving, turn);
+  if (line.turns?.get(tenant) === turn) line.turns.delete(tenant);
+}
+
+export function rest(state: State, lane: Lane, among: Set<Lane>): void {
+  setReserved(state, lane, noCharges);
+  unplace(state, lane);
+  among.add(lane);
+  lane.restsIn = among;
+}
+
+export function rouse(state: State, lanes: Iterable<Lane>): void {
+  for (const lane of lanes) {
+    unplace(state, lane);
+    state.waiters.dueLanes.add(lane);
+  }
+}
+
+/** Called when a concurrency key may have more room. */
+export function rouseKey(state: State, key: string): void {
+  const lanes = state.waiters.behindKeys.get(key);
+  if (!lanes) return;
+  state.waiters.behindKeys.delete(key);
+  rouse(state, lanes);
+}
+
+function unplace(state: State, lane: Lane): void {
+  const { place } = lane;
+  state.waiters.dueLanes.delete(lane);
+  lane.restsIn?.delete(lane);
+  lane.place = lane.restsIn = undefined;
+  if (!place) return;
+  place.line.size--;
+  lineChanged(state, place.line);
+}
+
+// ── invitations ──────────────────────────────────────────────────────────────────────────
+
+export function addInvitation(state: State, invitation: Invitation): void {
+  const { invitations, invited, invitedUnder } = state.waiters;
+  const id = taskKey(invitation.job, invitation.task);
+  invitations.add(invitation);
+  invited.set(id, [...(invited.get(id) ?? []), invitation]);
+  if (invitation.key !== undefined) count(invitedUnder, invitation.key, 1);
+  reserve(state, invitation.charges, 1);
+}
+
+/** Ends the invitation of this step, or all of the task. A start has the task -1. Returns whether there was any. */
+export function endInvitations(state: State, job: number, task: number, name?: string): boolean {
+  const { invitations, invited, invitedUnder } = state.waiters;
+  const id = taskKey(job, task);
+  const all = invited.get(id) ?? [];
+  const ended = all.filter((one) => name === undefined || one.name === name);
+  if (ended.length === all.length) invited.delete(id);
+  else if (ended[0]) invited.set(id, all.toSpliced(all.indexOf(ended[0]), 1));
+  for (const one of ended) {
+    invitations.delete(one);
+    reserve(state, one.charges, -1);
+    if (one.key === undefined) continue;
+    count(invitedUnder, one.key, -1);
+    rouseKey(state, one.key);
+  }
+  return ended.length > 0;
+}
+
+/** Called when a task ends. */
+export function dropWaits(
+  state: State,
+  { job, task }: { readonly job: number; readonly task: number },
+  waits: readonly { readonly limit?: LimitWait | undefined }[],
+): void {
+  for (const { limit } of waits) if (limit) dropStep(state, job, limit);
+  if (state.waiters.invitations.size > 0) endInvitations(state, job, task);
+}

@@ -1,0 +1,252 @@
+// What the state knows about limits on calls (S19).
+//
+// The ledger is journaled, and it alone keeps calls within their limits: nothing runs without a charge in it. Who is served
+// next is derived (`Waiters`), so a new leader rebuilds it, and a mistake there can delay a call but never add one.
+
+import type { StoredField } from "../../protocol/apps/input-keys.ts";
+import type { LimitDeclaration } from "../../protocol/model/call-limits.ts";
+import type { Heap } from "../placement/heap.ts";
+
+export interface Ledger {
+  readonly limits: Map<string, Declared>;
+  /** By `bucketId`. A bucket exists only while it differs from a new one. */
+  readonly buckets: Map<string, Bucket>;
+  /** `taskKey` → the name of a step, or "" for the task itself → what the running attempt has taken. */
+  readonly holds: Map<string, Map<string, Hold>>;
+  /** The number of waits that steps have begun. It orders them. */
+  waitsBegun: number;
+  /** Derived: the sum of the buckets' hashes. */
+  sum: number;
+}
+
+export interface Declared {
+  readonly limit: LimitDeclaration;
+  readonly source: Source;
+}
+
+/** The code that has declared a limit. A bundle has no app, and the `time` of its job. */
+export interface Source {
+  readonly app: string;
+  readonly version: string;
+  readonly time: number;
+  /** For a step's limit, which no manifest has: the worker, and when it registered. */
+  readonly worker: number;
+  readonly workerTime: number;
+}
+
+/** The use of one limit, by the cluster, a tenant or a key. */
+export interface Bucket {
+  readonly limit: string;
+  active: number;
+  /** The cost of the calls that may not have been sent yet. */
+  unsent: number;
+  /** The cost of the others, oldest first, in at most about a hundred spans of time. */
+  readonly spent: Spent[];
+  /** How far the calls were ahead of an even pace at `aheadAt`, in thousandths of a cost. */
+  ahead: number;
+  aheadAt: number;
+  pausedUntil: number;
+  /** The id of the job that was told to retry later. */
+  pausedBy: string;
+  /** Derived: a timer will check whether it can be forgotten. */
+  isWatched: boolean;
+}
+
+export type Spent = [at: number, cost: number];
+
+/** What one call takes from one bucket. */
+export interface Charge {
+  readonly limit: string;
+  readonly per?: LimitDeclaration["per"];
+  /** The tenant or the key. Otherwise it is empty. */
+  readonly key: string;
+  readonly cost: number;
+}
+
+export interface Hold {
+  charges: readonly Charge[];
+  /** The cluster time from which its costs count for one more period, or -1. */
+  sentAt: number;
+}
+
+/** The wait of a step, as its task's steps hold it. */
+export interface LimitWait {
+  /** Its place in its lane. It is unique in the cluster. */
+  readonly ticket: number;
+  readonly charges: readonly Charge[];
+}
+
+export function bucketId({ limit, key }: Pick<Charge, "limit" | "key">): string {
+  return `${limit}\t${key}`;
+}
+
+export function taskKey(job: number, task: number): string {
+  return `${job}/${task}`;
+}
+
+export function createLedger(): Ledger {
+  return { limits: new Map(), buckets: new Map(), holds: new Map(), waitsBegun: 0, sum: 0 };
+}
+
+// ── entries ──────────────────────────────────────────────────────────────────────────────
+
+export type LimitEntry =
+  | LimitDeclared
+  | LimitsTaken
+  | HoldChanged
+  | LimitPaused
+  | BucketForgotten
+  | InputFieldsRead;
+
+export interface LimitDeclared extends Declared {
+  readonly kind: "limitDeclared";
+  readonly v: 1;
+  /** An unused limit that makes room for this one, or "". */
+  readonly forgets: string;
+}
+
+/** The task's attempt, which is assigned or terminating. */
+export interface Holder {
+  readonly job: number;
+  readonly task: number;
+  readonly name: string;
+}
+
+export interface LimitsTaken extends Holder {
+  readonly kind: "limitsTaken";
+  readonly v: 1;
+  readonly charges: readonly Charge[];
+}
+
+export interface HoldChanged extends Holder {
+  readonly kind: "holdChanged";
+  readonly v: 1;
+  readonly change: "sent" | "release" | Pick<Charge, "limit" | "cost">;
+}
+
+export interface LimitPaused extends Pick<Charge, "limit" | "key"> {
+  readonly kind: "limitPaused";
+  readonly v: 1;
+  readonly until: number;
+  readonly by: string;
+}
+
+export interface BucketForgotten {
+  readonly kind: "bucketForgotten";
+  readonly v: 1;
+  readonly id: string;
+}
+
+/** Keeps the costs and keys of stored inputs, which the core cannot read. */
+export interface InputFieldsRead {
+  readonly kind: "inputFieldsRead";
+  readonly v: 1;
+  readonly job: number;
+  readonly fields: readonly StoredField[];
+}
+
+// ── who waits ────────────────────────────────────────────────────────────────────────────
+
+/** `Jobs` is `JobLine`, which this file cannot import. */
+export interface Waiters<Jobs> {
+  readonly lanes: Map<string, Lane<Jobs>>;
+  /** The lane of each job that is set aside, and by its ticket that of each step's wait. */
+  readonly jobs: Map<number, Lane<Jobs>>;
+  readonly steps: Map<number, Lane<Jobs>>;
+  /** The task of such a job or wait, unless it is the first. */
+  readonly taskOfJob: Map<number, number>;
+  readonly taskOfStep: Map<number, number>;
+  /** The number of waiting steps, by the name of a limit. */
+  readonly stepCounts: Map<string, number>;
+  /** By `bucketId`. */
+  readonly lines: Map<string, Line<Jobs>>;
+  /** The lanes that are in no line, and the lines whose first lane may be able to move. */
+  readonly dueLanes: Set<Lane<Jobs>>;
+  readonly dueLines: Set<Line<Jobs>>;
+  /** The lanes that have reserved some of their limits. */
+  readonly reserving: Set<Lane<Jobs>>;
+  /** The lanes that wait for a concurrency key, and the invited jobs under each key. */
+  readonly behindKeys: Map<string, Set<Lane<Jobs>>>;
+  readonly invitedUnder: Map<string, number>;
+  /** By the key of a class in which an invited job has found no worker: since when, and the lanes that wait for one. */
+  readonly stalled: Map<string, { readonly since: number; readonly lanes: Set<Lane<Jobs>> }>;
+  /** Oldest first, and by `taskKey`. A start has the task -1. */
+  readonly invitations: Set<Invitation>;
+  readonly invited: Map<string, readonly Invitation[]>;
+  /** The time of the earliest timer for invitations and stalled classes. */
+  checkAt: number;
+  /** An app or a worker has changed, and the declarations may have too. */
+  needsReview: boolean;
+  arrivals: number;
+}
+
+/** The starts of one class, or the steps of one task, that have the same tenant and limits. Only the first is ever examined. */
+export interface Lane<Jobs> {
+  readonly id: string;
+  /** Empty for a lane of steps. */
+  readonly classKey: string;
+  readonly tenant: string;
+  readonly priority: number;
+  /** Its members also have the same keys. Any other lane passes a member on to such a one when its key is full. */
+  readonly isKeyed: boolean;
+  readonly members: Jobs;
+  place: Place<Jobs> | undefined;
+  /** The set in `behindKeys` or `stalled` that it is in. */
+  restsIn: Set<Lane<Jobs>> | undefined;
+  /** How often its first member has lost its turn in one line to another limit, and what it has reserved since. */
+  moves: number;
+  reserved: readonly Charge[];
+}
+
+/** The lanes that wait for one bucket, and what is reserved in it. */
+export interface Line<Jobs> {
+  readonly id: string;
+  /** A place is stale unless its lane still has it. */
+  places: Heap<Place<Jobs>> | undefined;
+  size: number;
+  /** The turn that was served last, and the last turn of each tenant beyond it. */
+  serving: number;
+  turns: Map<string, number> | undefined;
+  reservedCalls: number;
+  reservedCost: number;
+  timerAt: number;
+}
+
+export interface Place<Jobs> {
+  readonly lane: Lane<Jobs>;
+  readonly line: Line<Jobs>;
+  readonly turn: number;
+  readonly arrival: number;
+}
+
+/** Reserves room for a call whose turn has come, until it arrives or takes too long. */
+export interface Invitation extends Holder {
+  readonly charges: readonly Charge[];
+  /** The concurrency key of a start. */
+  readonly key: string | undefined;
+  readonly since: number;
+  until: number;
+}
+
+export function createWaiters<Jobs>(): Waiters<Jobs> {
+  return {
+    lanes: new Map(),
+    jobs: new Map(),
+    steps: new Map(),
+    taskOfJob: new Map(),
+    taskOfStep: new Map(),
+    stepCounts: new Map(),
+    lines: new Map(),
+    dueLanes: new Set(),
+    dueLines: new Set(),
+    reserving: new Set(),
+    behindKeys: new Map(),
+    invitedUnder: new Map(),
+    stalled: new Map(),
+    invitations: new Set(),
+    invited: new Map(),
+    checkAt: Infinity,
+    needsReview: false,
+    arrivals: 0,
+  };
+}

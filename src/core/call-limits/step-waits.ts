@@ -1,0 +1,44 @@
+// The waits of steps for limits, as the fold of their records and the advice on lingering see them.
+
+import { limits } from "../../protocol/limits.ts";
+import type { Job, State } from "../state.ts";
+import { addStep, allowedAt } from "./lanes.ts";
+import { bucketId, taskKey, type LimitWait } from "./ledger.ts";
+
+/** Subtracted from the ticket of a step that has missed its turn, which puts it before all others. */
+const headStart = 2 ** 48;
+
+/** Called when a `limit` record is applied. */
+export function beginLimitWait(state: State, job: Job, task: number, value: string): LimitWait {
+  // asks.ts has written it.
+  const { charges, isBack } = JSON.parse(value) as Pick<LimitWait, "charges"> & { isBack?: true };
+  const wait = { ticket: ++state.ledger.waitsBegun - (isBack ? headStart : 0), charges };
+  addStep(state, { job, task }, wait);
+  return wait;
+}
+
+/** Whether only time is needed, or the end of a running call, and not too much time. */
+export function mayBeServedSoon(state: State, { charges }: LimitWait): boolean {
+  return charges.every((charge) => {
+    const at = allowedAt(state, charge);
+    return at === Infinity || at - state.time < limits.limitLingerMs;
+  });
+}
+
+/** Whether so few steps wait that this one is worth its place even if other jobs need that. */
+export function isNearFront({ waiters }: State, { ticket, charges }: LimitWait): boolean {
+  const isShort = (limit: string) =>
+    (waiters.stepCounts.get(limit) ?? 0) <= limits.limitLingerersMax;
+  return ticket < 0 || charges.every(({ limit }) => isShort(limit));
+}
+
+/** Whether any call waits for a concurrency that one of the job's attempts holds. */
+export function isHoldAwaited({ ledger, waiters }: State, job: Job): boolean {
+  if (waiters.lines.size === 0) return false;
+  // A large job is not worth a search.
+  if (job.tasks.count > 1) return ledger.holds.size > 0;
+  const holds = ledger.holds.get(taskKey(job.number, 0))?.values() ?? [];
+  return [...holds].some(({ charges }) =>
+    charges.some((one) => waiters.lines.get(bucketId(one))?.size),
+  );
+}

@@ -1,0 +1,34 @@
+// Takes the limits of a task's start. Every assignment of a task with `uses` goes through `takeLimits`.
+
+import type { Job, ScannedJob } from "../state.ts";
+import { emit, type Turn } from "../turn.ts";
+import { chargesOfStart, usesOf } from "./charges.ts";
+import { declare, sourceOfTask } from "./declarations.ts";
+import { allowedAt, endInvitations, lineOf, serveAgainAt } from "./lanes.ts";
+import { bucketId, type Charge } from "./ledger.ts";
+
+/** The task's charges, after its limits have been offered to the ledger. */
+export function declaredCharges(turn: Turn, job: ScannedJob, task: number): Charge[] {
+  const { state } = turn;
+  const source = sourceOfTask(state, job.kind.spec, job.createdTime);
+  for (const { limit } of usesOf(state, job.kind.spec) ?? []) declare(turn, limit, source);
+  return chargesOfStart(state, job, task);
+}
+
+/** For callers that start a task out of order, and so ignore who else waits. If it does not fit, a turn follows when it may. */
+export function fitsLimits(turn: Turn, charges: readonly Charge[]): boolean {
+  const { state, time } = turn;
+  for (const charge of charges) {
+    const at = allowedAt(state, charge);
+    if (at <= time) continue;
+    if (at < Infinity) serveAgainAt(state, lineOf(state, bucketId(charge)), at);
+    return false;
+  }
+  return true;
+}
+
+/** Call this directly after the task has been assigned. The charges must fit, and its attempt holds them until it is over. */
+export function takeLimits(turn: Turn, job: Job, task: number, charges: readonly Charge[]): void {
+  emit(turn, { kind: "limitsTaken", v: 1, job: job.number, task, name: "", charges });
+  endInvitations(turn.state, job.number, -1);
+}

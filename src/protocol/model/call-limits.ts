@@ -1,0 +1,85 @@
+// Limits on calls, as manifests, specs and the requests of steps have them (S19).
+
+export interface LimitDeclaration {
+  readonly name: string;
+  readonly concurrency?: number | undefined;
+  readonly rate?: { readonly count: number; readonly perMs: number } | undefined;
+  /** Absent for a limit of the entire cluster. */
+  readonly per?: "tenant" | "key" | undefined;
+}
+
+/** What a step asks of a limit. The cost defaults to 1, and only a limit per key has a key. */
+export interface StepUse {
+  readonly limit: LimitDeclaration;
+  readonly cost?: number | undefined;
+  readonly key?: string | undefined;
+}
+
+/** The same for a task, which may name a field of its input instead. */
+export interface TaskUse {
+  readonly limit: LimitDeclaration;
+  readonly cost?: number | { readonly from: string } | undefined;
+  readonly key?: string | { readonly from: string } | undefined;
+}
+
+/** The limit that a `ctx.retryAfter` pauses. */
+export interface PausedLimit {
+  readonly limit: string;
+  readonly per?: LimitDeclaration["per"];
+  readonly key?: string | undefined;
+}
+
+/** What an attempt tells the leader about limits. `name` is that of the step, or empty for the task's own. */
+export type LimitAsk = { readonly type: "limit"; readonly name: string } & (
+  | {
+      readonly action: "take";
+      readonly uses: readonly StepUse[];
+      /** Its turn came earlier, but the attempt was too late for it. */
+      readonly isBack?: true | undefined;
+    }
+  /** With `sent`, the call has been running for `sendingMs`. With `release`, it has ended. */
+  | { readonly action: "sent" | "release" }
+  | { readonly action: "cost"; readonly limit: string; readonly cost: number }
+  | { readonly action: "pause"; readonly paused: PausedLimit; readonly ms?: number | undefined }
+);
+
+/**
+ * The time that a function gets to send its request. A call counts against a rate from its grant until one period after
+ * this time or its end, so no delay in between can crowd the calls that a provider sees. Undefined without a rate.
+ */
+export function sendingMs(uses: readonly Pick<TaskUse, "limit">[]): number | undefined {
+  const periods = uses.flatMap(({ limit }) => limit.rate?.perMs ?? []);
+  return periods.length === 0 ? undefined : Math.ceil(Math.min(...periods, 4_000) / 4);
+}
+
+/** The names of the input's fields that costs and keys come from. */
+export function useFieldsOf(uses: readonly TaskUse[] = []): string[] {
+  const sources = uses.flatMap(({ cost, key }) => [cost, key]);
+  return sources.flatMap((source) => (typeof source === "object" ? source.from : []));
+}
+
+export function isSameLimit(a: LimitDeclaration, b: LimitDeclaration): boolean {
+  const hasSameRate = a.rate?.count === b.rate?.count && a.rate?.perMs === b.rate?.perMs;
+  return hasSameRate && a.concurrency === b.concurrency && a.per === b.per;
+}
+
+export interface LimitFault {
+  readonly message: string;
+  readonly hint: string;
+}
+
+export function costFault({ name, rate }: LimitDeclaration, cost: number): LimitFault | undefined {
+  if (!rate || cost <= rate.count) return undefined;
+  return {
+    message: `A cost of ${cost} can never fit into limit ${name}, which allows ${rate.count} per period.`,
+    hint: "Split the call, or raise the limit's rate.",
+  };
+}
+
+/** `holder` is a subject, such as "This task". */
+export function heldFault(holder: string, limit: string, taker: string): LimitFault {
+  return {
+    message: `${holder} already holds the concurrency of limit ${limit}, so ${taker} could wait for it forever.`,
+    hint: "Use the limit only where the call is made, or define a second limit.",
+  };
+}
