@@ -136,7 +136,7 @@ export const jobSchema = z.object({
   loss: z.int().optional(),
   /** For a job that is `ready`: what else keeps it from starting, other than a lack of workers. */
   limitedBy: z
-    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate"])
+    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate", "limit"])
     .optional(),
   unique: z.string().optional(),
   /** The longest wait of its debounce. `delayMs` is at most what was left of it. */

@@ -255,7 +255,8 @@ function checkClasses(state: State, counted: Counted): void {
     const open = Array.from(jobsIn(own.open), ({ number }) => number);
     const going = [...jobsIn(own)]
       .filter((job) => !job.outgrown?.halts && !blockingLoss(state, job))
-      .map(({ number }) => number);
+      .map(({ number }) => number)
+      .filter((number) => !state.waiters.jobs.has(number));
     same(open.join(), openOf(state, going).join(), `class ${key} open jobs`);
     // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
     for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {

@@ -5,7 +5,7 @@ import type { LimitAsk, PausedLimit } from "../../protocol/model/call-limits.ts"
 import type { StepRecord } from "../../protocol/model/steps.ts";
 import { workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import type { Job, State } from "../state.ts";
+import type { Job } from "../state.ts";
 import { backoffMs } from "../steps/backoffs.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -13,7 +13,7 @@ import { chargesOf } from "./charges.ts";
 import { faultOfStep } from "./checks.ts";
 import { declare, sourceOfStep } from "./declarations.ts";
 import { allowedAt, endInvitations, isBlocked } from "./lanes.ts";
-import { bucketId, taskKey, type Charge, type LimitWait } from "./ledger.ts";
+import { bucketId, taskKey, type Charge } from "./ledger.ts";
 
 /** Changes the ledger, and returns the records that tell the attempt about it. */
 export function limitRecords(turn: Turn, job: Job, task: number, ask: LimitAsk): StepRecord[] {

@@ -39,7 +39,7 @@ interface Head {
   readonly job: ScannedJob;
   readonly task: number;
   readonly charges: readonly Charge[];
-  readonly wait?: OpenWait;
+  readonly wait?: OpenWait | undefined;
 }
 
 export function hasDueWaiters({ waiters }: State): boolean {
@@ -179,7 +179,7 @@ function invite(turn: Turn, lane: Lane, head: Head): void {
   const who = wait
     ? { task, name: wait.name, key: undefined }
     : { task: -1, name: "", key: job.spec.concurrency?.key };
-  const until = time + limits.invitationMs;
+  const until = time + limits.limitInvitationMs;
   lanes.noteTurn(lane);
   lanes.addInvitation(state, { ...who, job: job.number, charges, since: time, until });
   checkAgainAt(state, until);
@@ -194,8 +194,8 @@ function expireInvitations({ state, time }: Turn): void {
     const job = state.jobs.peek(number);
     const isReplaying =
       job && task >= 0 && !isPacked(job) && stateOf(job.tasks, task) === taskState.assigned;
-    if (isReplaying && time - since < limits.invitationMaxMs) {
-      invitation.until = time + limits.invitationMs;
+    if (isReplaying && time - since < limits.limitInvitationMaxMs) {
+      invitation.until = time + limits.limitInvitationMs;
       invitations.delete(invitation);
       invitations.add(invitation);
       continue;
@@ -209,7 +209,7 @@ function expireInvitations({ state, time }: Turn): void {
 function resumeClasses({ state, time }: Turn): void {
   for (const [key, { since, lanes: resting }] of state.waiters.stalled) {
     const own = state.classes.get(key);
-    const until = since + limits.invitationMaxMs;
+    const until = since + limits.limitInvitationMaxMs;
     if (own && own.open.size > 0 && own.headSince <= since && time < until) {
       checkAgainAt(state, until);
       continue;

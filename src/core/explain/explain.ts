@@ -42,6 +42,7 @@ import { retryOf } from "../retries/groups.ts";
 import { isParked } from "../parking/parking.ts";
 import { parkedBelowText, parkedText } from "./parking.ts";
 import { exposedText, withheldText } from "./losses.ts";
+import { blockersOf, blockerText } from "./call-limits.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -357,12 +358,14 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
     reasons.push(reason("concurrency", sharedKeyText(state, job) ?? text));
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
+  for (const charge of blockersOf(state, job, task, time))
+    reasons.push(reason("limit", blockerText(state, charge, time)));
   const lacking = job.gang && roomText(state, job, time, said.ailing);
   for (const text of [heldBackText(state, job), lacking]) {
     if (text !== undefined) reasons.push(reason("gang", text));
   }
-  // Room for one of its tasks does not make a gang the next in line.
-  const isNext = !reasons.some(({ rule }) => rule === "gang");
+  // Room for one of its tasks does not make a gang the next in line, and a limit has an order of its own.
+  const isNext = !reasons.some(({ rule }) => rule === "gang" || rule === "limit");
   const refusals = byWorkers(state, job, task, time, said).filter(
     ({ rule }) => isNext || rule !== "order",
   );

@@ -22,6 +22,7 @@ import { isSuspended } from "../steps/steps.ts";
 import { awaitsRaise } from "./memory.ts";
 import { keyBlockerOf } from "../settling/ordered-keys.ts";
 import { blockingLoss } from "../losses/exposure.ts";
+import { blockersOf } from "./call-limits.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -63,6 +64,8 @@ export function outlook(
       !ailing.has(worker.number) &&
       !barOf(state, job, task, worker, time),
   );
+  // More workers would not help, and the order under a limit depends on calls that have not been made yet.
+  if (takers.length > 0 && blockersOf(state, job, task, time).length > 0) return nothing;
   const line = inLine(state, job, task, takers);
   const change = smallestChange(state, job, line, ailing);
   const { paused } = present(state.queues.get(job.spec.queue), "queue");

@@ -5,6 +5,7 @@ import { shortId, timeLeft } from "../../protocol/text.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type OpenWait } from "../steps/steps.ts";
 import { childText } from "./apps.ts";
+import { stepLimitText } from "./call-limits.ts";
 
 const shownMax = 5;
 
@@ -23,6 +24,7 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
   const target = job.tasks.count > 1 ? `${shortId(job.id)}/${task}` : shortId(job.id);
   const texts = waits.slice(0, shownMax).map((wait) => {
     const name = JSON.stringify(wait.name);
+    if (wait.limit) return stepLimitText(state, wait.name, wait.limit.charges);
     if (wait.type === "wait") {
       return `It is waiting for the event ${name} ${until(wait)}. To send it: skein job send ${target} ${shellOperand(wait.name)}`;
     }

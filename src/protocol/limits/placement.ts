@@ -147,12 +147,12 @@ export const placementLimits = {
    * How long a limit keeps room for a call whose turn has come, while its job waits for a worker.
    * @reached Other calls get the room, and this one gets the next turn when its job runs.
    */
-  invitationMs: 5_000,
+  limitInvitationMs: 5_000,
   /**
    * The same while the job is replaying, and how long its task then gets no other turn unless one of its jobs starts.
    * @reached Other calls get the room.
    */
-  invitationMaxMs: 60_000,
+  limitInvitationMaxMs: 60_000,
   /**
    * The longest wait for a rate or a pause that a step spends in its process.
    * @reached The task is suspended, unless another of its steps is running.

@@ -104,7 +104,11 @@ function checkSteps(state: State, job: Job): number {
     holds(!isSuspended || mayWake, `${name} is suspended without a wait`);
     // The end of a loss arms the timers of the jobs that it has held back again.
     const mayEnd = job.stopping === null && !blockingLoss(state, job);
-    for (const { type, child, time } of mayEnd ? waits : []) {
+    for (const { type, child, time, limit } of mayEnd ? waits : []) {
+      if (limit) {
+        holds(state.waiters.steps.has(limit.ticket), `${name} waits for a limit in no lane`);
+        continue;
+      }
       const willEnd =
         type === "child"
           ? jobs.get(child)?.ended === ""

@@ -13,6 +13,7 @@ const waitWords = {
   sleep: "Suspended in",
   event: "Waiting for event",
   child: "Waiting for child",
+  limit: "Waiting in step",
 };
 
 export function NamedFacts({ job }: { readonly job: JobView }) {
@@ -59,9 +60,10 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
         </Fact>
       )}
       {suspended?.waits.length === 0 ? <Fact name="Waiting for">{lossWait}</Fact> : null}
-      {suspended?.waits.map(({ name, kind, until, isBackoff }) => (
+      {suspended?.waits.map(({ name, kind, until, isBackoff, limits }) => (
         <Fact key={name} name={isBackoff ? "Backoff of step" : waitWords[kind]}>
           <Name text={name} />
+          {limits ? `, for limit ${limits.join(", ")}` : null}
           {until === null ? null : (
             <>
               , until <time dateTime={until}>{exactTime(until)}</time>

@@ -24,7 +24,7 @@ interface ExplainContext {
 export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainContext): PoolNews[] {
   const queue = state.queues.get(job.spec.queue);
   if (!queue || queueRoom(queue) === 0 || keyRoom(state, job) === 0) return [];
-  if (job.gang && !isAllowed(state, job)) return [];
+  if (state.waiters.jobs.has(job.number) || (job.gang && !isAllowed(state, job))) return [];
   const { name, beat } = pool;
   const members = pool.members(state, time);
   const bad = (text: string) => ({ text, helps: false });

@@ -178,7 +178,7 @@ export class WaitsFor implements Graph<Node> {
     const { queue: name, concurrency } = job.spec;
     const queue = state.queues.get(name);
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
-    if (blockingLoss(state, job)) return notDue;
+    if (blockingLoss(state, job) || state.waiters.jobs.has(job.number)) return notDue;
     if (queue.retryPause) return { is: "stuck", waitsFor: this.#groups(`queue ${name}`) };
     const key = concurrency ? [`key ${concurrency.key}`] : [];
     if (concurrency) {

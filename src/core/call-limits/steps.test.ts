@@ -1,0 +1,123 @@
+// The limits of steps (S19, S20).
+
+import { expect, test } from "vitest";
+import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { stepsOf } from "../steps/steps.ts";
+import { LimitCluster, perSecond, using } from "./call-limits.fixture.ts";
+
+const one = { limit: { name: "one", concurrency: 1 } };
+const tokens = (cost: number) => ({ limit: perSecond("tokens", 100), cost });
+
+/** The first job holds the limit, and the others are suspended behind it. */
+function lineUp(count: number, places = 100) {
+  const cluster = new LimitCluster(places);
+  const [holder, ...others] = Array.from({ length: count + 1 }, () => {
+    const job = cluster.add({});
+    if (cluster.take(job, "call", one) === "limit") cluster.suspend(cluster.job(job));
+    return job;
+  });
+  return { cluster, holder: holder!, others };
+}
+
+test("a step shares a limit with tasks, and a repeated request takes it once", () => {
+  const cluster = new LimitCluster();
+  const job = cluster.add({});
+  expect(cluster.take(job, "call", one)).toBe("granted");
+  expect(cluster.take(job, "call", one)).toBeUndefined();
+  const task = cluster.add(using(one));
+  expect(cluster.states(task)).toBe("r");
+  cluster.release(job, "call");
+  cluster.release(job, "call");
+  expect(cluster.states(task)).toBe("a");
+  expect(cluster.take(job, "next", one)).toBe("limit");
+});
+
+test("suspended steps wake one at a time and in order, also from a snapshot", () => {
+  const { cluster, holder, others } = lineUp(3);
+  cluster.reload();
+  expect(cluster.why(cluster.job(others[2]!))).toBe(
+    'Its step "call" is waiting for limit one. Limit one has reached its concurrency of 1.',
+  );
+  cluster.finish(holder);
+  for (const job of others) {
+    expect(cluster.running).toEqual([job]);
+    expect(cluster.take(job, "call", one)).toBe("granted");
+    cluster.finish(job);
+  }
+  const { ledger, waiters } = cluster.state;
+  expect(ledger.buckets.size + ledger.holds.size + waiters.lanes.size + waiters.lines.size).toBe(0);
+});
+
+test("a newcomer cannot take the room of a step that is on its way", () => {
+  const { cluster, holder, others } = lineUp(1);
+  cluster.release(holder, "call");
+  expect(cluster.take(holder, "again", one)).toBe("limit");
+  expect(cluster.take(others[0]!, "call", one)).toBe("granted");
+});
+
+test("room is not kept for a woken task that finds no worker", () => {
+  const { cluster, holder, others } = lineUp(1, 2);
+  const busy = cluster.add({});
+  cluster.release(holder, "call");
+  expect(cluster.states(...others)).toBe("r");
+  cluster.wait(limits.limitInvitationMs);
+  expect(cluster.take(busy, "call", one)).toBe("granted");
+  cluster.finish(holder);
+  expect(cluster.take(others[0]!, "call", one)).toBe("limit");
+});
+
+test("a cancelled waiter passes its turn on, and a cancelled holder only when it has ended", () => {
+  const { cluster, holder, others } = lineUp(2);
+  cluster.cancel(cluster.job(others[0]!));
+  cluster.cancel(cluster.job(holder));
+  expect(cluster.states(...others)).toBe("Cb");
+  cluster.end(cluster.job(holder), endReasons.cancelled.code);
+  expect(cluster.states(...others)).toBe("Ca");
+});
+
+test("a step that is recorded without its limits stops waiting for them", () => {
+  const { cluster } = lineUp(0);
+  const job = cluster.add({});
+  cluster.take(job, "call", one);
+  cluster.record(cluster.job(job), { type: "value", name: "call", value: "1" });
+  expect(stepsOf(cluster.job(job), 0)?.waits).toEqual([]);
+  expect(cluster.state.waiters.steps.size).toBe(0);
+});
+
+test("a corrected cost frees what was estimated, and a surplus delays later calls", () => {
+  const cluster = new LimitCluster();
+  const job = cluster.add({});
+  const correct = (name: string, cost: number) =>
+    cluster.record(cluster.job(job), {
+      type: "limit",
+      name,
+      action: "cost",
+      limit: "tokens",
+      cost,
+    });
+  cluster.take(job, "a", tokens(100));
+  correct("a", 5);
+  expect(cluster.take(job, "b", tokens(1))).toBe("granted");
+  correct("b", 95);
+  cluster.wait(2_000);
+  expect(cluster.take(job, "c", tokens(1))).toBe("limit");
+});
+
+test("a step is refused a cost that cannot fit, and a concurrency that its task or an ancestor holds", () => {
+  const cluster = new LimitCluster();
+  const job = cluster.add(using(one));
+  expect(cluster.take(job, "dear", tokens(101))).toBe("refused");
+  expect(cluster.take(job, "own", one)).toBe("refused");
+  expect(cluster.take(cluster.child(cluster.job(job)).number, "above", one)).toBe("refused");
+});
+
+test("a step gets no limit while the cluster is at level 11", () => {
+  const cluster = new LimitCluster(1, 11);
+  const job = cluster.add({});
+  const ask = { type: "limit", name: "call", action: "take", uses: [one] } as const;
+  expect(cluster.record(cluster.job(job), ask)).toMatchObject({
+    ok: false,
+    message: expect.stringContaining("limits on calls"),
+  });
+});
