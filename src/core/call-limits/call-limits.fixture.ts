@@ -1,6 +1,5 @@
 // A cluster for the tests of limits on calls. It packs and checks its state after each turn.
 
-import { assertState } from "../../../test/simulator/check-state.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import type { LimitDeclaration, StepUse, TaskUse } from "../../protocol/model/call-limits.ts";
 import { plainSpec } from "../cluster.fixture.ts";
@@ -10,10 +9,12 @@ import type { AnswerOf, Request } from "../machine.ts";
 import { packWaiting } from "../packing/pack.ts";
 import { MemorySpill } from "../packing/spill.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
-import { createState } from "../state.ts";
+import { createState, type State } from "../state.ts";
 import { StepCluster } from "../steps/steps.fixture.ts";
 
 export class LimitCluster extends StepCluster {
+  /** The tests set it, because a fixture cannot import the simulator. */
+  static check: (state: State) => void;
   isChecked = true;
 
   constructor(places = 100, featureLevel = 12) {
@@ -23,7 +24,7 @@ export class LimitCluster extends StepCluster {
 
   override ask<R extends Request>(request: R): AnswerOf<R> {
     const answer = super.ask(request);
-    if (this.isChecked) assertState(this.state);
+    if (this.isChecked) LimitCluster.check(this.state);
     while (packWaiting(this.state));
     return answer;
   }

@@ -10,6 +10,9 @@ import { outlook } from "../explain/outlook.ts";
 import { attempts, needs } from "../flows/flows.fixture.ts";
 import { bytesOfState } from "../footprint.ts";
 import { LimitCluster, perSecond, using } from "./call-limits.fixture.ts";
+import { assertState } from "../../../test/simulator/check-state.ts";
+
+LimitCluster.check = assertState;
 
 const one: LimitDeclaration = { name: "one", concurrency: 1 };
 const two: LimitDeclaration = { name: "two", concurrency: 2 };
@@ -140,7 +143,7 @@ describe("a rate", () => {
     const [first, second] = cluster.addMany(2, using(perSecond("r", 1)));
     cluster.wait(5_000);
     expect(cluster.why(cluster.job(second!))).toBe(
-      "Limit r allows 1/1s, and has no room yet for another call.",
+      "Limit r allows 1 per 1 s, and has no room yet for another call.",
     );
     cluster.record(cluster.job(first!), { type: "limit", name: "", action: "sent" });
     cluster.wait(1_000);

@@ -5,13 +5,16 @@ import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { LimitCluster, perSecond, using } from "./call-limits.fixture.ts";
+import { assertState } from "../../../test/simulator/check-state.ts";
+
+LimitCluster.check = assertState;
 
 const one = { limit: { name: "one", concurrency: 1 } };
 const tokens = (cost: number) => ({ limit: perSecond("tokens", 100), cost });
 
 /** The first job holds the limit, and the others are suspended behind it. */
-function lineUp(count: number, places = 100) {
-  const cluster = new LimitCluster(places);
+function lineUp(count: number) {
+  const cluster = new LimitCluster();
   const [holder, ...others] = Array.from({ length: count + 1 }, () => {
     const job = cluster.add({});
     if (cluster.take(job, "call", one) === "limit") cluster.suspend(cluster.job(job));
@@ -57,12 +60,14 @@ test("a newcomer cannot take the room of a step that is on its way", () => {
 });
 
 test("room is not kept for a woken task that finds no worker", () => {
-  const { cluster, holder, others } = lineUp(1, 2);
+  const { cluster, holder, others } = lineUp(1);
   const busy = cluster.add({});
+  cluster.resting = new Set([1]);
   cluster.release(holder, "call");
   expect(cluster.states(...others)).toBe("r");
   cluster.wait(limits.limitInvitationMs);
   expect(cluster.take(busy, "call", one)).toBe("granted");
+  cluster.resting = new Set();
   cluster.finish(holder);
   expect(cluster.take(others[0]!, "call", one)).toBe("limit");
 });

@@ -1,6 +1,5 @@
 // Says which limits a task or a step waits for.
 
-import { rateText } from "../../protocol/data/rate.ts";
 import { lasting, shortId } from "../../protocol/text.ts";
 import { chargesOfStart, usesOf } from "../call-limits/charges.ts";
 import { isBlocked, roomAt } from "../call-limits/lanes.ts";
@@ -31,6 +30,10 @@ export function blockerText(state: State, charge: Charge, time: number): string 
   if ((bucket?.active ?? 0) >= concurrency)
     return `${subject} has reached its concurrency of ${concurrency}.`;
   if (rate && roomAt(state, charge) > time)
-    return `${subject} allows ${rateText(rate)}, and has no room yet for ${cost === 1 ? "another call" : `a cost of ${cost}`}.`;
+    return `${subject} allows ${rate.count} per ${periodText(rate.perMs)}, and has no room yet for ${cost === 1 ? "another call" : `a cost of ${cost}`}.`;
   return `${subject} is serving other calls first.`;
+}
+
+function periodText(ms: number): string {
+  return ms < 10_000 ? `${ms / 1_000} s` : lasting(ms);
 }

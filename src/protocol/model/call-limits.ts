@@ -1,25 +1,14 @@
 // Limits on calls, as manifests, specs and the requests of steps have them (S19).
 
-export interface LimitDeclaration {
-  readonly name: string;
-  readonly concurrency?: number | undefined;
-  readonly rate?: { readonly count: number; readonly perMs: number } | undefined;
-  /** Absent for a limit of the entire cluster. */
-  readonly per?: "tenant" | "key" | undefined;
-}
+import type { LimitDeclaration, TaskUse } from "../model.ts";
+
+export type { LimitDeclaration, TaskUse };
 
 /** What a step asks of a limit. The cost defaults to 1, and only a limit per key has a key. */
 export interface StepUse {
   readonly limit: LimitDeclaration;
   readonly cost?: number | undefined;
   readonly key?: string | undefined;
-}
-
-/** The same for a task, which may name a field of its input instead. */
-export interface TaskUse {
-  readonly limit: LimitDeclaration;
-  readonly cost?: number | { readonly from: string } | undefined;
-  readonly key?: string | { readonly from: string } | undefined;
 }
 
 /** The limit that a `ctx.retryAfter` pauses. */

@@ -24,6 +24,8 @@ export type {
 export { defineTask } from "../../sdk/define-task.ts";
 export type { TaskOptions } from "../../sdk/define-task.ts";
 export type { Task } from "../../sdk/task.ts";
+export { defineLimit } from "../../sdk/define-limit.ts";
+export type { Limit, LimitOptions, LimitScope, LimitUse } from "../../protocol/data/limit-types.ts";
 export { defineTopic } from "../../protocol/topics/topic.ts";
 export type { Topic } from "../../protocol/topics/topic.ts";
 export { typeOnly } from "../../sdk/type-only.ts";
