@@ -140,14 +140,13 @@ export function bytesUnpacked(state: State): number {
     state.classes.size * bytesPerClass +
     state.unique.size * bytesPerUniqueName +
     (entries + settling) * bytesPerMapEntry +
-    bytesOfLimits(state) +
+    (state.ledger.limits.size > 0 ? bytesOfLimits(state) : 0) +
     timers * bytesPerTimer +
     timerObjects * bytesPerTimerObject
   );
 }
 
 function bytesOfLimits({ ledger, waiters }: State): number {
-  if (ledger.limits.size + ledger.buckets.size === 0) return 0;
   const calls = ledger.holds.size + waiters.invitations.size;
   const records =
     ledger.limits.size + ledger.buckets.size + waiters.lanes.size + waiters.lines.size;

@@ -35,13 +35,14 @@ const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = 
   heldKey: "for its ordered key",
   keyLimit: "for its key's limit",
   rate: "for a rate limit",
-  limit: "for a limit that it uses",
 };
 
 /** When an unfinished job is due, or what it waits for: "due in 5 min", 'for event "paid"'. */
 export function waitingText(job: JobView, now: number): string | undefined {
   const { phase, due, retryAt, blockedBy, limitedBy, suspended } = job;
   if (job.loss !== undefined) return "for the acknowledgement of a loss";
+  const limits = job.limits ?? suspended?.waits.find((wait) => wait.limits)?.limits;
+  if (limits && !limitedBy) return `for limit ${limits.join(", ")}`;
   if (phase === "ready") return limitedBy && limitTexts[limitedBy];
   if (phase === "delayed") return due && dueText(due, now);
   if (phase === "retrying") return retryAt && dueText(retryAt, now);
@@ -51,7 +52,7 @@ export function waitingText(job: JobView, now: number): string | undefined {
   if (phase !== "suspended" || !suspended) return undefined;
   const [first, ...others] = suspended.waits.filter(({ kind }) => kind !== "sleep");
   if (first)
-    return `for ${first.kind} ${first.limits?.join(", ") ?? JSON.stringify(first.name)}${others[0] ? " and more" : ""}`;
+    return `for ${first.kind} ${JSON.stringify(first.name)}${others[0] ? " and more" : ""}`;
   const [soonest] = suspended.waits.flatMap(({ until }) => until ?? []).sort();
   return soonest && dueText(soonest, now);
 }

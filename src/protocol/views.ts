@@ -136,8 +136,10 @@ export const jobSchema = z.object({
   loss: z.int().optional(),
   /** For a job that is `ready`: what else keeps it from starting, other than a lack of workers. */
   limitedBy: z
-    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate", "limit"])
+    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate"])
     .optional(),
+  /** For a job that is `ready`: the limits in its `uses` that it is waiting for. */
+  limits: z.array(z.string()).optional(),
   unique: z.string().optional(),
   /** The longest wait of its debounce. `delayMs` is at most what was left of it. */
   delayMaxMs: z.int().optional(),

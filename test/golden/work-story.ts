@@ -14,6 +14,7 @@ import type { ReportRequest } from "../../src/core/jobs/report.ts";
 import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
 import { unlimitedAttempts } from "../../src/protocol/model/unlimited-attempts.ts";
 import { appWorker, enqueue, manifestOf } from "../../src/core/apps/apps.fixture.ts";
+import { tellOfLimits } from "./limit-story.ts";
 
 const labels = { story: "work" };
 /** Keeps these jobs off the workers of the other stories. */
@@ -47,6 +48,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfUndoRetries(cluster);
   tellOfSchedules(cluster);
   tellOfParking(cluster);
+  tellOfLimits(cluster);
 }
 
 /** One job is released, tried by a new version, and stays parked. */

@@ -206,7 +206,8 @@ function expireInvitations({ state, time }: Turn): void {
   }
 }
 
-function resumeClasses({ state, time }: Turn): void {
+/** Also called after placement, which may have started a job of a stalled class. */
+export function resumeClasses({ state, time }: Turn): void {
   for (const [key, { since, lanes: resting }] of state.waiters.stalled) {
     const own = state.classes.get(key);
     const until = since + limits.limitInvitationMaxMs;
@@ -217,11 +218,6 @@ function resumeClasses({ state, time }: Turn): void {
     state.waiters.stalled.delete(key);
     lanes.rouse(state, resting);
   }
-}
-
-/** Called after placement, which may have started a job of a stalled class. */
-export function resumeStalled(turn: Turn): void {
-  if (turn.state.waiters.stalled.size > 0) resumeClasses(turn);
 }
 
 function checkAgainAt({ waiters, timers }: State, at: number): void {

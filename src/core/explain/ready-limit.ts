@@ -5,17 +5,8 @@ import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import { holderAheadOf } from "../settling/key-sharing.ts";
 import type { Job, State } from "../state.ts";
 import { rateSentences } from "./rates.ts";
-import { blockersOf } from "./call-limits.ts";
-import { peekFirstReady } from "../columns.ts";
 
-type ReadyLimit =
-  | "queuePause"
-  | "queueLimit"
-  | "keyPause"
-  | "heldKey"
-  | "keyLimit"
-  | "rate"
-  | "limit";
+type ReadyLimit = "queuePause" | "queueLimit" | "keyPause" | "heldKey" | "keyLimit" | "rate";
 
 /** Returns the first that applies, in the order of `explain`. */
 export function readyLimitOf(state: State, job: Job): ReadyLimit | undefined {
@@ -27,6 +18,5 @@ export function readyLimitOf(state: State, job: Job): ReadyLimit | undefined {
   if (concurrency && state.keyPauses.has(concurrency.key)) return "keyPause";
   if (holderAheadOf(state, job)) return "heldKey";
   if (keyLimitRoom(state, job) === 0) return "keyLimit";
-  if (rateSentences(state, job, state.time).length > 0) return "rate";
-  return blockersOf(state, job, peekFirstReady(job.tasks), state.time)[0] && "limit";
+  return rateSentences(state, job, state.time).length > 0 ? "rate" : undefined;
 }

@@ -42,7 +42,7 @@ import { Borrowing } from "./borrow.ts";
 import { isolateSuspects } from "./isolate.ts";
 import { assignRun, nextTask, pastIsolated, type Run } from "./runs.ts";
 import { usesOf } from "../call-limits/charges.ts";
-import { hasDueWaiters, resumeStalled, serveWaiters } from "../call-limits/serve.ts";
+import { hasDueWaiters, resumeClasses, serveWaiters } from "../call-limits/serve.ts";
 import { admit } from "../call-limits/starts.ts";
 
 export interface PlaceOptions extends ExemptWorkers {
@@ -70,20 +70,18 @@ const looksPerClass = 6;
 /** Emits `assigned`, `placeLent` and `reserved`, and their counterparts for gangs. */
 export function place(turn: Turn, options: PlaceOptions): Placed {
   if (options.tasksMax === 0) return placeInOrder(turn, options);
-  serveWaiters(turn);
-  const placed = placeOrBorrow(turn, options);
-  resumeStalled(turn);
-  return hasDueWaiters(turn.state) ? { ...placed, more: true } : placed;
-}
-
-function placeOrBorrow(turn: Turn, options: PlaceOptions): Placed {
-  if (!options.waits) return placeInOrder(turn, options);
-  const borrowing = new Borrowing(turn, options.waits, options);
-  borrowing.beforePlacement();
+  const { ledger, waiters } = turn.state;
+  if (ledger.limits.size > 0 || waiters.needsReview) serveWaiters(turn);
+  const borrowing = options.waits && new Borrowing(turn, options.waits, options);
+  borrowing?.beforePlacement();
   const { more, recalls, lookAt } = placeInOrder(turn, options);
-  borrowing.afterPlacement();
-  const all = [...recalls, ...borrowing.recalls];
-  return { more, recalls: all, lookAt: Math.min(lookAt, borrowing.lookAt) };
+  borrowing?.afterPlacement();
+  if (waiters.stalled.size > 0) resumeClasses(turn);
+  return {
+    more: more || (ledger.limits.size > 0 && hasDueWaiters(turn.state)),
+    recalls: borrowing ? [...recalls, ...borrowing.recalls] : recalls,
+    lookAt: Math.min(lookAt, borrowing?.lookAt ?? Infinity),
+  };
 }
 
 function placeInOrder(turn: Turn, options: PlaceOptions): Placed {

@@ -7,8 +7,8 @@ import { endStates, jobStates } from "../model.ts";
 /** A wait that has not ended. It is a `ctx.sleep`, a `ctx.waitFor` or a `ctx.invoke`. */
 export const waitSchema = lazyObject(() => ({
   name: z.string(),
-  kind: z.enum(["sleep", "event", "child", "limit"]),
-  /** The limits that the step with its name is waiting for. */
+  kind: z.enum(["sleep", "event", "child"]),
+  /** This sleep lasts until the step with its name gets these limits. */
   limits: z.array(z.string()).optional(),
   /** Its deadline. It is null for a child and for limits. */
   until: z.string().nullable(),

@@ -102,7 +102,6 @@ beforeAll(async () => {
   await cluster.workersActive(1);
   const access = { url: cluster.urls.join(), token: await cluster.appToken("shop") };
   hosted = open.use(createWorker({ app: "shop", ...access, callTimeout: "1m" }));
-  hosted.on("problem", (p) => console.log("PROB", p.kind, p.message));
   tasks = await import(pathToFileURL(app).href);
   for (const [name, task] of Object.entries(tasks)) if (name !== "app") hosted.handle(task);
 });

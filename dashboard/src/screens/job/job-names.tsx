@@ -13,7 +13,6 @@ const waitWords = {
   sleep: "Suspended in",
   event: "Waiting for event",
   child: "Waiting for child",
-  limit: "Waiting in step",
 };
 
 export function NamedFacts({ job }: { readonly job: JobView }) {
@@ -59,6 +58,7 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
           </Link>
         </Fact>
       )}
+      {job.limits ? <Fact name="Waiting for limit">{job.limits.join(", ")}</Fact> : null}
       {suspended?.waits.length === 0 ? <Fact name="Waiting for">{lossWait}</Fact> : null}
       {suspended?.waits.map(({ name, kind, until, isBackoff, limits }) => (
         <Fact key={name} name={isBackoff ? "Backoff of step" : waitWords[kind]}>

@@ -15,6 +15,7 @@ import type { JobRow } from "../../storage/archive/archive.ts";
 import { decodeJob, jobRecord } from "../../storage/archive/job-json.ts";
 import { suspensionOf } from "../records/wait-views.ts";
 import { parkedView } from "../records/parked-view.ts";
+import { blockingLimitsOf } from "../../../core/explain/call-limits.ts";
 
 /** The view for responses to changes. */
 export function jobView(job: Job): JobView {
@@ -47,6 +48,8 @@ export function currentView(state: State, job: Job): JobView {
   } else if (view.phase === "ready") {
     const limit = readyLimitOf(state, job);
     if (limit) view.limitedBy = limit;
+    const blockers = state.waiters.lines.size > 0 && blockingLimitsOf(state, job);
+    if (blockers && blockers.length > 0) view.limits = blockers;
     const loss = blockingLoss(state, job);
     if (loss) view.loss = loss.batch;
   } else if (job.ended !== "" && job.tasks.terminating > 0) {

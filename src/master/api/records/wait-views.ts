@@ -6,13 +6,13 @@ import type { WaitView } from "../../../protocol/apps/step-views.ts";
 import type { JobView } from "../../../protocol/views.ts";
 
 const shownMax = 10;
-/** Programs may switch over the released kinds, so a backoff has none of its own. */
+/** Programs may switch over the released kinds, so a backoff and a limit have none of their own. */
 const kinds = {
   wait: "event",
   sleep: "sleep",
   backoff: "sleep",
   child: "child",
-  limit: "limit",
+  limit: "sleep",
 } as const;
 
 /** The first open waits of a task. */
