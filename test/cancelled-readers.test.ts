@@ -5,6 +5,8 @@ import { ReadableStream } from "node:stream/web";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { FakeMaster } from "../src/client/fake-master.fixture.ts";
 import { createClient } from "../src/client/index.ts";
+import { namedCalls } from "../src/client/named/named-calls.ts";
+import { namedJobsOf } from "../src/client/named/over-client.ts";
 import { createProducer } from "../src/producer/index.ts";
 import { SkeinError } from "../src/protocol/errors.ts";
 import { filesOf } from "../src/sdk/data/files.ts";
@@ -18,12 +20,17 @@ beforeEach(async () => void (master = await new FakeMaster().start()));
 afterEach(() => master[Symbol.asyncDispose]());
 
 const id = "0123456789abcdef";
+const acme = { tenant: "acme" };
 const client = () => createClient({ masters: [master.url], token: "secret" });
 const job = () => new JobHandle(client(), id);
 const named = () => createProducer({ url: master.url, token: "secret" }).job("chat", "7");
 
 const readers: Record<string, () => Items> = {
   "a producer's stream": () => named().stream(),
+  "a producer's follow": () => createProducer({ url: master.url, token: "secret" }).follow(acme),
+  "follow through a connection": () =>
+    createProducer({ skein: { [namedCalls]: namedJobsOf(client()) } }).follow(acme),
+  "client.followJobs": () => client().followJobs(acme),
   "a stream of ctx.skein": () =>
     standIn<{ stream(): Items }>({}, { stream: true }, (act) =>
       Promise.resolve(act(job())),

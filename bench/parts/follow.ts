@@ -113,7 +113,8 @@ async function bullmq(open: AsyncDisposableStack): Promise<Side> {
     servers,
     enqueue: (numbers) => queue.addBulk(numbers.map(jobOf)),
     async follow(reading, onSuccess) {
-      const events = new QueueEvents("jobs", { connection });
+      // Without a position, it would miss what happens before its first read.
+      const events = new QueueEvents("jobs", { connection, lastEventId: `${Date.now()}-0` });
       reading.defer(() => events.close());
       events.on("completed", ({ jobId }) => onSuccess(jobId));
       await events.waitUntilReady();

@@ -60,7 +60,10 @@ interface Bullmq {
     options: WithConnection,
     backend?: unknown,
   ) => BullmqQueue<Data>;
-  readonly QueueEvents: new (name: string, options: WithConnection) => BullmqEvents;
+  readonly QueueEvents: new (
+    name: string,
+    options: WithConnection & { readonly lastEventId?: string },
+  ) => BullmqEvents;
   readonly Worker: new <Data>(
     name: string,
     run: (job: BullmqJob<Data>) => Promise<number>,

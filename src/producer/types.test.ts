@@ -62,6 +62,15 @@ async function uses(skein: Skein) {
     at: Date;
   }>();
 
+  for await (const change of jobs.follow({ tenant: "acme", since: "1h" }))
+    if (change.kind === "job") expectTypeOf(change.job.id).toEqualTypeOf<string | undefined>();
+  const request = new Request("https://shop.example");
+  expectTypeOf(await jobs.response(request, { tenant: "acme" })).toEqualTypeOf<Response>();
+  // @ts-expect-error A response is always for one tenant.
+  await jobs.job("order", "7").response(request);
+  // @ts-expect-error An undefined tenant does not follow all jobs.
+  jobs.follow({ tenant: undefined });
+
   await createProducer().enqueue("anything", { at: "all" });
   expectTypeOf(skein.job<number>("4f2a")).toEqualTypeOf<JobHandle<number>>();
 }

@@ -30,7 +30,7 @@ const patterns = {
   /** The gate: tests without a process that need a real timer, or take too long for `npm test`. */
   "slow-unit": [
     // These use real timers.
-    "src/testing/{deploys,enqueues,foreign-awaits,undo-outages}.test.ts",
+    "src/testing/{deploys,enqueues,foreign-awaits,stubs,undo-outages}.test.ts",
     "src/cli/{commands/drain,commands/masters,data/transfer,doctor/any-master,program,task-output/job-lines}.test.ts",
     "src/cli/connection/first-contact.test.ts",
     "src/client/{client,failover,liveness}.test.ts",
@@ -42,7 +42,7 @@ const patterns = {
     "src/{link/node-transport,producer/silence}.test.ts",
     "src/sdk/{skein,services/calling}.test.ts",
     "src/worker/{logs/log-shipper,payloads/results,sessions/session,slots/gang/frames,slots/gang/mesh}.test.ts",
-    "test/{cancelled-readers,kept-values,links,mounted-dashboard,multiplexing,named-waits,recovery,submit-groups,task-stream}.test.ts",
+    "test/{cancelled-readers,follow,kept-values,links,mounted-dashboard,multiplexing,named-waits,recovery,submit-groups,task-stream}.test.ts",
     // These are expensive.
     "src/core/{flows/ends,packing/pack,steps/causes}.test.ts",
     "src/master/api/{named/large-inputs,tasks/large-jobs}.test.ts",
