@@ -240,6 +240,31 @@ describe("a follower", () => {
     ]);
   });
 
+  test("that is cut off in the middle of a burst gets every end that it has missed", async () => {
+    const jobs = Array.from({ length: 900 }, (_, i) => ({
+      task: "chat",
+      id: `${i}`,
+      tenant: "acme",
+      delay: "1h" as const,
+    }));
+    const patient = createProducer({ url: `http://127.0.0.1:${world.port}`, token });
+    await patient.enqueueMany(jobs);
+    const reader = new Reader();
+    const changes = patient.follow({ tenant: "acme" });
+    const take = async (count: number) => {
+      for (let left = count; left > 0; left--)
+        reader.apply((await changes.next()).value ?? expect.unreachable());
+    };
+    await take(902);
+    await patient.where({ tenant: "acme" }).cancel();
+    await world.pass(100);
+    await take(800);
+    await changes.return();
+    // The cursor has advanced although the reader has never been up to date.
+    expect((await reader.sync()).length).toBeLessThan(500);
+    expect(reader.list).toEqual(await trueList());
+  });
+
   test("nothing is left when the last follower has gone", async () => {
     const stops = [await new Reader().follow(), await new Reader().follow({ tenant: "globex" })];
     await add("7");

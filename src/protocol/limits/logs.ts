@@ -118,7 +118,7 @@ export const logLimits = {
   streamTickMs: 1_500,
   /**
    * Maximum number of changes that the leader buffers for all followers of tenants together.
-   * @reached The followers of the tenant with the most changes catch up from the archive, as after a reconnect.
+   * @reached The slowest followers of the tenant with the most changes catch up from the archive, as after a reconnect.
    * @user
    */
   followedChangesMax: 50_000,

@@ -99,10 +99,9 @@ export class Follower implements FeedReader, Disposable {
     await promise.finally(this.#context.clock.after(writeGapMs, resolve));
   }
 
-  /** The last batch that both the archive and the log have. */
-  #position(): FollowCursor["position"] {
-    const { loop, archive } = this.#context.master;
-    return { ...present(loop.peek(positionOf), "an election"), index: archive.added };
+  /** By default, that of the last batch, which both the archive and the log have. */
+  #position(index = this.#context.master.archive.added): FollowCursor["position"] {
+    return { ...present(this.#context.master.loop.peek(positionOf), "an election"), index };
   }
 
   // ── passes over the archive ────────────────────────────────────────────────────────────
@@ -171,9 +170,10 @@ export class Follower implements FeedReader, Disposable {
       const entry = present(log.at(this.place), "a place in the log");
       if (this.#isDue(entry)) due.set(entry.snapshot.number, { ...entry });
     }
-    const position = this.place === log.end ? this.#position() : undefined;
+    const isAtEnd = this.place === log.end;
+    const position = this.#position(log.batchBefore(this.place));
     await this.#write(await this.#eventsOf([...due.values()], position));
-    return position !== undefined;
+    return isAtEnd;
   }
 
   /** A new job is sent at its first place, which keeps the order of the numbers, and any other at its last. */

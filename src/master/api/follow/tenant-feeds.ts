@@ -35,6 +35,8 @@ export class TenantLog {
   readonly readers = new Set<FeedReader>();
   readonly #byNumber = new Map<number, LoggedJob>();
   readonly #entries: LoggedJob[] = [];
+  /** For each entry, the last batch whose changes all precede it. */
+  readonly #batches: number[] = [];
   /** The place of the first entry. */
   start = 0;
 
@@ -46,11 +48,16 @@ export class TenantLog {
     return this.#entries[place - this.start];
   }
 
-  append(snapshot: JobSnapshot, deleted?: Deletion): void {
+  batchBefore(place: number): number | undefined {
+    return this.#batches[place - this.start];
+  }
+
+  append(snapshot: JobSnapshot, batch: number, deleted?: Deletion): void {
     const now = { snapshot, deleted, lastPlace: this.end };
     const entry = Object.assign(this.#byNumber.get(snapshot.number) ?? now, now);
     this.#byNumber.set(snapshot.number, entry);
     this.#entries.push(entry);
+    this.#batches.push(batch);
   }
 
   /** Returns the number of entries that it has dropped. */
@@ -58,6 +65,7 @@ export class TenantLog {
     const dropped = this.#entries.splice(0, Math.max(0, place - this.start));
     for (const { snapshot, lastPlace } of dropped)
       if (lastPlace < place) this.#byNumber.delete(snapshot.number);
+    this.#batches.splice(0, dropped.length);
     this.start += dropped.length;
     return dropped.length;
   }
@@ -145,7 +153,7 @@ export class TenantFeeds implements TenantWatcher {
       const job = state.jobs.peek(number);
       const log = this.#logs.get(job?.spec.tenant ?? "");
       if (!job || !log) continue;
-      log.append(snapshotOf(this.#master, job));
+      log.append(snapshotOf(this.#master, job), this.#master.archive.added);
       this.#entries++;
       grown.add(log);
     }
@@ -159,7 +167,11 @@ export class TenantFeeds implements TenantWatcher {
       const snapshot = snapshotOfRow(row);
       const log = this.#logs.get(snapshot.tenant ?? "");
       if (!log) continue;
-      log.append(snapshot, { index, ended: row.ended, endedIndex: row.endedIndex });
+      log.append(snapshot, this.#master.archive.added, {
+        index,
+        ended: row.ended,
+        endedIndex: row.endedIndex,
+      });
       this.#entries++;
       grown.add(log);
     }
@@ -178,7 +190,8 @@ export class TenantFeeds implements TenantWatcher {
       const longest = this.#logs
         .values()
         .reduce((a, b) => (a.end - a.start > b.end - b.start ? a : b));
-      this.#entries -= longest.dropBefore(longest.end);
+      // Dropping all would make every reader of the tenant pay for its slowest.
+      this.#entries -= longest.dropBefore(Math.ceil((longest.start + longest.end) / 2));
     }
   }
 }
