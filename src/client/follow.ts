@@ -9,7 +9,7 @@ import { resume, type ResponseBody } from "./resume.ts";
 
 /** Selects the jobs to follow. */
 export interface FollowSelection {
-  readonly tenant: string;
+  readonly tenant: string | number;
   /** Also includes the jobs that ended within this time before the start. Defaults to "1m". */
   readonly since?: Duration | undefined;
   /** It is required if the cluster has several apps and the token belongs to none of them. */
@@ -62,9 +62,10 @@ export function followPath({ tenant, since, app }: FollowSelection, cursor?: str
 
 /** A missing tenant must never stand for any tenant. @throws SkeinError `invalid` */
 export function checkTenant(tenant: unknown): string {
-  if (typeof tenant === "string" && tenant !== "") return tenant;
+  if ((typeof tenant === "string" && tenant !== "") || Number.isFinite(tenant))
+    return String(tenant);
   throw invalid(
-    "The option tenant must be a string that is not empty.",
+    "The option tenant must be a number, or a string that is not empty.",
     "Pass the tenant of the signed-in user, which the jobs were enqueued with.",
   );
 }
