@@ -16,6 +16,7 @@ import {
   firstUndoSeed,
   withApps,
   withRooms,
+  withTopics,
 } from "./apps/knobs.ts";
 import { Checker } from "./checker.ts";
 import { SimClient } from "./clients.ts";
@@ -159,6 +160,7 @@ export class World {
     const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
     const hasRooms = seed >= firstRoomSeed && seed < firstObjectSeed;
+    const hasTopics = seed >= firstTopicSeed && seed < firstReuseSeed;
     const hasHosts = seed >= firstHostedSeed || (hasRooms && seed % 2 === 0);
     const hasObjects = seed >= firstObjectSeed && !hasHosts;
     const hasApp = seed >= firstAppSeed && !hasObjects;
@@ -182,6 +184,7 @@ export class World {
     if (shares) this.knobs = withSharing(this.knobs, this.random.sharing);
     if (hasHosts) this.knobs = withHosted(this.knobs, this.random.hosted);
     if (hasRooms) this.knobs = withRooms(this.knobs, this.random.apps);
+    if (hasTopics) this.knobs = withTopics(this.knobs, this.random.apps);
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
     this.network = new Network(this);
@@ -204,7 +207,6 @@ export class World {
     this.sharing = shares ? new SimSharing(this) : undefined;
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
-    const hasTopics = seed >= firstTopicSeed && seed < firstReuseSeed;
     const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed || hasTopics;
     this.apps = hasApp ? new SimApps(this, hasUndos, hasTopics) : undefined;
     if (this.apps) varyApp(this.apps, seed);

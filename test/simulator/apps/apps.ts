@@ -70,7 +70,10 @@ export class SimApps {
     for (const [i, { plan }] of world.workers.entries())
       if (i === 0 || random.chance(0.8)) this.#install(plan.id, 0);
     this.#repeat(random.pick([300, 800]), () => world.calm || random.pick(this.#producers).act());
-    this.#repeat(random.pick([8_000, 40_000]), () => world.calm || this.#deploy());
+    this.#repeat(
+      random.pick(hasTopics ? [2_000, 6_000] : [8_000, 40_000]),
+      () => world.calm || this.#deploy(),
+    );
     this.#repeat(2_000, () => (world.calm ? this.#helpOn() : this.#changeHook()));
     if (hasUndos) this.#repeat(random.pick([500, 2_000]), () => this.undos?.act());
     if (hasTopics) this.#repeat(random.pick([300, 800]), () => world.calm || this.topics?.act());

@@ -58,6 +58,11 @@ export function withRooms(knobs: Knobs, random: Random): Knobs {
   return { ...knobs, faultsMs: random.between(8, 16) * 1_000, limits };
 }
 
+/** The faults are short, because each message adds several jobs. */
+export function withTopics(knobs: Knobs, random: Random): Knobs {
+  return { ...knobs, faultsMs: random.between(10, 18) * 1_000 };
+}
+
 const { needs, timeouts, onFailure } = plainSpec;
 
 function task(name: string, queue: string, attempts: number, key?: string): ManifestTask {

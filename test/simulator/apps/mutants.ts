@@ -189,6 +189,20 @@ export const appMutants: readonly Mutant[] = [
     6_600_001,
   ),
   one(
+    "message: an id whose jobs have retired is taken for new",
+    "src/master/api/named/messages.ts",
+    ".some((job) => archive.mayHave(job))",
+    ".some(() => false)",
+    6_300_001,
+  ),
+  one(
+    "message: a subscriber whose task is not deployed gets no job",
+    "src/core/topics/publish.ts",
+    "const all = enqueues.map(",
+    "const all = enqueues.filter(({ spec }, i) => i === 0 || state.definitions.get(spec.task)?.isOffered).map(",
+    6_300_001,
+  ),
+  one(
     "successor: it does not wait for an undo",
     "src/core/settling/successors.ts",
     "return isSuccessor ? undoingIn(state, upstream) : undefined;",

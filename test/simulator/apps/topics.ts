@@ -10,6 +10,7 @@ import { SimApi } from "../api.ts";
 import type { SimApps } from "../world.ts";
 import { isRepeated, SimCaller } from "./caller.ts";
 import { callOf } from "./context.ts";
+import { emptyFlow } from "./plans.ts";
 
 const topic = "placed";
 const subscribers = ["bill", "ledger", "notify"];
@@ -66,8 +67,10 @@ export class SimTopics {
     const { world, random, tenants, idsMax } = this.#apps;
     if (random.chance(0.2)) return this.#unsubscribe(random.pick(subscribers));
     const account = random.pick(["a", "a", "b", null]);
-    const input = { n: this.#sent.size + 1, run: 0, flow: random.hex(8), account };
-    const id = String(random.between(1, 3 * idsMax));
+    // Most jobs end soon, so that their ids must be looked up in the archive.
+    const flow = random.chance(0.25) ? random.hex(8) : emptyFlow;
+    const input = { n: this.#sent.size + 1, run: 0, flow, account };
+    const id = String(random.between(1, 2 + idsMax));
     const tenant = random.pick(tenants) || null;
     const message = { topic, id, input, tenant, keepFirst: random.chance(0.5) };
     this.#sent.set(input.n, { message, index: world.store.head.index });
