@@ -199,6 +199,13 @@ describe("one subscriber's problem", () => {
     expect(await publish(world, { input: { account: 5, org: "acme" } })).toBe("duplicate");
   });
 
+  test("a message that costs more than a subscriber's limit allows fails only that job", async () => {
+    const limit = { name: "model", rate: { count: 10, perMs: 1_000 } };
+    await deploy(world, [subscriber("bill", { uses: [{ limit, cost: { from: "n" } }] }), index]);
+    for (const n of [10, 11]) expect(await publish(world, { id: n, input: { n } })).toBe("created");
+    expect(jobsIn(world).map(({ ended }) => ended)).toEqual(["", "", "failed", ""]);
+  });
+
   test("full memory refuses a message for all subscribers, although one's queue has a reserve", async () => {
     await deploy(world, [subscriber("index", { queue: "small" }), bill]);
     const jobs = Array.from({ length: 1_000 }, () => ({ task: "bill" }));
