@@ -117,7 +117,6 @@ const publishedSchema = z.object({
   created: z.boolean(),
   tenantFrom: keySourceSchema.optional(),
 });
-export type PublishedView = z.infer<typeof publishedSchema>;
 
 const enqueuedSchema = z.object({
   id: z.string(),

@@ -200,7 +200,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/topics/publish.ts",
     "if (answer.ok) return answer.job;",
     "if (true) return answer.ok ? answer.job : 0;",
-    6_300_002,
+    6_300_005,
   ),
   one(
     "successor: it does not wait for an undo",
