@@ -2,7 +2,8 @@
 // Files are written and read in chunks, because a backlog may be many times larger than the memory.
 
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
-import { decodeState, encodeJobs, encodeState, encodeWithoutJobs } from "../../../core/snapshot.ts";
+import { plain } from "../../../core/plain.ts";
+import { decodeState, encodeJobs, encodeState, storedFields } from "../../../core/snapshot.ts";
 import type { Plain } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { ExactDecoder, ExactEncoder } from "../../../lib/msgpack.ts";
@@ -29,10 +30,10 @@ export function decodeWhole(bytes: Uint8Array): State {
 
 /** The state must not change until the last chunk is taken. The jobs come last, so that a reader can stream them too. */
 export function* snapshotChunks(state: State): Generator<Uint8Array> {
-  const { jobs: _, ...rest } = encodeWithoutJobs(state);
+  const { jobs: _, ...rest } = storedFields(state);
   const writer = new ChunkWriter();
   writer.beginMap(Object.keys(rest).length + 1);
-  for (const item of Object.entries(rest).flat()) writer.write(item);
+  for (const item of Object.entries(rest).flat()) yield* writePlain(writer, item);
   writer.write("jobs");
   const { count, items } = encodeJobs(state);
   writer.beginArray(count);
@@ -41,6 +42,26 @@ export function* snapshotChunks(state: State): Generator<Uint8Array> {
     if (writer.hasChunk) yield* writer.take();
   }
   yield* writer.take();
+}
+
+/** The items of a longer collection are small, so each is copied whole. */
+const descendedItemsMax = 100;
+
+/** Writes `plain(value)` without holding all of that copy, because there may be a key or a tenant for each job. */
+function* writePlain(writer: ChunkWriter, value: unknown): Generator<Uint8Array> {
+  if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
+    const size = Array.isArray(value) ? value.length : value.size;
+    writer.beginArray(size);
+    for (const item of value) {
+      if (size <= descendedItemsMax) yield* writePlain(writer, item);
+      else writer.write(plain(item));
+      if (writer.hasChunk) yield* writer.take();
+    }
+  } else if (typeof value === "object" && value !== null && !ArrayBuffer.isView(value)) {
+    const entries = Object.entries(value);
+    writer.beginMap(entries.length);
+    for (const item of entries.flat()) yield* writePlain(writer, item);
+  } else writer.write(plain(value));
 }
 
 /** Reads, verifies and decodes a snapshot file. */

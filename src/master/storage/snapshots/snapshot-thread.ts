@@ -121,7 +121,8 @@ async function finish() {
     if (isLarge) await collectInSteps();
     await checkLoads(file, spill);
   };
-  const draft = { ...header, bytes: snapshotChunks(state) };
+  // A generator keeps its arguments after it has ended, so the draft must not hold one during the check.
+  const draft = { ...header, bytes: { [Symbol.iterator]: () => snapshotChunks(state) } };
   const written = await writeSnapshot(join(spill.dir, "snapshots"), draft, { check });
   return { index, digest: own, file: written.file, size: written.size };
 }
