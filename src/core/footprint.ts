@@ -37,13 +37,11 @@ export interface Growth {
 // These are measured, which footprint.test.ts repeats.
 const bytesPerQueue = 1_500;
 const bytesPerClass = 1_000;
-const bytesPerConcurrencyKey = 520;
 const bytesPerMapEntry = 300;
 const bytesPerUserKey = 250;
 const bytesPerClient = 400;
 const bytesPerClientKey = 200;
 const bytesPerUniqueName = 24;
-export const bytesPerTenant = 110;
 /** A bucket, a lane or a line of limits on calls, and a job or a step in a lane. */
 const bytesPerLimitRecord = 900;
 const bytesPerWaiter = 70;
@@ -59,6 +57,13 @@ const offHeapPerRow = 24;
 const bytesPerPage = 300;
 /** Below level 12, a master may keep its rows in memory. This is what one saves there, compared with the object. */
 const bytesSavedPerOldRow = 720;
+/**
+ * Each packed job may have a key or a tenant of its own. They count at twice their size, because packing and loading
+ * such jobs makes garbage, and V8 then lets the heap of each copy grow to twice the size of its objects.
+ */
+const bytesPerConcurrencyKey = 750;
+const bytesPerOrderedKey = 500;
+export const bytesPerTenant = 240;
 export const bytesPerTask = stateBytesPerTask + runBytesPerTask;
 
 export const noGrowth: Growth = { bytes: 0, offHeap: 0 };
@@ -117,10 +122,6 @@ export function bytesOffHeap(state: State): number {
   return state.footprint.offHeap + state.jobs.packedCount * offHeapPerRow + held;
 }
 
-export function packedJobs(state: State): number {
-  return state.jobs.packedCount;
-}
-
 /** The part of the estimate that has the unpacked jobs. */
 export function bytesOfObjects({ bytes, packing, footprint }: State): number {
   return bytes - packing.bytes + footprint.extra;
@@ -132,13 +133,14 @@ export function bytesUnpacked(state: State): number {
   for (const { heap } of state.overdueDelays.values()) timers += heap.length;
   const timerObjects = state.timers.objects + state.wallTimers.objects + state.overdue.length;
   const entries = state.keyPaces.size + state.keyPauses.size + state.kept.size;
-  const settling = state.outstanding.size + state.predecessors.size + state.orderedKeys.size;
+  const settling = state.outstanding.size + state.predecessors.size;
   return (
     bytesOfObjects(state) +
     state.footprint.keys +
     state.queues.size * bytesPerQueue +
     state.classes.size * bytesPerClass +
     state.unique.size * bytesPerUniqueName +
+    state.orderedKeys.size * bytesPerOrderedKey +
     (entries + settling) * bytesPerMapEntry +
     (state.ledger.limits.size > 0 ? bytesOfLimits(state) : 0) +
     timers * bytesPerTimer +

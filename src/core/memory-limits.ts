@@ -12,7 +12,6 @@ import {
   bytesPerWaitingJob,
   memoryUse,
   noGrowth,
-  packedJobs,
   shareOf,
 } from "./footprint.ts";
 import type { Growth, MemoryUse } from "./footprint.ts";
@@ -134,7 +133,7 @@ function isCrowdedBy({ state, memory }: Sized, crowd: number): boolean {
 const delayEndShare = (1 + limits.followUpShare) / 2;
 
 export function isAboveDelayLimit({ state, memory }: Sized): boolean {
-  return packedJobs(state) > 0 && shareOf(memoryUse(state, memory)) > delayEndShare;
+  return state.jobs.packedCount > 0 && shareOf(memoryUse(state, memory)) > delayEndShare;
 }
 
 /**

@@ -26,11 +26,13 @@ type Shape = (id: number, upstream: string) => object;
 const dependent: Shape = (_, upstream) => ({ after: upstream });
 /** Such a job is packed, but its key stays in memory. */
 const keyed: Shape = (id) => ({ concurrency: { key: `key-${id}`, hold: true } });
+const tenanted: Shape = (id) => ({ tenant: `tenant-${id}` });
 
 test.skipIf(!isLinux).each([
   ["dependent jobs with 100 KB inputs", 100_000, dependent],
   ["dependent jobs with 12 KB inputs", 12_000, dependent],
   ["ordered keys with 200 B inputs", 200, keyed],
+  ["tenants with 200 B inputs", 200, tenanted],
 ])(
   "masters refuse a backlog of %s, restart, and work it off (needs Linux)",
   async (_, size, shape) => {

@@ -25,7 +25,7 @@ export interface LoadStateOptions {
   readonly log: Log;
   /** The newest usable snapshot up to an index, if there is one. */
   readonly snapshot: (indexMax: number) => Promise<State | undefined>;
-  /** Where the waiting jobs go if there is no snapshot. Without it, they stay in memory. */
+  /** Storage for the waiting jobs of a state that starts empty. By default they stay in memory. */
   readonly spill?: SpillOptions;
   /** On PostgreSQL, these fill the folder from a cluster checkpoint. */
   readonly downloads?: Pick<Downloads, "restore" | "skipAhead" | "followHistory"> | undefined;

@@ -20,7 +20,6 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { digestOf } from "../../../core/digest.ts";
-import { packedJobs } from "../../../core/footprint.ts";
 import type { State } from "../../../core/state.ts";
 import { despiteTrims } from "../../../journal/halt.ts";
 import type { Journal, StoredBatch } from "../../../journal/journal.ts";
@@ -403,7 +402,7 @@ export class SnapshotKeeper implements AsyncDisposable {
 }
 
 function backlogOf(state: State): Backlog {
-  return { bytes: state.bytes, packed: packedJobs(state) };
+  return { bytes: state.bytes, packed: state.jobs.packedCount };
 }
 
 /** Returns its error, because the loop may repeat a read where nobody would catch one. */

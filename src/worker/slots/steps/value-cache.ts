@@ -1,8 +1,8 @@
 // Keeps the separately stored values that the replays of this process have loaded. A line names its value by a hash, so
 // an entry is never stale.
 //
-// A full cache takes no more, and evicts only what is idle. A replay reads its values in order, so if they did not all
-// fit, evicting the least recently used would drop each one just before it is needed.
+// Only idle entries are evicted, and a full cache rejects new ones. A replay reads its values in order, so LRU eviction
+// would drop each value of an oversized history just before it is needed.
 
 import { setTimeout } from "node:timers";
 import { inRootContext } from "../../../lib/root-context.ts";
