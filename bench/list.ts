@@ -124,6 +124,13 @@ export const parts: readonly Part[] = [
     load: async () => (await import("./parts/waiting/waiting.ts")).waitingJobs,
   },
   {
+    name: "erase",
+    minutes: 3,
+    purpose: "erasing a tenant with 1,000 and 100,000 waiting jobs",
+    needs: ["BullMQ", "Redis"],
+    load: async () => (await import("./parts/erase.ts")).erasureTimes,
+  },
+  {
     name: "restore",
     minutes: 15,
     purpose: "a new master on an empty disk, with a million finished jobs",

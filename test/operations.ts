@@ -111,6 +111,7 @@ function callsOf(
 
 function bulkCallsOf(client: Client) {
   return {
+    eraseTenant: () => client.eraseTenant({ tenant: "acme" }),
     deleteJobs: () => client.deleteJobs({ filter: "state:failed" }),
     cancelJobs: () => client.cancelJobs({ filter: "state:ready" }),
     retryJobs: () => client.retryJobs({ filter: "state:failed" }),

@@ -30,6 +30,7 @@ export interface BullmqJob<Data> {
 interface BullmqQueue<Data> {
   add(name: string, data: Data, options: object): Promise<BullmqJob<Data>>;
   addBulk(jobs: readonly { name: string; data: Data }[]): Promise<unknown>;
+  obliterate(): Promise<void>;
   getJob(id: string): Promise<BullmqJob<Data> | undefined>;
   getJobs(states: string[], first: number, last: number): Promise<BullmqJob<Data>[]>;
   setMaxListeners(most: number): this;

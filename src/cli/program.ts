@@ -70,6 +70,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/schedules/schedule.ts")).defineSchedule,
     },
     {
+      name: "tenant",
+      summary: "erase a tenant's jobs and schedules",
+      load: async () => (await import("./commands/tenant.ts")).defineTenant,
+    },
+    {
       name: "ui",
       summary: "open the dashboard in a browser",
       load: async () => (await import("./commands/ui.ts")).defineUi,

@@ -72,6 +72,7 @@ const signatures: AnySignatures = {
   createToken: ["json", call],
   deleteJob: ["scalar", call],
   deleteJobs: ["json", call],
+  eraseTenant: ["json", call],
   demand: [names("pool", "max", "cpus", "memory", "amounts", "labels"), call],
   drainWorker: ["scalar", "json", call],
   earlierTasks: ["json", call],

@@ -22,6 +22,7 @@ export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["pa
   cancelJobs: "/v1/jobs:cancel",
   retryJobs: "/v1/jobs:retry",
   deleteJobs: "/v1/jobs:delete",
+  eraseTenant: "/v1/tenants:erase",
   queue: "/v1/queues/:queue",
   schedules: "/v1/schedules",
   subscriptions: "/v1/subscriptions",
@@ -38,6 +39,7 @@ type ProducerRoute =
   | "cancelJobs"
   | "retryJobs"
   | "deleteJobs"
+  | "eraseTenant"
   | "queue"
   | "subscriptions"
   | "schedules";
@@ -71,6 +73,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   retryJob: ["POST", "/v1/jobs/:job/retry"],
   deleteJob: ["DELETE", "/v1/jobs/:job"],
   deleteJobs: ["POST", "/v1/jobs:delete"],
+  eraseTenant: ["POST", "/v1/tenants:erase"],
   cancelJobs: ["POST", "/v1/jobs:cancel"],
   retryJobs: ["POST", "/v1/jobs:retry"],
   releaseJobs: ["POST", "/v1/jobs:release"],

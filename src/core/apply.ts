@@ -12,6 +12,7 @@ import { applyKeysForgotten } from "./jobs/keys.ts";
 import { applyLeading } from "./masters/lead.ts";
 import { applyWorkerLost } from "./workers/lose-worker.ts";
 import { applyMoved } from "./masters/move-journal.ts";
+import { applyErasureSet, applyErasuresForgotten } from "./tenancy/erase.ts";
 import { applySessionEnded } from "./tokens/ended-sessions.ts";
 import { applyStorageSeen } from "./masters/storage.ts";
 import { applyNameSet } from "./data/names.ts";
@@ -175,6 +176,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyTokenMade(state, entry, effects);
     case "tokenEnded":
       return applyTokenEnded(state, entry, effects);
+    case "erasureSet":
+      return applyErasureSet(state, entry);
+    case "erasuresForgotten":
+      return applyErasuresForgotten(state, entry);
     case "sessionEnded":
       return applySessionEnded(state, entry);
     case "keyed":

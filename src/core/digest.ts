@@ -375,6 +375,7 @@ function describeRest(state: State): string {
     ...(state.endedSessions.throughWall === 0 ? [] : [state.endedSessions.throughWall]),
     ...storedPaces(state),
     ...(state.deleting.size === 0 ? [] : [["deleting", ...state.deleting]]),
+    ...state.erasures,
     ...state.keyPauses,
     ...describeLedger(state.ledger),
     ...[...state.streaks.values()].map(describeStreaks),

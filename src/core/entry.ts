@@ -41,6 +41,7 @@ import type { AttemptFacts } from "../protocol/outcome-block.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
 import type { WorkerProbed } from "./retries/records.ts";
 import type { LossNarrowed } from "./losses/loss.ts";
+import type { ErasureSet, ErasuresForgotten } from "./tenancy/erasure.ts";
 import type { SessionEnded } from "./tokens/session-table.ts";
 import type { ParkingEntry } from "./parking/parking.ts";
 import type { LimitEntry } from "./call-limits/ledger.ts";
@@ -461,6 +462,8 @@ export interface Asked {
   readonly what:
     | "cancelJob"
     | "deleteJob"
+    | "eraseTenant"
+    | "eraseWithoutUndos"
     | "cancelTask"
     | "markTask"
     | "abandonTask"
@@ -480,7 +483,7 @@ export interface Asked {
     | "unsubscribe"
     | "acknowledgeLoss"
     | "stepDown";
-  /** The public name of the job, task, queue, worker, app or master, or the first batch of a loss. */
+  /** The public name of the job, task, queue, tenant, worker, app or master, or the first batch of a loss. */
   readonly on: string;
 }
 /** The journal is in the storage with this identity. */
@@ -643,6 +646,8 @@ export type Entry =
   | TokenMade
   | TokenEnded
   | SessionEnded
+  | ErasureSet
+  | ErasuresForgotten
   | Keyed
   | Asked
   | Moved

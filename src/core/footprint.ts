@@ -42,6 +42,7 @@ const bytesPerUserKey = 250;
 const bytesPerClient = 400;
 const bytesPerClientKey = 200;
 const bytesPerUniqueName = 24;
+const bytesPerErasure = 800;
 /** A bucket, a lane or a line of limits on calls, and a job or a step in a lane. */
 const bytesPerLimitRecord = 900;
 const bytesPerWaiter = 70;
@@ -123,8 +124,8 @@ export function bytesOffHeap(state: State): number {
 }
 
 /** The part of the estimate that has the unpacked jobs. */
-export function bytesOfObjects({ bytes, packing, footprint }: State): number {
-  return bytes - packing.bytes + footprint.extra;
+export function bytesOfObjects({ bytes, packing, footprint, erasures }: State): number {
+  return bytes - packing.bytes + footprint.extra + erasures.size * bytesPerErasure;
 }
 
 /** The estimate without the jobs that are packed. It differs between masters. */

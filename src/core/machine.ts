@@ -84,6 +84,8 @@ import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
 import { pinKey, type PinKeyRequest } from "./ids/pin.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
+import { beginErasure, erase, forgetErasures } from "./tenancy/erase.ts";
+import type { BeginErasureRequest, EraseRequest, ForgetErasuresRequest } from "./tenancy/erase.ts";
 import { changeHook, type ChangeHookRequest } from "./hooks/change.ts";
 import { withHookOfSender } from "./hooks/fire.ts";
 import { sendEvent, type SendEventRequest } from "./steps/events.ts";
@@ -126,6 +128,9 @@ type Command =
   | MarkTaskRequest
   | DeleteJobsRequest
   | ExpireJobsRequest
+  | BeginErasureRequest
+  | EraseRequest
+  | ForgetErasuresRequest
   | SetQueueRequest
   | RegisterRequest
   | ReportRequest
@@ -216,6 +221,9 @@ export interface Answers {
   readonly progress: Answer;
   readonly deleteJobs: ReturnType<typeof deleteJobs>;
   readonly expireJobs: ReturnType<typeof expireJobs>;
+  readonly beginErasure: Answer;
+  readonly erase: ReturnType<typeof erase>;
+  readonly forgetErasures: Answer;
   readonly setQueue: Answer;
   readonly register: ReturnType<typeof register>;
   readonly report: Answer;
@@ -315,6 +323,12 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return deleteJobs(turn, request);
     case "expireJobs":
       return expireJobs(turn, request);
+    case "beginErasure":
+      return beginErasure(turn, request);
+    case "erase":
+      return erase(turn, request);
+    case "forgetErasures":
+      return forgetErasures(turn);
     case "setQueue":
       return audited(turn, request, setQueue);
     case "register":

@@ -28,6 +28,7 @@ import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
 import type { Losses } from "./losses/loss.ts";
 import type { Parking, ParkingIndex } from "./parking/parking.ts";
+import type { Erasure } from "./tenancy/erasure.ts";
 import type { EndedSessions } from "./tokens/session-table.ts";
 import { createLedger, createWaiters, type Ledger, type Waiters } from "./call-limits/ledger.ts";
 
@@ -68,6 +69,8 @@ export interface State {
   finishedTasks: number;
   /** Jobs that are deleted as soon as they can retire. */
   readonly deleting: Set<JobNumber>;
+  /** The erasures of tenants that are under way or have ended lately, by `erasureKey`. */
+  readonly erasures: Map<string, Erasure>;
 
   readonly workers: Map<WorkerNumber, Worker>;
   readonly workerNumbers: Map<string, WorkerNumber>;
@@ -868,6 +871,7 @@ export function createState(journalId: string, spill: Spill = new MemorySpill())
     finished: new Set(),
     finishedTasks: 0,
     deleting: new Set(),
+    erasures: new Map(),
     workers: new Map(),
     workerNumbers: new Map(),
     nextWorker: 1,

@@ -45,6 +45,7 @@ export type {
   SelectionRecoverOptions,
   SelectionRetryOptions,
 } from "../client/named/queue-types.ts";
+export type { Erased, EraseOptions } from "../client/named/erase.ts";
 export type { RecoveredUndo } from "../client/recovery.ts";
 export type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";
 export type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";

@@ -298,6 +298,8 @@ export const submitSchema = z.strictObject({
   open: z.boolean().default(false),
   /** A job that a task submits is its child, unless this is set. */
   outlive: z.boolean().optional(),
+  /** With false, a job that a task submits does not inherit that task's tenant. */
+  inheritsTenant: z.boolean().optional(),
   /** The hashes of stored payloads that the inputs reference. */
   payloads: z.array(hash).max(100_000).default([]),
   resume: resumeSchema.optional().meta({

@@ -28,6 +28,7 @@ import { whatIfRoutes } from "./past/what-if-routes.ts";
 import { flowRoutes } from "./routes/flow-routes.ts";
 import { pictureRoutes } from "./routes/picture-routes.ts";
 import type { Route } from "./route.ts";
+import { tenantRoutes } from "./routes/tenant-routes.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
 import { poolRoutes } from "./services/pool-routes.ts";
 import { serviceRoutes } from "./services/service-routes.ts";
@@ -650,6 +651,7 @@ export const routes = {
   ...appRoutes,
   ...topicRoutes,
   ...scheduleRoutes,
+  ...tenantRoutes,
   ...hookRoutes,
   ...poolRoutes,
   ...drillRoutes,

@@ -1,6 +1,7 @@
 // `skein.schedule`: stores a submit that the cluster repeats at set times.
 
 import type { Client, JobSpecInput, ScheduleChangedView } from "../client/index.ts";
+import { senderFields } from "../client/named/calls-in-task.ts";
 import { timingFields, type ScheduleTiming } from "../client/named/schedules.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
@@ -49,6 +50,7 @@ export async function setSchedule(
     .repeat(gangSize ?? 1);
   const body = {
     ...timingFields(timing),
+    ...senderFields(options),
     lines,
     ...("code" in spec ? { spec } : { task, options: given }),
   };

@@ -30,19 +30,34 @@ export function withCheckedKeys(task: AnyTask, invocation: Invocation): Invocati
   throw new SkeinError("invalid", message, { hint });
 }
 
-/** @throws SkeinError `invalid` */
+/** Returns the keys that the job takes from its inputs. @throws SkeinError `invalid` */
 export function checkInputKeys(
   { name, policy }: AnyTask,
   options: SubmitOptions,
   inputs: readonly unknown[],
-): void {
+): InputKeys {
   const declared = keysFromOf(policy);
-  if (!declared) return;
-  const spec = { task: name, keysFrom: unlessGiven(declared, options) };
+  if (!declared) return {};
+  const given = { ...options, tenant: options.tenant ?? undefined };
+  const spec = { task: name, keysFrom: unlessGiven(declared, given) };
   let known: InputKeys = {};
   for (const input of inputs) {
     const keys = keysOfInput(spec, encodeValue(input ?? null), known);
     if ("message" in keys) throw new SkeinError("invalid", keys.message, { hint: keys.hint });
     known = keys;
   }
+  return known;
+}
+
+/** The tenant of an invoked child, for one of its inputs. */
+export function tenantOfChild(
+  task: AnyTask,
+  { options = {} }: Invocation,
+  input: unknown,
+  ofParent: string | undefined,
+): string | undefined {
+  // `withCheckedKeys` has checked the options.
+  const given = options as SubmitOptions;
+  const own = given.tenant ?? checkInputKeys(task, given, [input]).tenant;
+  return own ?? (given.tenant === null ? undefined : ofParent);
 }

@@ -12,6 +12,8 @@ import type { MemoryJob, MemoryJobs } from "./memory-jobs.ts";
 export interface Sent extends JobToEnqueue {
   readonly id: string;
   readonly seed?: string;
+  readonly sender?: string;
+  readonly senderTenant?: string;
   readonly tagged?: true;
   readonly converted?: string;
 }

@@ -15,6 +15,7 @@ import { isSameJson } from "../protocol/data/same-value.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { NamedResult } from "../protocol/job-lines.ts";
 import type { BulkView } from "../protocol/routes/bulk-view.ts";
+import type { ErasureView } from "../protocol/routes/tenant-routes.ts";
 import type { JobView } from "../protocol/views.ts";
 import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import { MemorySchedules } from "./memory-schedules.ts";
@@ -74,6 +75,7 @@ export class MemoryJobs {
     const fields = decodeValue(body) as Fields;
     const bulk = bulkCalls.get(path);
     if (bulk) return this.#bulk(bulk, fields);
+    if (path === producerPaths.eraseTenant) return this.#erase(fields);
     if (subject === "tasks") return this.#ofJob(this.#existing(name, id), method, rest, fields);
     if (subject === "schedules") return this.#schedules.respond(method, name, fields);
     if (subject === "jobs" && method === "DELETE") return this.#delete(name);
@@ -144,6 +146,13 @@ export class MemoryJobs {
       job.state = "deleted";
     }
     return {};
+  }
+
+  #erase({ dryRun, ...options }: Fields): ErasureView {
+    const tenant = String(options["tenant"]);
+    if (!dryRun) this.calls.push({ call: "erase", ...options, tenant });
+    const copiesExpireAt = dryRun ? null : new Date().toISOString();
+    return { tenant, done: true, jobs: 0, schedules: 0, outboxRows: 0, copiesExpireAt };
   }
 
   /** A cancel or a deletion follows its plan, and a cancel takes children last. A retry ends with a plan that is empty. */

@@ -24,7 +24,10 @@ export class MemoryProducers {
   #served: WeakRef<StepRun> | undefined;
   #servedBursts: WeakRef<Bursts> | undefined;
 
-  constructor(records: MemorySteps, { stepKey }: Pick<TaskContext, "stepKey">) {
+  constructor(
+    records: MemorySteps,
+    { stepKey, job, tenant }: Pick<TaskContext, "stepKey" | "job" | "tenant">,
+  ) {
     const receipts = (this.receipts = new Receipts((request) => records.exchange(request)));
     this.port = {
       exchange: (request) => receipts.exchange(request),
@@ -43,6 +46,7 @@ export class MemoryProducers {
       isRepeat: records.records.length > 0,
       receipts,
       seedsJobs: true,
+      sender: tenant === undefined ? tenant : { sender: job, senderTenant: tenant },
       step: () => originOfCode(this.#bursts),
       ...this.#effects,
       delayEnd: (change) => change,

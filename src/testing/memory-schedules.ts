@@ -13,6 +13,8 @@ type Settings = Declared["timing"] & {
   readonly task: string;
   readonly inputs: readonly unknown[];
   readonly enqueueOptions: Declared["options"];
+  readonly sender?: string;
+  readonly senderTenant?: string;
 };
 
 export class MemorySchedules {
@@ -31,7 +33,9 @@ export class MemorySchedules {
     return { items: all.map(viewOf), total: all.length, nextCursor: null };
   }
 
-  #set(name: string, { task, inputs: [input], enqueueOptions: options, ...timing }: Settings) {
+  #set(name: string, { task, inputs: [input], enqueueOptions, ...rest }: Settings) {
+    const { sender: _job, senderTenant: tenant, ...timing } = rest;
+    const options = tenant === undefined ? enqueueOptions : { ...enqueueOptions, tenant };
     const { cron, timezone = "UTC" } = timing;
     if (cron !== undefined) checkCron({ kind: "cron", cron, timezone }, Date.now());
     const declared: Declared = { call: "schedule", name, timing, task, input, options };

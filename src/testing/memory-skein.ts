@@ -24,7 +24,7 @@ export function memorySkein(others: MemoryJobs): Skein {
     // `NamedJobs` wrote it, and gave each job an id.
     const sent = decodeValue(request.body ?? "") as { jobs: Sent[] };
     for (const { input = null } of sent.jobs) checkInputSize(Buffer.byteLength(encodeValue(input)));
-    return { items: sent.jobs.map((job) => enqueueIn(others, withAddress(job))) };
+    return { items: sent.jobs.map((job) => enqueueIn(others, withAddress(withTenant(job)))) };
   });
   const calls: NamedCalls = {
     enqueue: jobs.enqueue.bind(jobs),
@@ -83,4 +83,9 @@ function unclosable<Connection extends object>(skein: Connection): Connection {
   };
   // Every member is passed on.
   return new Proxy({}, { get }) as Connection;
+}
+
+/** The definition of an enqueued task is not known here, so a tenant from its input is not either. */
+function withTenant({ sender: _job, senderTenant, ...job }: Sent): Sent {
+  return senderTenant === undefined ? job : { ...job, tenant: senderTenant };
 }

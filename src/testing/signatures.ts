@@ -14,7 +14,7 @@ export const contextNames = withRule(
   {
     ...names(...calls, "log", "worker", "signal", "job", "task", "attempt", "fence"),
     ...names("traceparent", "setup", "name", "id", "queue", "enqueuedAt", "failures"),
-    ...names("maxAttempts", "gang", "skein"),
+    ...names("maxAttempts", "tenant", "gang", "skein"),
     ...booleans("isLastAttempt"),
     labels: "record",
   },

@@ -87,6 +87,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   removeApp: "enqueues of its tasks fail afterward, so it is typed in a terminal",
   unsubscribe: "later messages no longer reach the task, so it is typed in a terminal",
   deleteJobs: "the page deletes one job at a time, because a wrong filter cannot be taken back",
+  eraseTenant: "it cannot be taken back, so it is typed in a terminal",
   markTask: "it overrules what a task has done, so it is typed in a terminal",
   abandonTask: "it lets two jobs of one key run together, so it is typed in a terminal",
   setHook: "the secrets of a webhook are typed in a terminal",

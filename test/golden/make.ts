@@ -116,6 +116,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   tellOfHosted(state, (turn) => made.push(encodeTurn(made.at(-1) ?? last, turn)));
   add(term, { kind: "storageSeen", v: 1, identity: { inode: "4243540", birth: "1799177226676" } });
   add(term, { kind: "sessionEnded", v: 1, id: "q0fX", untilWall: state.wall + 9, throughWall: 1 });
+  for (const tenant of ["acme", "globex"]) add(term, erasureOf(tenant, state));
+  add(term, { kind: "erasuresForgotten", v: 1, keys: ["shop\nglobex"] });
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });
   add(term, { kind: "resigned", v: 1, to: "m2", digest: digestOf(state) });
@@ -229,4 +231,16 @@ function failedBuilds({ workers, time }: State): Entry[] {
     { kind: "environmentFailed", ...failed, hash: "b" },
     { kind: "environmentResumed", v: 1, worker, hash: "b" },
   ];
+}
+
+function erasureOf(tenant: string, { nextJob, time, wall }: State): Entry {
+  const erased = { jobs: 2, schedules: 1, outboxRows: 0 };
+  const rest = {
+    waivesUndos: false,
+    calls: ["c1"],
+    erased,
+    beganTime: time,
+    ended: { time, wall },
+  };
+  return { kind: "erasureSet", v: 1, erasure: { tenant, app: "shop", upTo: nextJob - 1, ...rest } };
 }

@@ -3,6 +3,7 @@
 import { present } from "../../src/core/invariants.ts";
 import {
   firstAppSeed,
+  firstErasureSeed,
   firstOrderedKeySeed,
   firstParkingSeed,
   firstReuseSeed,
@@ -36,6 +37,7 @@ export const firstSeeds = {
   stalls: firstStallSeed,
   "shared slots": firstSharingSeed,
   apps: firstAppSeed,
+  erasures: firstErasureSeed,
   topics: firstTopicSeed,
   "reused ids": firstReuseSeed,
   undos: firstUndoSeed,

@@ -8,6 +8,7 @@ import type { Log, LogFields } from "../../src/lib/log.ts";
 import { SimApps } from "./apps/apps.ts";
 import {
   firstAppSeed,
+  firstErasureSeed,
   firstOrderedKeySeed,
   firstReuseSeed,
   firstRoomSeed,
@@ -160,7 +161,7 @@ export class World {
     const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
     const hasRooms = seed >= firstRoomSeed && seed < firstObjectSeed;
-    const hasTopics = seed >= firstTopicSeed && seed < firstReuseSeed;
+    const hasTopics = seed >= firstErasureSeed && seed < firstReuseSeed;
     const hasHosts = seed >= firstHostedSeed || (hasRooms && seed % 2 === 0);
     const hasObjects = seed >= firstObjectSeed && !hasHosts;
     const hasApp = seed >= firstAppSeed && !hasObjects;
@@ -469,6 +470,7 @@ function fieldsText(fields: LogFields | undefined): string {
 function varyApp(apps: SimApps, seed: number): void {
   const isIn = (first: number, next: number) => seed >= first && seed < next;
   apps.usesOrderedKeys = isIn(firstOrderedKeySeed, firstObjectSeed) || apps.topics !== undefined;
+  if (isIn(firstErasureSeed, firstTopicSeed)) apps.beginErasures();
   if (isIn(firstParkingSeed, firstRoomSeed)) apps.beginRefusals();
   if (isIn(firstRoomSeed, firstObjectSeed)) apps.beginWaitsForRoom();
   apps.reusesIds = apps.usesOrderedKeys || isIn(firstReuseSeed, firstUndoSeed);

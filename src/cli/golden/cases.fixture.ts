@@ -118,6 +118,12 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("schedule run nightly --scheduled 2027-02-30T02:30Z"),
   ],
   "schedule remove": [line("schedule remove nightly"), line("schedule remove nightly -n")],
+  tenant: [line("tenant")],
+  "tenant erase": [
+    line("tenant erase acme"),
+    line("tenant erase acme --dry-run", { real: true }),
+    line("tenant erase acme --undos skip"),
+  ],
   hook: [line("hook")],
   "hook set": [
     line("hook set refund --on job.failed --for order --task refund"),

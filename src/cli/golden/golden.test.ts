@@ -30,6 +30,7 @@ import { runUntil, type Case, type Run } from "./transcript.fixture.ts";
 import { machine, worldRoutes } from "./world.fixture.ts";
 import { appRoutes } from "./apps.fixture.ts";
 import { hookRoutes } from "./hooks.fixture.ts";
+import { tenantRoutes } from "./tenants.fixture.ts";
 import { stepRoutes } from "./steps.fixture.ts";
 
 const program = await wholeProgram(
@@ -66,6 +67,7 @@ beforeAll(async () => {
     ...dataRoutes,
     ...appRoutes,
     ...hookRoutes,
+    ...tenantRoutes,
     ...stepRoutes,
     ...incidentRoutes,
     ...whatIfRoutes,

@@ -9,6 +9,22 @@ export interface CallingTask {
   once(calls: NamedCalls): NamedCalls;
   /** Lets a workflow continue after a call that waits for more than its requests. */
   track<T>(call: Promise<T>): Promise<T>;
+  /** Absent if the masters would reject these fields. */
+  readonly sender?: SenderFields | undefined;
+}
+
+/** Tells the leader which job's task makes a call, and which tenant a job or a schedule without one inherits (I30). */
+export interface SenderFields {
+  readonly sender: string;
+  readonly senderTenant?: string | undefined;
+}
+
+/** A `tenant` of null opts out of inheritance, and any other makes it pointless. */
+export function senderFields(
+  { tenant }: { readonly tenant?: unknown } = {},
+  fields = callingTask()?.sender,
+): SenderFields | undefined {
+  return fields && tenant !== undefined ? { sender: fields.sender } : fields;
 }
 
 interface TaskRequest {

@@ -21,6 +21,7 @@ export function checkedJob(job: JobToEnqueue, which = ""): CheckedJob {
   const { task, input, id, at, after, ...settings } = job;
   checkSegment(task, `A task's name${which}`);
   if (id !== undefined) checkSegment(id, `A job's id${which}`);
+  if (settings.tenant === null) delete settings.tenant;
   checkKeepFirst(settings.keepFirst, id);
   const { json, converted } =
     input instanceof JsonText

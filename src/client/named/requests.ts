@@ -3,7 +3,7 @@
 import { queryText, type Values } from "../paths.ts";
 import { stringifyExact } from "../../protocol/data/exact-json.ts";
 import { checkPlain } from "../../protocol/data/plain-json.ts";
-import type { SendNamed } from "./tries.ts";
+import type { CallRequest, SendNamed } from "./tries.ts";
 import { newKey } from "../retry.ts";
 import type { NamedCallOptions } from "./types.ts";
 
@@ -21,10 +21,16 @@ export function callsOf(send: SendNamed, subject: string) {
       const path = to + queryText({ strong: true, ...query });
       return send({ method: "GET", path }, subject, options) as Promise<T>;
     },
-    change: <T>(method: string, path: string, json?: object, options?: NamedCallOptions) => {
+    change: <T>(
+      method: string,
+      path: string,
+      json?: object,
+      options?: NamedCallOptions,
+      withSender?: CallRequest["withSender"],
+    ) => {
       checkPlain(json, `A setting of ${subject}`);
       const request = { method, path, body: json && stringifyExact(json), key: newKey() };
-      return send(request, subject, options) as Promise<T>;
+      return send({ ...request, withSender }, subject, options) as Promise<T>;
     },
   };
 }

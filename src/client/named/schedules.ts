@@ -13,7 +13,7 @@ import { JsonText } from "../../protocol/data/exact-json.ts";
 import { sentJson, withoutFiles } from "../../protocol/data/sent-value.ts";
 import { timeText } from "./plain-json.ts";
 import { callsOf, type Page } from "./requests.ts";
-import type { SendNamed } from "./tries.ts";
+import type { CallRequest, SendNamed } from "./tries.ts";
 import type { EnqueueOptions, NamedCallOptions } from "./types.ts";
 
 /** When a schedule runs: by a cron expression, or at an interval. */
@@ -51,9 +51,15 @@ export type NamedScheduleOptions = Omit<
 >;
 
 export function scheduleCalls(send: SendNamed) {
-  const change = <T>(method: string, name: string, json?: object, options?: NamedCallOptions) => {
+  const change = <T>(
+    method: string,
+    name: string,
+    json?: object,
+    options?: NamedCallOptions,
+    withSender?: CallRequest["withSender"],
+  ) => {
     const path = `${producerPaths.schedules}/${segment(name, "A schedule's name")}`;
-    return callsOf(send, `schedule ${name}`).change<T>(method, path, json, options);
+    return callsOf(send, `schedule ${name}`).change<T>(method, path, json, options, withSender);
   };
   return {
     schedule: async (
@@ -70,8 +76,10 @@ export function scheduleCalls(send: SendNamed) {
         );
       }
       const inputs = new JsonText(`[${sentJson(input, `The input of ${task}`, withoutFiles)}]`);
+      const { tenant } = enqueueOptions;
+      if (tenant === null) delete enqueueOptions.tenant;
       const json = { ...timingFields(timing), task, inputs, enqueueOptions };
-      return change<ScheduleChangedView>("PUT", name, json, { callTimeout, signal });
+      return change<ScheduleChangedView>("PUT", name, json, { callTimeout, signal }, { tenant });
     },
     unschedule: async (name: string, options?: NamedCallOptions) =>
       (await change("DELETE", name, undefined, options).catch(unlessMissing)) !== undefined,

@@ -5,6 +5,7 @@ import { unsendable } from "../../protocol/data/sent-value.ts";
 import { ChangedValue } from "../../protocol/data/values.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { topicAt } from "../../protocol/model/topics.ts";
+import { senderFields } from "./calls-in-task.ts";
 import { checkedJob } from "./plain-json.ts";
 import type { SqlOptions, SqlStatement } from "./types.ts";
 
@@ -25,7 +26,7 @@ export function enqueueSql(task: string, input?: unknown, options: SqlOptions = 
   // The function's own refusal would abort the caller's transaction.
   checkInputSize(new TextEncoder().encode(json).length);
   const topic = topicAt(task);
-  const values = [topic ?? task, json, JSON.stringify(settings)];
+  const values = [topic ?? task, json, JSON.stringify({ ...settings, ...senderFields(given) })];
   // A driver that learns of a parameter of the type json would encode the text a second time.
   const parts = [
     `select "${schema}".${topic === undefined ? "enqueue" : "publish"}(`,

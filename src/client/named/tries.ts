@@ -23,9 +23,15 @@ export interface NamedRequest {
   readonly streams?: boolean | undefined;
 }
 
-/** The same read, without the wait. */
-export function withoutWait({ method, path, body }: NamedRequest): NamedRequest {
-  return { method, body, path: path.replace(/&wait=\d+$/, "&wait=0") };
+/** A request on its way through the task that makes it, if any. */
+export interface CallRequest extends NamedRequest {
+  /** If a task makes the request, the slot adds the `SenderFields` for these options to its body. */
+  readonly withSender?: { readonly tenant?: string | null | undefined } | undefined;
+}
+
+/** The same request, without the wait. */
+export function withoutWait({ method, path, body, key }: NamedRequest): NamedRequest {
+  return { method, body, key, path: path.replace(/(?<=[?&]wait=)\d+$/, "0") };
 }
 
 /** Sends a request once, and returns the JSON of the response. After a failure it chooses the next master. */
@@ -33,7 +39,7 @@ export type Send = (request: NamedRequest, signal: AbortSignal) => Promise<unkno
 
 /** Makes one request about a queue or a schedule, with all its tries. `subject` names that in errors. */
 export type SendNamed = (
-  request: NamedRequest,
+  request: CallRequest,
   subject: string,
   options?: NamedCallOptions,
 ) => Promise<unknown>;

@@ -35,7 +35,8 @@ export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent)
   const { task, inherits } = parent;
   const depth = depthOf(state, job) + 1;
   const parentRank = rankForChild(state, spec, job, task);
-  return Object.assign({}, spec, inheritedByChild(spec, job.spec), {
+  const source = parent.inheritsTenant === false ? { ...job.spec, tenant: undefined } : job.spec;
+  return Object.assign({}, spec, inheritedByChild(spec, source), {
     queue: inherits.queue ? job.spec.queue : spec.queue,
     priority: inherits.priority ? job.spec.priority : spec.priority,
     concurrency: childConcurrency(state, spec, job),

@@ -85,6 +85,8 @@ export interface Parent extends AttemptName {
   /** The submit names no queue, or no priority. */
   readonly inherits: { readonly queue: boolean; readonly priority: boolean };
   readonly outlive: boolean;
+  /** It is false if the submit has opted out. */
+  readonly inheritsTenant?: boolean | undefined;
   /** The request waits for the job's end. */
   readonly waits: boolean;
 }

@@ -32,6 +32,7 @@ import { isAwaited } from "../undos/status.ts";
 import { awaitedKeyOf } from "../settling/key-checks.ts";
 import { checkOwnTask } from "../apps/scope.ts";
 import { blocksReplacement, replacedChild } from "../settling/replacements.ts";
+import { checkNamesakes, inheritedTenant, senderOf } from "../tenancy/inheritance.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
@@ -69,7 +70,7 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
   if (parent.outlive) {
     return parent.waits && !isCommand
       ? strangerWait("a job with `detached`")
-      : submitJob(turn, request);
+      : submitJob(turn, { ...request, sender: senderOf(job, parent) });
   }
   const step = request.spec.labels[stepLabel];
   const named =
@@ -223,11 +224,13 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   if (!keyed.ok) return keyed;
   const { state } = turn;
   const alone = keyed.spec.childOf ? withoutParent(keyed.spec) : keyed.spec;
-  const spec = withUniqueScope(state, withCurrentKey(state, alone, given));
+  const tenant = given.sender && inheritedTenant(alone, given.sender);
+  const owned = tenant === undefined ? alone : Object.assign({}, alone, { tenant });
+  const spec = withUniqueScope(state, withCurrentKey(state, owned, given));
   const request = spec === given.spec ? given : { ...given, spec };
   const misused = checkDelayMax(spec) ?? (spec.uniqueScope && checkUniqueScope(state, spec));
   if (misused) return misused;
-  if (spec.unique !== undefined) return submitUnique(turn, request);
+  if (spec.unique !== undefined) return submitUnique(turn, request, tenant !== undefined);
   return checkJob(turn, request) ?? { ok: true, job: createJob(turn, request), isNew: true };
 }
 
@@ -237,11 +240,13 @@ function withCurrentKey(state: State, spec: JobSpec, { parts }: SubmitRequest): 
 }
 
 /** The job is skipped for the unfinished ones with its name, or replaces or follows them. */
-function submitUnique(turn: Turn, request: SubmitRequest): Submitted {
+function submitUnique(turn: Turn, request: SubmitRequest, inheritsTenant: boolean): Submitted {
   const { spec, key, id } = request;
   const earlier = namesakesOf(turn.state, spec);
   const newest = earlier.at(-1);
   if (newest && spec.overlap === "skip") {
+    const foreign = inheritsTenant && checkNamesakes(spec, [newest]);
+    if (foreign) return foreign;
     if (key) emit(turn, { kind: "keyNoted", v: 1, job: newest.number, key, skipped: true });
     return { ok: true, job: newest.number, isNew: false, skipped: true };
   }
@@ -249,6 +254,8 @@ function submitUnique(turn: Turn, request: SubmitRequest): Submitted {
   if (refusal) return refusal;
   const follows = spec.overlap === "replace" ? [] : toFollow(turn, earlier);
   const replaced = earlier.filter((other) => !follows.includes(other));
+  const foreign = inheritsTenant && checkNamesakes(spec, replaced);
+  if (foreign) return foreign;
   for (const other of replaced) {
     const forbidden = checkMayReplace(turn.state, request, other);
     if (forbidden) return forbidden;

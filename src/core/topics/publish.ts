@@ -1,6 +1,6 @@
 // Decides a message: one job for each subscriber in one batch, or none at all (C14).
 //
-// The jobs are ordinary enqueues, which the leader has prepared. Only a lack of memory or storage refuses them, and
+// The jobs are ordinary enqueues, which the leader has prepared. Only an erasure or a lack of room refuses them, and
 // then all of them. Any other refusal concerns one subscriber, and becomes the failure of its job (C16).
 
 import { endReasons, type JobSpec, type TaskError } from "../../protocol/model.ts";
@@ -25,6 +25,8 @@ import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
+import { checkErasures } from "../tenancy/fence.ts";
+import { inheritedTenant } from "../tenancy/inheritance.ts";
 import type { Turn } from "../turn.ts";
 import type { Subscription } from "./topic.ts";
 
@@ -65,8 +67,9 @@ export function publish(turn: Turn, request: PublishRequest): Submitted {
   for (const one of all) {
     if (state.jobNumbers.has(one.id))
       return refuse("conflict", `The id ${one.id} is already in use.`);
-    const full = roomForJob(turn, one);
-    if (full) return full;
+    const erased = state.erasures.size > 0 && checkErasures(state, withoutKey(one), one.sender);
+    const refusal = erased || roomForJob(turn, one);
+    if (refusal) return refusal;
   }
   const [first] = all.map((one) => deliver(turn, { ...one, hasRoom: true }));
   return { ok: true, job: present(first, "the first job of a message"), isNew: true };
@@ -98,11 +101,13 @@ function deliver(turn: Turn, request: SubmitRequest): number {
 }
 
 /** A failed job keeps its tenant if it can, so that erasing the tenant finds it. A retry gets the key that applies then. */
-function withoutKey({ spec: { keysFrom, ...rest }, parts }: SubmitRequest): JobSpec {
+function withoutKey({ spec: { keysFrom, ...rest }, parts, sender }: SubmitRequest): JobSpec {
   const spec = { ...rest, concurrency: null };
   const tenant = keysFrom?.tenant;
   const keyed = tenant && withInputKeys({ ...spec, keysFrom: { tenant } }, parts, false);
-  return keyed?.ok ? keyed.spec : spec;
+  if (keyed?.ok) return keyed.spec;
+  const inherited = inheritedTenant(spec, sender);
+  return inherited === undefined ? spec : { ...spec, tenant: inherited };
 }
 
 const noOptions: GivenOptions = {};

@@ -129,6 +129,20 @@ export interface WaitingRow extends Pick<OutboxRow, "task" | "id"> {
   readonly error: string | null;
 }
 
+/** What decides the tenant of a row's job. */
+export interface RowOwner extends Pick<OutboxRow, "row" | "task"> {
+  /** The JSON of these two options. */
+  readonly tenant: string | null;
+  readonly senderTenant: string | null;
+  /** The JSON of its input, with only the field that its task takes the tenant from. */
+  readonly input: string;
+}
+
+/** For each task, the field of its input that it takes a key from. */
+type KeyFields = readonly { readonly task: string; readonly field: string }[];
+
+const ownersAtOnce = 2_000;
+
 /** The JSON operators would fail for the entire query if one row had an escaped zero character. */
 const concurrencyPattern = String.raw`"concurrency"\s*:\s*\{(?:[^"{}]|"(?:[^"\\]|\\.)*")*\}`;
 
@@ -136,13 +150,21 @@ const concurrencyPattern = String.raw`"concurrency"\s*:\s*\{(?:[^"{}]|"(?:[^"\\]
 const fieldCharsMax = 4_096;
 
 /**
- * The JSON of a top-level field of a row's input. The operator would fail on some Unicode escapes, so each \u becomes
- * \/u while it reads the input. Each \/ first becomes \//, so that both can be reversed.
+ * The JSON of a top-level field of a row's column. The operator would fail on some Unicode escapes, so each \u becomes
+ * \/u while it reads the column. Each \/ first becomes \//, so that both can be reversed.
  */
-function fieldOfInput(name: Sql): Sql {
-  const masked = sql`replace(replace(input::text, ${"\\/"}, ${"\\//"}), ${"\\u"}, ${"\\/u"})`;
+function fieldOf(column: Sql, name: Sql): Sql {
+  const masked = sql`replace(replace(${column}::text, ${"\\/"}, ${"\\//"}), ${"\\u"}, ${"\\/u"})`;
   const field = sql`left((${masked}::json -> ${name})::text, ${fieldCharsMax})`;
   return sql`regexp_replace(${field}, ${String.raw`\\/([/u])`}, ${String.raw`\\\1`}, 'g')`;
+}
+
+/** A row's input, with only the field that `withKeyField` has joined. */
+const keyedInput = sql`case when field is null then '{}'
+  else concat('{', to_json(field)::text || ':' || ${fieldOf(sql`input`, sql`field`)}, '}') end`;
+
+function withKeyField(fields: KeyFields): Sql {
+  return sql`left join json_to_recordset(${JSON.stringify(fields)}::json) keyed (task text, field text) using (task)`;
 }
 
 const ageMs = sql`greatest(0, floor(1000 * extract(epoch from now() - made))) as "ageMs"`;
@@ -248,17 +270,33 @@ export class OutboxTable {
   async refusedGroups(
     place: number,
     except: readonly string[],
-    keyFields: readonly { readonly task: string; readonly field: string }[],
+    keyFields: KeyFields,
   ): Promise<readonly RefusedGroup[]> {
     return this.#database.bulk<RefusedGroup>(sql`
       select task, concat('{', substring(options::text from ${concurrencyPattern}), '}') as options,
-        case when field is null then '{}'
-          else concat('{', to_json(field)::text || ':' || ${fieldOfInput(sql`field`)}, '}') end as input,
+        ${keyedInput} as input,
         min(place) as "firstPlace", (array_agg(row_id::text order by retry desc))[1] as "lastRow"
-      from ${this.#table}
-        left join json_to_recordset(${JSON.stringify(keyFields)}::json) keyed (task text, field text) using (task)
+      from ${this.#table} ${withKeyField(keyFields)}
       where isfinite(retry) and place < ${place}
         and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2, 3`);
+  }
+
+  /** Yields all rows, a page at a time, and each once for every field of its task. Rows may be removed in between. */
+  async *owners(tenantFields: KeyFields, only?: "refused"): AsyncIterable<readonly RowOwner[]> {
+    const among = only ? sql`retry > '-infinity'` : sql`true`;
+    for (let after = "0".repeat(32); ;) {
+      const rows = await this.#database.bulk<RowOwner>(sql`
+        select replace(row_id::text, '-', '') as row, task, ${keyedInput} as input,
+          ${fieldOf(sql`options`, sql`'tenant'`)} as tenant,
+          ${fieldOf(sql`options`, sql`'senderTenant'`)} as "senderTenant"
+        from (select * from ${this.#table} where row_id > ${after}::uuid and ${among}
+          order by row_id limit ${ownersAtOnce}) page ${withKeyField(tenantFields)}
+        order by row_id`);
+      yield rows;
+      const last = rows.at(-1);
+      if (!last || rows.length < ownersAtOnce) return;
+      after = last.row;
+    }
   }
 
   async refused(): Promise<RefusedRows | undefined> {

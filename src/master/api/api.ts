@@ -54,6 +54,7 @@ import { TokenRequests } from "./http/token-requests.ts";
 import { ClientWatch } from "./jobs/client-watch.ts";
 import { LinkServer } from "./link/link-server.ts";
 import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
+import { openErasures } from "./erasure/erase-tenant.ts";
 import { openOutbox } from "./named/outbox.ts";
 
 export interface Api {
@@ -116,6 +117,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     hasOwnCertificate: options.hasOwnCertificate ?? false,
   };
   openOutbox(context);
+  openErasures(context);
   const checkOrigin = createOriginCheck(auth);
   const answerProbe = createProbes(master);
   const download = new PackageDownload({ version: master.version, clock, log: master.log });
@@ -139,6 +141,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     routes: router.all,
     async close() {
       master.outbox?.stop();
+      master.erasures?.stop();
       watch.stop();
       streams.stop();
       context.open.close();

@@ -91,6 +91,7 @@ import { handleLoginCode } from "./tokens/login-code.ts";
 import { handleEndTokens, handleLeave, handleMakeToken, handleTokens } from "./tokens/tokens.ts";
 import { handleWhoami } from "./tokens/whoami.ts";
 import { handleDeleteJob, handleJobWithPreview } from "./deletion/delete-job.ts";
+import { handleEraseTenant } from "./erasure/erase-tenant.ts";
 import { handleDeleteJobs } from "./deletion/delete-jobs.ts";
 import { handlePauseHook, handleRemoveHook, handleSetHook } from "./hooks/change.ts";
 import { handleHook, handleHooks } from "./hooks/get.ts";
@@ -124,6 +125,7 @@ const handlers = {
   retryJob: handleRetryJob,
   deleteJob: handleDeleteJob,
   deleteJobs: handleDeleteJobs,
+  eraseTenant: handleEraseTenant,
   cancelJobs: handleCancelJobs,
   releaseJobs: handleReleaseJobs,
   retryJobs: handleRetryJobs,

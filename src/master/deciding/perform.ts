@@ -28,6 +28,7 @@ export type PerformingParts = Pick<
   readonly planner?: Master["planner"];
   readonly publisher?: Master["publisher"];
   readonly outbox?: Master["outbox"];
+  readonly erasures?: Master["erasures"];
   readonly presence?: Master["presence"];
   readonly router?: Master["router"];
   readonly unconfirmed?: Master["unconfirmed"];
@@ -49,6 +50,7 @@ export function adopted(master: PerformingParts, state: State): void {
   sessions.tokensChanged(state);
   services?.term?.rebuilt(state);
   master.planner?.start();
+  master.erasures?.elected();
   hub.missed();
 }
 
@@ -74,6 +76,7 @@ export function perform(
       services?.elected(state);
       master.planner?.start();
       master.outbox?.elected();
+      master.erasures?.elected();
       master.presence?.wake();
       master.router?.reached();
       // The previous leader may have died between appending a trim and carrying it out.

@@ -7,6 +7,7 @@ import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import type { PayloadStore } from "../../payloads/payload-store.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
+import type { Erasures } from "../controllers/erasure/erasures.ts";
 import type { CommittedJobs } from "../controllers/outbox/committed-jobs.ts";
 import type { OutboxDrain } from "../controllers/outbox/drain.ts";
 import type { Pools } from "../controllers/scaling/pools.ts";
@@ -179,6 +180,8 @@ export interface Master {
   /** Only on PostgreSQL. Set once the master serves. */
   outbox?: OutboxDrain | undefined;
   committedJobs?: CommittedJobs | undefined;
+  /** Set once the master serves. */
+  erasures?: Erasures | undefined;
 
   // Health, the past and access
   readonly metrics: Metrics;

@@ -11,7 +11,7 @@ const reuseId = "reuseId: true (or --reuse-id)";
 const texts = {
   tenant: [
     "of another tenant",
-    "An id is unique within its task, so include the tenant in it, as in acme/1001.",
+    "An id is unique within its task, so include the tenant in it, as in acme/1001. A task that enqueues a job for all tenants must pass `tenant: null`.",
   ],
   cancelled: [
     "that was cancelled",

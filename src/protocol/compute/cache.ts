@@ -48,6 +48,7 @@ export const unstoredReasons = [
   "skein",
   "task",
   "labels",
+  "tenant",
   "stepKey",
   "stdout",
   "stopped",

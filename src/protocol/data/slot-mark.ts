@@ -50,5 +50,5 @@ export const sendNamed: unique symbol = Symbol.for("skein.sendNamed");
 /** The option with which a slot passes the `seed` of a job that a task enqueues. It is not public. */
 export const jobSeed: unique symbol = Symbol.for("skein.jobSeed");
 
-/** The option with which a slot passes the `sender` of such a job. It is not public. */
+/** The option with which a slot passes the `SenderFields` of such a job. It is not public. */
 export const jobSender: unique symbol = Symbol.for("skein.jobSender");

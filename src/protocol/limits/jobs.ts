@@ -431,6 +431,17 @@ export const jobLimits = {
    */
   clientForgottenMs: 3_600_000,
   /**
+   * How long the cluster remembers that it has erased a tenant. Meanwhile, a task whose job is gone cannot create jobs for it.
+   * @reached The tenant's name leaves the state.
+   */
+  erasureRememberedMs: 3_600_000,
+  /**
+   * Maximum number of tenants that are being erased, or were erased within the last hour.
+   * @reached `overloaded`
+   * @user
+   */
+  erasuresMax: 10_000,
+  /**
    * Fraction of the state limit that the stored keys of requests may take. Once they take a quarter of that, the keys
    * of Skein's own clients and of deleted jobs are kept only for `receiptMs`.
    * @reached A request that must store a key is rejected with `overloaded`; retry in 5 s. Events and cancels have a

@@ -36,8 +36,8 @@ export interface PerJobOptions {
   readonly overlap?: Overlap | undefined;
   /**
    * The tenant that the job runs for, such as a customer id. Tenants in the same queue and priority are served
-   * round-robin, so one with many jobs cannot starve the others. It overrides the task's own `tenant`. A child
-   * without either inherits its parent's tenant.
+   * round-robin, so one with many jobs cannot starve the others. It overrides the task's own `tenant`. A job
+   * without either inherits the tenant of the task that creates it, unless you pass `null`.
    */
-  readonly tenant?: string | undefined;
+  readonly tenant?: string | null | undefined;
 }

@@ -31,6 +31,16 @@ type OptionName =
   | "at"
   | "traceparent";
 
+/** The fields of a call that a task makes. */
+export const senderFields = {
+  sender: name.optional().meta({
+    description: "Set by workers: the id of the job whose running task makes this call.",
+  }),
+  senderTenant: plainShape.tenant.meta({
+    description: "Set by workers: that job's tenant, which applies if the new job has no other.",
+  }),
+};
+
 /** It only describes a member. The handler reads each by itself, so that a bad one fails alone. */
 export const enqueuedJobSchema = z
   .strictObject({
@@ -78,9 +88,7 @@ export const enqueuedJobSchema = z
       description:
         "Set by workers, and never used for other work. A job with the same task, id and seed has the same step keys.",
     }),
-    sender: name.optional().meta({
-      description: "Set by workers: the id of the job whose running task enqueues this one.",
-    }),
+    ...senderFields,
     tagged: taggedField,
     converted: z.string().optional().meta({
       description:
@@ -102,6 +110,7 @@ export const messageSchema = enqueuedJobSchema
     tagged: true,
     seed: true,
     sender: true,
+    senderTenant: true,
   })
   .extend({
     topic: name.meta({ description: "Each task that subscribes to this topic gets one job." }),

@@ -12,7 +12,7 @@ import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
 import { givenSchema } from "../apps/given-options.ts";
 import { recordOf, refusedOptions } from "../model/job-options.ts";
-import { enqueuedJobSchema } from "../routes/enqueue-routes.ts";
+import { enqueuedJobSchema, senderFields } from "../routes/enqueue-routes.ts";
 
 const missed = z.enum(["last", "none"]);
 const overlap = z.enum([...overlaps, "allow"]);
@@ -55,7 +55,7 @@ export const scheduleSettingsSchema = z.strictObject({
   /** Instead of `options`: the same settings, written as in an enqueue. */
   enqueueOptions: enqueuedJobSchema
     .omit({ task: true, input: true, id: true, reuseId: true, callKey: true })
-    .omit({ seed: true, sender: true })
+    .omit({ seed: true, sender: true, senderTenant: true })
     .omit({ keepFirst: true })
     .omit({ ...refusedNames, at: true, delay: true, overlap: true, traceparent: true })
     .optional(),
@@ -65,6 +65,7 @@ export const scheduleSettingsSchema = z.strictObject({
   lines: z.string().min(1).optional(),
   /** The hashes of the stored payloads that the lines refer to. */
   payloads: z.array(hash).max(100).default([]),
+  ...senderFields,
 });
 type AnyInput = z.input<typeof scheduleSettingsSchema>;
 

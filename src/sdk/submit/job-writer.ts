@@ -363,6 +363,7 @@ export class JobWriter {
       key: this.#plan.options.key,
       open: more.open,
       outlive: this.#plan.options.detached || undefined,
+      inheritsTenant: this.#plan.options.tenant === null ? (false as const) : undefined,
       payloads: more.payloads?.length ? more.payloads : undefined,
     };
   }

@@ -80,7 +80,7 @@ let kindChars = 0;
 // oxfmt-ignore
 const laterFields: object = {
   number: 0, id: "", labels: undefined, createdWall: undefined, callerId: undefined,
-  fresh: undefined, traceparent: undefined, perSlot: undefined, depth: undefined,
+  fresh: undefined, traceparent: undefined, tenant: undefined, perSlot: undefined, depth: undefined,
 };
 
 const runTexts: RunTexts = {
@@ -256,7 +256,12 @@ const jobKind = fields({
 const results = listOf(
   (value) => Array.isArray(value) && jobId(value[0]) && listOf(isBytes)(value[1]),
 );
-const extras = fields({ ...rangeExtras, traceparent: maybe(isString), results: maybe(results) });
+const extras = fields({
+  ...rangeExtras,
+  traceparent: maybe(isString),
+  tenant: maybe(isString),
+  results: maybe(results),
+});
 const runRecord: Check = (value) => {
   if (!Array.isArray(value)) return false;
   const [kind, job, id, own, first, count, attempt, fence, inputs, more] = value as unknown[];

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { countSituations, seedRange, unmet } from "../situations.ts";
 import {
   firstAppSeed,
+  firstErasureSeed,
   firstOrderedKeySeed,
   firstParkingSeed,
   firstReuseSeed,
@@ -40,6 +41,7 @@ describe("the simulator with an app", () => {
       firstTopicSeed,
       ["messages", "repeatedMessages", "unsubscribes", "failedDeliveries"],
     ],
+    ["erasures", firstErasureSeed, ["erasures", "erasedJobs", "undosInErasures", "waivers"]],
     ["parked jobs", firstParkingSeed, ofParking],
     ["waits for room", firstRoomSeed, ["fullQueues", "fullMemories", "roomSleeps", "followUps"]],
   ])(

@@ -9,6 +9,7 @@ import { SimApi } from "../api.ts";
 import type { Random } from "../random.ts";
 import type { World } from "../world.ts";
 import { AppChecker } from "./checker.ts";
+import { SimErasures } from "./erasures.ts";
 import { SimFlow, type FlowOptions } from "./flow.ts";
 import { hasTask, topicVersions, undoVersions, versions } from "./knobs.ts";
 import { SimProducer } from "./producer.ts";
@@ -50,6 +51,7 @@ export class SimApps {
   reusesIds = false;
   usesOrderedKeys = false;
   rooms: SimRooms | undefined;
+  erasures: SimErasures | undefined;
   #hasRefusals = false;
   readonly versions: readonly Manifest[];
   readonly undos: SimUndos | undefined;
@@ -117,6 +119,11 @@ export class SimApps {
         }
       }
     });
+  }
+
+  beginErasures(): void {
+    const erasures = (this.erasures = new SimErasures(this));
+    this.#repeat(4_000, () => erasures.act());
   }
 
   beginWaitsForRoom(): void {
@@ -200,6 +207,7 @@ export class SimApps {
       ...[...this.world.checker.shadow.deleting].map((job) => `job ${job} is being deleted`),
       ...(this.undos?.unsettled() ?? []),
       ...(this.topics?.unsettled() ?? []),
+      ...(this.erasures?.unsettled() ?? []),
     ];
   }
 

@@ -50,7 +50,9 @@ export class AppChecker {
   }
 
   after(entry: Entry, batch: readonly Entry[]): void {
+    this.#apps.erasures?.before(entry);
     this.ids.after(entry, batch);
+    this.#apps.erasures?.after(entry);
     this.steps.after(entry, batch);
     this.#apps.undos?.checker.after(entry);
     this.#apps.topics?.after(entry);

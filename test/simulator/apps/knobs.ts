@@ -7,6 +7,8 @@ import type { Random } from "../random.ts";
 import { undoName } from "../../../src/protocol/apps/undos.ts";
 
 export const firstAppSeed = 6_000_001;
+/** From this seed on, and until the next range, tenants are erased, beside all that the next range has. */
+export const firstErasureSeed = 6_200_001;
 /** From this seed on, and until the next range, tasks with undos also subscribe to a topic. */
 export const firstTopicSeed = 6_300_001;
 /** From this seed on, and until the next range, most enqueues have `reuseId`. */

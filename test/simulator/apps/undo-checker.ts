@@ -55,6 +55,13 @@ export class UndoChecker {
     return this.#seen(job).undos.length > 0;
   }
 
+  /** Whether the job has had effects that no undo has reversed. */
+  isUnreversed(job: number): boolean {
+    const seen = this.#seen(job);
+    const latest = seen.undos.at(-1);
+    return latest ? latest.ended !== "succeeded" : this.#isOwed(seen);
+  }
+
   after(entry: Entry): void {
     if (entry.kind === "assigned" && entry.attempt === 1) this.#checkStart(this.#live(entry.job));
     if (entry.kind === "jobAdded") this.#added(this.#live(entry.job));

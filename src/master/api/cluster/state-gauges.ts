@@ -101,6 +101,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
         ({ about }): GaugeSample => [1, about],
       ),
   );
+  addErasures(metrics, see);
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
   addAppMetrics(metrics.registry, master);
@@ -112,6 +113,13 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
 }
 
 type ReadState = <T>(read: (state: State) => T) => T;
+
+function addErasures({ registry }: Metrics, see: ReadState): void {
+  registry.gauge(
+    { name: "skein_erasures", help: `Erasures of tenants that have not ended. ${sameOnAll}` },
+    () => [[see(({ erasures }) => [...erasures.values()].filter(({ ended }) => !ended).length)]],
+  );
+}
 
 function addTasks({ registry, queues }: Metrics, see: ReadState, time: () => number): void {
   registry.gauge(

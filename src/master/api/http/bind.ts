@@ -47,6 +47,7 @@ const unbounded = new Set<RouteName>([
   "retryJobs",
   "deleteJob",
   "deleteJobs",
+  "eraseTenant",
   // The process of the past has a timeout of its own.
   "whatIf",
   "incidents",
@@ -87,6 +88,8 @@ const withoutReceipts = new Set<RouteName>([
   // Their wait ends with its connection, so a resend must wait for itself.
   "setService",
   "removeService",
+  // Its caller repeats it to learn what has happened since.
+  "eraseTenant",
   // A spent invitation passes the auth check, so the handler must see every try.
   "join",
 ]);

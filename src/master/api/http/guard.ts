@@ -71,6 +71,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   releaseJobs: "release jobs",
   deleteJob: "delete a job",
   deleteJobs: "delete jobs",
+  eraseTenant: "erase a tenant",
   cancelTask: "cancel a task",
   retryTask: "retry a task",
   markTask: "set a task's outcome",

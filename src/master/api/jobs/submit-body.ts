@@ -44,6 +44,7 @@ export interface SubmitHead {
   /** What a child takes from its parent, because the submit does not name it. */
   readonly inherits: Parent["inherits"];
   readonly outlive: boolean;
+  readonly inheritsTenant: boolean | undefined;
   readonly resume: Resume | undefined;
 }
 
@@ -158,10 +159,11 @@ function nameOf(commonText: string, by: string): string {
 
 function withOwn(known: Common, head: unknown): SubmitHead {
   const parsed = known.given ? parseBody(ownNamedHeadSchema, head) : parseBody(ownHeadSchema, head);
-  const { key, open, payloads, outlive = false, resume } = parsed;
+  const { key, open, payloads, outlive = false, inheritsTenant, resume } = parsed;
   const given = known.given && Object.assign({ ...known.given }, parsed.spec);
   const spec = given ? known.spec : Object.assign({ ...known.spec }, parsed.spec);
-  return { spec, given, key, open, payloads, inherits: known.inherits, outlive, resume };
+  const { inherits } = known;
+  return { spec, given, key, open, payloads, inherits, outlive, inheritsTenant, resume };
 }
 
 function isNamed(head: unknown): boolean {
@@ -171,18 +173,18 @@ function isNamed(head: unknown): boolean {
 
 function parseNamedHead(value: unknown, by: string): SubmitHead {
   const parsed = parseBody(namedHeadSchema, value);
-  const { spec: sent, key, open, payloads, outlive = false, resume } = parsed;
+  const { spec: sent, key, open, payloads, outlive = false, inheritsTenant, resume } = parsed;
   const { task, code: _code, ...given } = sent;
   const defaults = defaultsSchema.parse({ task });
   const spec: JobSpec = { ...defaults, code: { kind: "app", app: "" }, by, retryOf: null };
   const inherits = { queue: given.queue === undefined, priority: given.priority === undefined };
-  return { spec, given, key, open, payloads, inherits, outlive, resume };
+  return { spec, given, key, open, payloads, inherits, outlive, inheritsTenant, resume };
 }
 
 function parseHead(value: unknown, by: string): SubmitHead {
   if (isNamed(value)) return parseNamedHead(value, by);
   const parsed = parseBody(headSchema, value);
-  const { key, open, outlive = false, resume } = parsed;
+  const { key, open, outlive = false, inheritsTenant, resume } = parsed;
   const { environment, ...plain } = parsed.spec;
   const spec = { ...plain, ...(environment && { environment: hashLayers(environment) }) };
   // The schema has filled in defaults. The cast is safe, because it has also found a spec there.
@@ -210,6 +212,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
     payloads,
     inherits: { queue: given.queue === undefined, priority: given.priority === undefined },
     outlive,
+    inheritsTenant,
     resume,
   };
 }

@@ -270,14 +270,14 @@ function authorshipOf({ master }: ApiContext, { bearer, head, idempotencyKey }: 
 function parentOf(
   { loop }: Master,
   submission: Submission,
-  { inherits, outlive }: SubmitHead,
+  { inherits, outlive, inheritsTenant }: SubmitHead,
   key: SubmitRequest["key"],
 ): SubmitRequest["parent"] {
   const { bearer, waits } = submission;
   if (!bearer.pass) return undefined;
   const { job, task, attempt } = bearer.pass;
   const body = key?.fingerprint ?? hash("sha256", contentOf(submission));
-  const parent = { job, task, attempt, body, inherits, outlive, waits };
+  const parent = { job, task, attempt, body, inherits, outlive, inheritsTenant, waits };
   return loop.peek((state) => {
     const spec = state.jobs.get(job)?.spec;
     if (outlive || spec?.serves) return parent;

@@ -514,6 +514,7 @@ function prepare(
     open: false,
     key: member.key ?? key ?? null,
     trigger: member.trigger,
+    sender: member.sender ? { job: member.sender, tenant: member.senderTenant } : undefined,
     parts: [partOf(member, master, spec)],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,

@@ -65,6 +65,8 @@ export interface Member {
   readonly cause?: string;
   /** The id of the job whose task claims to enqueue it. */
   readonly sender?: string | undefined;
+  /** That job's tenant, unless the call has opted out of inheriting it. */
+  readonly senderTenant?: string | undefined;
   /** When that row was inserted. */
   readonly trigger?: { readonly wall: number };
   /** The rows with its ordered key. None is enqueued after one of them has been refused (I9). */
@@ -216,7 +218,7 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
     if (scope === "kind") (policy ??= {})[name] = member[name];
     else if (scope === "job") (own ??= {})[name] = member[name];
   }
-  const { traceparent, converted, sender } = member;
+  const { traceparent, converted, sender, senderTenant } = member;
   const id = idOf(exact["id"] ?? undefined);
   const task = (member["topic"] ?? null) === null ? taskOf(member) : addressIn(member, id);
   const { reusesId, callKey } = reuseOf(member);
@@ -238,8 +240,10 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
     traceparent: typeof traceparent === "string" ? traceparent : undefined,
   };
   if (policy) refuseFalsyObjects(policy);
-  if (cause === undefined) return read;
-  return { ...read, cause, sender: typeof sender === "string" ? sender : undefined };
+  const caused = cause === undefined ? read : { ...read, cause };
+  if (typeof sender !== "string") return caused;
+  if ((senderTenant ?? null) === null) return { ...caused, sender };
+  return { ...caused, sender, senderTenant: ownOf({ tenant: senderTenant }).tenant };
 }
 
 function taskOf({ task }: Fields): string {

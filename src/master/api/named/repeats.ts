@@ -54,8 +54,8 @@ export async function judgeRepeats(
 /** Whether two members of a request with one id ask for exactly the same. */
 export function isSameCall(a: Member, b: Member): boolean {
   const isSameInput = Buffer.compare(a.input.part.bytes, b.input.part.bytes) === 0;
-  const areSame = a.own?.tenant === b.own?.tenant && a.atWall === b.atWall;
-  return isSameInput && areSame && a.keepsFirst === b.keepsFirst;
+  const isSameTenant = a.own?.tenant === b.own?.tenant && a.senderTenant === b.senderTenant;
+  return isSameInput && isSameTenant && a.atWall === b.atWall && a.keepsFirst === b.keepsFirst;
 }
 
 /** A worker answers a task's repeated try from its own records, so it must be able to tell the tenants apart too (I24). */
@@ -127,6 +127,8 @@ async function isOfTenant(context: ApiContext, job: KnownJob, member: Member): P
   const defined = context.master.loop.peek(({ definitions }) => definitions.get(task)?.task);
   const source = keysFrom?.tenant ?? defined?.keysFrom?.tenant;
   const asked = member.own?.tenant ?? (source && tenantIn(source, jsonOf(member)));
+  // The job may be from an earlier try of this call, before jobs inherited tenants.
+  if (asked === undefined && !source) return tenant === undefined || tenant === member.senderTenant;
   if (tenant !== undefined || !source) return asked === tenant;
   const stored = await jsonIn(context, (await lineOf(context, job)) ?? "");
   return asked === tenantIn(source, stored ?? "");

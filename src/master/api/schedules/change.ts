@@ -66,7 +66,9 @@ export async function handleSetSchedule(
     settings.input,
   );
   const whole = withInput(settings, input);
-  const request = { kind: "setSchedule", ...askedBy(call), settings: whole, calendar } as const;
+  const { sender: job, senderTenant: tenant } = call.body;
+  const set = { settings: whole, calendar, sender: job === undefined ? job : { job, tenant } };
+  const request = { kind: "setSchedule", ...askedBy(call), ...set } as const;
   const bytes = Math.min(call.bytes.length, limits.deployBytesMax + lines.length);
   const { changed } = await propose(master, request, bytes + 1_024).catch((error: unknown) => {
     throw large.length > 0 && error instanceof SkeinError ? retryableIfFreed(error) : error;

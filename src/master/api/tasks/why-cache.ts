@@ -21,6 +21,7 @@ const obstacles: Record<UnstoredReason, string> = {
   kept: `its process used ctx.kept, ${unseen}`,
   task: `its function read ctx.task, ${unseen}`,
   labels: `its function read ctx.labels, ${unseen}`,
+  tenant: `its function read ctx.tenant, ${unseen}`,
   stepKey: `its function called ctx.stepKey, ${unseen}`,
   skein: "its function used ctx.skein, a step or a checkpoint. Cache its children instead",
   stdout:

@@ -15,7 +15,7 @@ import { stateOf, upgrade, type Holder } from "./holders.fixture.ts";
 
 // Before you admit an app to a route, make sure that it cannot name another's job, task or payload there.
 const admitted = {
-  both: `version whoami queue schedules jobs jobCounts jobErrors waitJobs cancelJobs retryJobs deleteJobs releaseJobs
+  both: `version whoami queue schedules jobs jobCounts jobErrors waitJobs cancelJobs retryJobs deleteJobs releaseJobs eraseTenant
     enqueue namedJob namedResult namedResults cancelNamedJob retryNamedJob changeNamedJob sendNamedEvent
     job errors jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream followJobs
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
@@ -49,6 +49,7 @@ const bodies: Partial<Record<RouteName, object>> = {
   releaseJobs: json({ filter: "queue:none" }),
   retryJobs: json({ filter: "queue:none" }),
   deleteJobs: json({ filter: "queue:none" }),
+  eraseTenant: json({ tenant: "nobody" }),
   changeJob: json({ priority: 1 }),
   changeNamedJob: json({ priority: 1 }),
   declareTasks: json({ tasks: [{ name: "fax" }] }),

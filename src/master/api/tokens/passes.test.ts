@@ -52,8 +52,10 @@ test("a pass may do what a submitter may, except change services, schedules and 
   const { pass } = await replicaOf(leader, "ana");
   const isForbidden = async (route: string, who: Holder) => {
     const [method = "", path = ""] = route.split(" ");
-    // The right to declare tasks depends on the pass's job, which is checked after the body.
-    const body = path === "/v1/apps/:app/tasks" && { body: '{"tasks":[{"name":"fax"}]}' };
+    // The right to declare tasks or to erase a tenant depends on the pass's job, which is checked after the body.
+    const body =
+      (path === "/v1/apps/:app/tasks" && { body: '{"tasks":[{"name":"fax"}]}' }) ||
+      (path === "/v1/tenants:erase" && { body: '{"tenant":"acme"}' });
     const answer = await leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), {
       ...who,
       ...body,

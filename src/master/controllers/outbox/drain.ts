@@ -31,7 +31,7 @@ export interface Drained {
 }
 
 export interface DrainPorts {
-  readonly table: Omit<OutboxTable, "refusedGroups" | "waiting" | "wake">;
+  readonly table: Omit<OutboxTable, "refusedGroups" | "waiting" | "wake" | "owners">;
   readonly loop: Loop;
   readonly clock: Clock;
   readonly log: Log;

@@ -38,6 +38,7 @@ import { floodProblems } from "./of-floods.ts";
 import { ofRetention } from "./of-retention.ts";
 import { ofHooks } from "./of-hooks.ts";
 import { ofSubscriptions } from "./of-topics.ts";
+import { ofErasures } from "./of-erasures.ts";
 import { ofOutbox } from "./of-outbox.ts";
 import { ofGaps, ofIds } from "./of-gaps.ts";
 
@@ -101,6 +102,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     stalled: worstStalls(found.stalled, eachMax),
     failures: worstFew(found.failures),
     undos: worstFew(found.undos),
+    erasures: worstFew(ofErasures(state, time, master.erasures)),
     keys: ofKeys(state).slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
     queues: worstFew(found.queues),

@@ -18,6 +18,7 @@ import { writeAt } from "../../../lib/files/positioned.ts";
 import { systemClock, type CancelTimer, type Clock } from "../../../lib/clock.ts";
 import { silentLog, type Log } from "../../../lib/log.ts";
 import { syncFolder } from "../../../lib/files/whole-file.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { diskError, type StoreError } from "../store-error.ts";
 import { openFolder } from "./history-folder.ts";
 import { HistoryGone } from "./history-gone.ts";
@@ -82,6 +83,8 @@ export interface History {
   usage(): { readonly bytes: number; readonly bytesMax: number };
   /** True if the history covers less time than its retention asks for, because its room is used up. */
   isCutBySize(): boolean;
+  /** Set if old batches stay until their room is needed. Only a kept snapshot lets them expire. */
+  readonly keptBySize: "setting" | "snapshot" | undefined;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -466,6 +469,13 @@ class DiskHistory implements History {
 
   usage(): { bytes: number; bytesMax: number } {
     return { bytes: bytesOf(this.#holdings()), bytesMax: this.#options.retain.bytes };
+  }
+
+  get keptBySize(): "setting" | "snapshot" | undefined {
+    const { ms, bytes } = this.#options.retain;
+    if (ms === Infinity) return "setting";
+    const size = this.#recent[0]?.size ?? 0;
+    return this.#kept.mayFit(size, bytes * pastLimits.keptSnapshotShare) ? undefined : "snapshot";
   }
 
   isCutBySize(): boolean {

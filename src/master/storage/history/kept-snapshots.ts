@@ -76,10 +76,15 @@ export class KeptSnapshots {
     this.#ratio = newest ? newest.bytes / newest.size : 0;
   }
 
+  /** Goes by how well the last snapshot compressed. */
+  mayFit(size: number, bytesMax: number): boolean {
+    return size * this.#ratio < bytesMax;
+  }
+
   /** Keeps a compressed copy, unless it needs more than `bytesMax`. Never rejects. */
   async add(snapshot: RecentSnapshot, bytesMax: number): Promise<void> {
     const { index, wall, size } = snapshot;
-    if (size * this.#ratio >= bytesMax || this.#ending.signal.aborted) return;
+    if (!this.mayFit(size, bytesMax) || this.#ending.signal.aborted) return;
     const file = join(this.#dir, `snapshot-${padded(index)}-${wall}-${size}.gz`);
     try {
       if (!(await snapshot.isSound())) return;

@@ -38,6 +38,7 @@ export class CallContext {
   readonly traceparent: string | undefined;
   /** A call has no queue, and runs once. */
   readonly queue = "";
+  readonly tenant: string | undefined = undefined;
   readonly failures = 0;
   readonly maxAttempts = 1;
   readonly #receivedWall = Date.now();

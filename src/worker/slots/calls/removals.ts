@@ -32,10 +32,11 @@ export class Removals {
 
   async ofRequest({ path, body = "{}" }: Request, sending: Promise<unknown>): Promise<unknown> {
     const answer = await sending;
-    if (!removingPaths.includes(path) || JSON.parse(body).dryRun) return answer;
+    const isErasure = path.startsWith(producerPaths.eraseTenant);
+    if (!(isErasure || removingPaths.includes(path)) || JSON.parse(body).dryRun) return answer;
     const { items = [] }: { items?: readonly { readonly id: string }[] } = Object(answer);
     for (const { id } of items) this.#jobs.add(id);
-    this.isEmpty &&= items.length === 0;
+    this.isEmpty &&= items.length === 0 && !isErasure;
     return answer;
   }
 }

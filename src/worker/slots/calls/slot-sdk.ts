@@ -3,7 +3,8 @@
 
 export { checkedClient } from "../../../client/checked-client.ts";
 export { offerAttempts } from "../../../client/named/attempt-line.ts";
-export { callsInTask, offerCalls } from "../../../client/named/calls-in-task.ts";
+export { callsInTask, offerCalls, senderFields } from "../../../client/named/calls-in-task.ts";
+export type { CallingTask, SenderFields } from "../../../client/named/calls-in-task.ts";
 export { namedCalls, namedCallsOf } from "../../../client/named/named-calls.ts";
 export type { HasNamedCalls, NamedCalls } from "../../../client/named/named-calls.ts";
 export { answersOf, partlyEnqueued } from "../../../client/named/partly-enqueued.ts";

@@ -14,7 +14,7 @@ import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { capture } from "../../../protocol/data/capture.ts";
 import { checkList } from "../../../protocol/data/plain-json.ts";
 import { namedInput } from "../../../protocol/data/sent-value.ts";
-import { jobSeed, jobSender, sendNamed } from "../../../protocol/data/slot-mark.ts";
+import { jobSeed, sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { fromProblem, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { KeySource } from "../../../protocol/model.ts";
@@ -23,8 +23,9 @@ import { effectName } from "../steps/effect-names.ts";
 import { CallKeys, digestOf, identityOf } from "./call-keys.ts";
 import type { Receipts } from "./receipts.ts";
 import { Removals } from "./removals.ts";
+import { sentBy } from "./sender.ts";
 import { answersOf, partlyEnqueued } from "./slot-sdk.ts";
-import type { Enqueued, JobToEnqueue, NamedCalls, JobCalls } from "./slot-sdk.ts";
+import type { Enqueued, JobToEnqueue, NamedCalls, JobCalls, SenderFields } from "./slot-sdk.ts";
 import { declared, type EffectPorts, type Track, trackCall, trackStream } from "./tracking.ts";
 
 export interface ProducingAttempt extends EffectPorts {
@@ -33,8 +34,8 @@ export interface ProducingAttempt extends EffectPorts {
   readonly receipts: Receipts;
   /** Whether the masters accept a seed for a job's step keys. */
   readonly seedsJobs: boolean;
-  /** The id of the attempt's job, if the masters accept it. Its enqueues then count as accepted work with any token (P12). */
-  readonly sender?: string | undefined;
+  /** The attempt's job and its tenant, if the masters accept them. Its enqueues then count as accepted work with any token (P12). */
+  readonly sender?: SenderFields | undefined;
   /** Returns the same object for all code that one try of a step has started. */
   readonly step: () => { readonly name: string } | undefined;
   /** Keeps the attempt from succeeding or halting until the change is made. */
@@ -81,8 +82,13 @@ export class TaskProducer {
     this.#attempt = attempt;
   }
 
+  get sender(): SenderFields | undefined {
+    return this.#attempt.sender;
+  }
+
   /** The calls for the task's own code. */
-  once(calls: NamedCalls): NamedCalls {
+  once(plain: NamedCalls): NamedCalls {
+    const calls = sentBy(this.sender, plain);
     const sendOne: Send = (jobs) =>
       Promise.all(jobs.map(({ task, input, ...options }) => calls.enqueue(task, input, options)));
     const enqueue: NamedCalls["enqueue"] = async (task, input, options) => {
@@ -101,7 +107,9 @@ export class TaskProducer {
         const send = () => calls[sendNamed](request, ...rest);
         const { method, path, body } = request;
         if (method === "GET") return this.track(send());
-        return this.#change([method, path, body], () => this.#removals.ofRequest(request, send()));
+        // A wait depends on the clock, so it differs in a replay.
+        const identity = [method, path.replace(/\?wait=\d+$/, ""), body];
+        return this.#change(identity, () => this.#removals.ofRequest(request, send()));
       },
     };
   }
@@ -238,7 +246,6 @@ export class TaskProducer {
       id: job.id === undefined && !job.keepFirst ? key : job.id,
       ...(job.reuseId && { callKey: job.callKey ?? key }),
       ...(this.#attempt.seedsJobs && { [jobSeed]: seed }),
-      ...(this.#attempt.sender !== undefined && { [jobSender]: this.#attempt.sender }),
     };
   }
 

@@ -19,6 +19,7 @@ import {
   type RetryAfterOptions,
   type RetryTime,
 } from "../../../protocol/data/retry-after.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { makeAssignable } from "../common/assignable.ts";
 import { SlotGang } from "../gang/gang.ts";
@@ -127,6 +128,19 @@ export class SlotTaskContext {
 
   get queue(): string {
     return known(this.#attempt.job.queue);
+  }
+
+  get tenant(): string | undefined {
+    const { tenant, isCached } = this.#attempt.job;
+    // Code that scopes its queries by the tenant must not conclude that there is none.
+    if (tenant === undefined) {
+      const message = "ctx.tenant is unknown, because the leader or the worker runs Skein 0.11.0.";
+      throw new SkeinError("protocol_version", message, {
+        hint: "Upgrade the masters and the workers.",
+      });
+    }
+    if (isCached) this.#runner.outbox.uncacheable(this.#attempt.seq, "tenant");
+    return tenant || undefined;
   }
 
   get enqueuedAt(): Date {

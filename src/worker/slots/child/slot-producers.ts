@@ -1,7 +1,8 @@
 // Ties the calls of every producer in the process to the attempt whose task makes them.
 
 import { offerJudge } from "../../../protocol/calls/invalid-call.ts";
-import { offerCalls } from "../calls/slot-sdk.ts";
+import { sentBy } from "../calls/sender.ts";
+import { offerCalls, type CallingTask } from "../calls/slot-sdk.ts";
 import { currentCode } from "../calls/task-code.ts";
 import { TaskProducer } from "../calls/task-producer.ts";
 import { originOfCode } from "../steps/call-scope.ts";
@@ -9,6 +10,7 @@ import { type AttemptHost, mayHaveRecords, type RunnerAttempt } from "./slot-att
 import { effectsOf, skeinOf, stepsOf, warn } from "./slot-attempt.ts";
 import { judgeOldCall } from "./old-bundles.ts";
 import { SlotSkein } from "./slot-skein.ts";
+import { wrappedAttempt } from "./slot-wrap.ts";
 
 type ProducerHost = AttemptHost & { readonly isInSetup: boolean };
 
@@ -28,7 +30,7 @@ export function serveProducers(host: ProducerHost): () => void {
   });
   const stopAdapting = offerCalls(() => {
     const attempt = attemptOfTask(host);
-    return attempt && producerOf(host, attempt);
+    return attempt ? producerOf(host, attempt) : callsOfWrap(host);
   });
   const stopJudging = offerJudge((invalid) => {
     const attempt = attemptOfTask(host);
@@ -56,6 +58,20 @@ function attemptOfTask(host: ProducerHost): RunnerAttempt | undefined {
   return now - (attempt.outlastedAt ??= now) < outlastingMs ? attempt : undefined;
 }
 
+/** A retry does not repeat the enqueues of a `wrap`, so they get no keys. But they do belong to the job's tenant. */
+function callsOfWrap(host: ProducerHost): CallingTask | undefined {
+  // Only attempts are wrapped.
+  const attempt = wrappedAttempt() as RunnerAttempt | undefined;
+  const sender = attempt?.job.tenant && host.isRunning(attempt) && senderOf(attempt);
+  if (!sender) return undefined;
+  return { sender, once: (calls) => sentBy(sender, calls), track: (call) => call };
+}
+
+function senderOf({ job: { job, tenant, featureLevel = 0 } }: RunnerAttempt) {
+  if (featureLevel < seedLevel) return undefined;
+  return tenant ? { sender: job, senderTenant: tenant } : { sender: job };
+}
+
 export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProducer {
   if (attempt.producer) return attempt.producer;
   const skein = skeinOf(host, attempt);
@@ -67,7 +83,7 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
     isRepeat: mayHaveRecords(attempt),
     receipts: skein.receipts,
     seedsJobs,
-    sender: seedsJobs ? attempt.job.job : undefined,
+    sender: senderOf(attempt),
     step: () => originOfCode(attempt.bursts),
     keyOf,
     track,

@@ -15,6 +15,11 @@ export function outsideWrap<T>(act: () => T): T {
   return wrapped.run(undefined, act);
 }
 
+/** The attempt whose wrapper has started the code that is being executed. */
+export function wrappedAttempt(): object | undefined {
+  return wrapped.getStore();
+}
+
 /** Whether the code that is being executed was started by this attempt's wrapper. */
 export function isWrapOf(attempt: object): boolean {
   return wrapped.getStore() === attempt;

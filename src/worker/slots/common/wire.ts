@@ -70,6 +70,8 @@ export interface SlotJob {
   readonly queue?: string | undefined;
   readonly createdWall?: number | undefined;
   readonly callerId?: string | undefined;
+  /** It is "" if the job has none, and undefined if the leader or the worker runs 0.11.0. */
+  readonly tenant?: string | undefined;
 }
 
 /** Attempts first … first + tasks.length - 1, to run in this order. */
@@ -114,6 +116,7 @@ export type GivenJob = readonly [
   hasStepOptions: true,
   featureLevel: number,
   knowsParking?: true,
+  tenant?: string | null,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -143,6 +146,7 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       runMs: given[13],
       featureLevel: given[15],
       predatesParking: given[16] === undefined,
+      tenant: given[17] ?? undefined,
     } as const;
     all.push([job, count]);
   }

@@ -5,7 +5,7 @@ import { savedVariablesName } from "../../../protocol/compute/saved-variables.ts
 import { namedFilesLevel } from "../../../protocol/compute/facts.ts";
 import { resumeLabel } from "../../../protocol/compute/resume.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { historyLevel, type JobDescriptor } from "../../../protocol/messages.ts";
+import { historyLevel, namesTenants, type JobDescriptor } from "../../../protocol/messages.ts";
 import { fullCpus } from "../common/kept-environment.ts";
 import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../common/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
@@ -158,6 +158,7 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
       slotFlags.hasStepOptions,
       job.featureLevel,
       true,
+      job.tenant ?? (namesTenants(job) ? "" : null),
     ]);
   }
   return jobs;

@@ -10,6 +10,8 @@ import { roleText } from "../../../../protocol/access/app-scope.ts";
 const actions = {
   cancelJob: ["cancelled job", "job"],
   deleteJob: ["deleted job", "job"],
+  eraseTenant: ["erased tenant", undefined],
+  eraseWithoutUndos: ["erased, without running its undos, tenant", undefined],
   cancelTask: ["cancelled task", "job"],
   markTask: ["set the outcome of task", "job"],
   abandonTask: ["abandoned the attempt of task", "job"],

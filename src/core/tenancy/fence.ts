@@ -1,0 +1,64 @@
+// Says which jobs an erasure takes, and keeps new ones out meanwhile (A20). Without that, a job that enqueues its own
+// successor could outrun it forever.
+
+import type { JobSpec } from "../../protocol/model.ts";
+import { isStopping } from "../packing/scanned.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import { jobAbove, jobsAbove } from "../settling/settled.ts";
+import type { ScannedJob, State } from "../state.ts";
+import { covers, erasureKey, type Erasure, type ErasureTarget } from "./erasure.ts";
+import type { Sender } from "./inheritance.ts";
+
+/** A child goes with its parent, whatever its own tenant is. */
+export function isErasedBy(state: State, target: ErasureTarget, { spec }: ScannedJob): boolean {
+  return covers(target, spec) || jobsAbove(state, spec).some((one) => covers(target, one.spec));
+}
+
+/** An undo may invoke or enqueue a refund, which must run before the tenant's jobs go. */
+export function isUndoWork(state: State, erasure: Erasure, job: ScannedJob): boolean {
+  if (erasure.waivesUndos) return false;
+  return [job, ...jobsAbove(state, job.spec)].some(
+    ({ spec, number }) =>
+      spec.undoOf !== undefined || (number > erasure.upTo && covers(erasure, spec)),
+  );
+}
+
+/** Refuses a new job or schedule whose tenant is being erased, or whose sender has been erased with that tenant. */
+export function checkErasures(
+  state: State,
+  spec: JobSpec,
+  sender: Sender | undefined,
+): Refusal | undefined {
+  const { tenant, code } = spec;
+  if (tenant === undefined) return undefined;
+  for (const app of code.kind === "app" ? [null, code.app] : [null]) {
+    const erasure = state.erasures.get(erasureKey({ tenant, app }));
+    const refusal = erasure && checkErasure(state, erasure, spec, sender);
+    if (refusal) return refusal;
+  }
+  return undefined;
+}
+
+function checkErasure(state: State, erasure: Erasure, spec: JobSpec, sender: Sender | undefined) {
+  const name = JSON.stringify(erasure.tenant);
+  const source = sender ? state.jobs.peek(state.jobNumbers.get(sender.job) ?? 0) : undefined;
+  if (erasure.ended) {
+    // The attempts of a lost worker count as stopped, but may still be running.
+    if (!sender || source) return undefined;
+    return refuse("conflict", `Tenant ${name} was erased, and the calling task's job is gone.`, {
+      hint: "End whatever that task has left running.",
+    });
+  }
+  if (spec.undoOf && !erasure.waivesUndos) return undefined;
+  const creator = jobAbove(state, spec) ?? source;
+  const message = `Tenant ${name} is being erased.`;
+  if (creator && isErasedBy(state, erasure, creator)) {
+    if (isUndoWork(state, erasure, creator)) return undefined;
+    // Its task is about to be cancelled, and must not first react to an error.
+    if (creator.ended === "" && !isStopping(creator))
+      return refuse("stalled", message, { retryAfter: 1 });
+  }
+  return refuse("conflict", message, {
+    hint: "It can have new jobs and schedules once the erasure has ended. If that takes long, `skein status` says why.",
+  });
+}

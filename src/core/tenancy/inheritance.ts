@@ -1,0 +1,62 @@
+// Gives the jobs and schedules that a task creates the tenant of that task, unless they have their own (I30).
+//
+// The caller has not written that tenant, so it never decides silently whose work a shared name stands for. Otherwise one
+// tenant's job would replace another's, or do the work of several and be erased with one of them.
+
+import type { JobSpec } from "../../protocol/model.ts";
+import type { Parent } from "../flows/flow.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { ScheduleSettings } from "../schedules/schedule.ts";
+import type { Job } from "../state.ts";
+
+/** The task that creates a job or a schedule. Its job may have left the state, or belong to another cluster. */
+export interface Sender {
+  /** The id of its job. */
+  readonly job: string;
+  /** Undefined if it has none, or if the call has opted out. */
+  readonly tenant: string | undefined;
+}
+
+/** For a detached job. A command could not opt out, so its jobs inherit nothing. */
+export function senderOf({ id, spec }: Job, { inheritsTenant }: Parent): Sender {
+  const inherits = inheritsTenant !== false && spec.code.kind !== "command";
+  return { job: id, tenant: inherits ? spec.tenant : undefined };
+}
+
+/** Returns the tenant that a job inherits, if any. A retry has the tenant of its original, or none. */
+export function inheritedTenant(spec: JobSpec, sender: Sender | undefined): string | undefined {
+  if (sender?.tenant === undefined || spec.retryOf !== null) return undefined;
+  return spec.tenant === undefined && !spec.keysFrom?.tenant ? sender.tenant : undefined;
+}
+
+/** `others` are the jobs that a job with an inherited tenant would replace, or be skipped for. */
+export function checkNamesakes(spec: JobSpec, others: readonly Job[]): Refusal | undefined {
+  const isForeign = ({ spec: { tenant } }: Job) => tenant !== undefined && tenant !== spec.tenant;
+  if (!others.some(isForeign)) return undefined;
+  return refuseName(`The unique name ${JSON.stringify(spec.unique)} belongs to a job`);
+}
+
+/** A schedule that exists without a tenant stays so, because the tasks of any tenant may be setting it. */
+export function settingsWithTenant(
+  settings: ScheduleSettings,
+  before: ScheduleSettings | undefined,
+  { name, sender }: { readonly name: string; readonly sender?: Sender | undefined },
+): ScheduleSettings | Refusal {
+  const tenant = inheritedTenant(settings.spec, sender);
+  if (tenant === undefined || (before && before.spec.tenant === undefined)) return settings;
+  if (before && before.spec.tenant !== tenant)
+    return refuseName(`The name ${JSON.stringify(name)} belongs to a schedule`);
+  const { spec, given, fingerprint } = settings;
+  return {
+    ...settings,
+    spec: { ...spec, tenant },
+    ...(given && { given: { ...given, tenant } }),
+    fingerprint: `${fingerprint} ${tenant}`,
+  };
+}
+
+function refuseName(start: string): Refusal {
+  return refuse("conflict", `${start} of another tenant than that of the calling task.`, {
+    hint: "Include ctx.tenant in the name. If all tenants share the work, pass `tenant: null`.",
+  });
+}

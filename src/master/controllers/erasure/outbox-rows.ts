@@ -1,0 +1,80 @@
+// Finds the rows of the outbox that would become jobs of a tenant, including the refused ones.
+
+import type { State } from "../../../core/state.ts";
+import type { ErasureTarget } from "../../../core/tenancy/erasure.ts";
+import { databaseOf } from "../../../journal/postgres/database.ts";
+import { OutboxTable, type RowOwner } from "../../../journal/postgres/outbox.ts";
+import { tenantIn } from "../../../protocol/apps/input-keys.ts";
+import { JsonNumber, parseExact } from "../../../protocol/data/exact-json.ts";
+import { addressOf, topicAt } from "../../../protocol/model/topics.ts";
+import type { Master } from "../../wiring/parts.ts";
+
+type Parts = Pick<Master, "journal" | "loop">;
+
+/** Returns their number. */
+export async function removeRows(master: Parts, target: ErasureTarget, only?: "refused") {
+  let removed = 0;
+  for await (const { table, rows } of rowsOf(master, target, only)) {
+    await table.remove(rows);
+    removed += rows.length;
+  }
+  return removed;
+}
+
+export async function countRows(master: Parts, target: ErasureTarget): Promise<number> {
+  let found = 0;
+  for await (const { rows } of rowsOf(master, target)) found += rows.length;
+  return found;
+}
+
+async function* rowsOf({ journal, loop }: Parts, target: ErasureTarget, only?: "refused") {
+  const database = databaseOf(journal);
+  if (!database) return;
+  const table = new OutboxTable(database);
+  const fields = loop.peek((state) =>
+    [...state.definitions.keys(), ...Array.from(state.topics.keys(), addressOf)].flatMap((task) =>
+      receiversOf(state, task).flatMap(({ source }) =>
+        source ? { task, field: source.from } : [],
+      ),
+    ),
+  );
+  for await (const page of table.owners(fields, only)) {
+    const own = loop.peek((state) => page.filter((one) => belongsTo(state, target, one)));
+    yield { table, rows: [...new Set(own.map(({ row }) => row))] };
+  }
+}
+
+/** The tasks that would get a job for a row: its own, or the subscribers to its topic. */
+function receiversOf({ definitions, topics }: State, address: string) {
+  const definition = definitions.get(address);
+  const all = definition
+    ? [{ task: definition.task, app: definition.app.name }]
+    : [...(topics.get(topicAt(address) ?? "")?.subscriptions.values() ?? [])];
+  return all.map(({ task, app }) => ({ app, source: task.keysFrom?.tenant }));
+}
+
+/** An app's erasure leaves a row that another app may be waiting for. */
+function belongsTo(state: State, { tenant, app }: ErasureTarget, row: RowOwner): boolean {
+  const receivers = receiversOf(state, row.task);
+  const isShared =
+    receivers.length === 0 ? state.apps.size > 1 : receivers.some((one) => one.app !== app);
+  if (app !== null && isShared) return false;
+  const given = textOf(row.tenant);
+  if (given !== undefined) return given === tenant;
+  const sources = receivers.length === 0 ? [undefined] : receivers.map(({ source }) => source);
+  return sources.some(
+    (one) => (one ? tenantIn(one, row.input) : textOf(row.senderTenant)) === tenant,
+  );
+}
+
+/** As the leader reads a row's option. */
+function textOf(json: string | null): string | undefined {
+  if (json === null || !/^(?:".*"|[-\d].*|true|false)$/s.test(json)) return undefined;
+  try {
+    const value = parseExact(json);
+    return value instanceof JsonNumber ? value.text : String(value);
+  } catch {
+    // It was cut off, so it is too long for a tenant.
+    return undefined;
+  }
+}

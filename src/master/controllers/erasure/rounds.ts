@@ -1,0 +1,182 @@
+// One round of an erasure (A20): schedules, then cancellations and undos, then the outbox, and only then deletions. An undo
+// may read any of the tenant's jobs, so none is deleted before the last undo has succeeded.
+
+import { deletedAtOnce, type JobName } from "../../../core/deletion/delete.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
+import { isOutstanding, unfinishedIn } from "../../../core/settling/settled.ts";
+import type { ScannedJob, State } from "../../../core/state.ts";
+import type { ErasureStep } from "../../../core/tenancy/erase.ts";
+import { covers, type Erasure, type ErasureTarget } from "../../../core/tenancy/erasure.ts";
+import {
+  checkFailedUndos,
+  checkNeeded,
+  withForeignBelow,
+} from "../../../core/tenancy/obstacles.ts";
+import { isPacked } from "../../../core/packing/scanned.ts";
+import { mayRemain } from "../../../protocol/apps/may-remain.ts";
+import { fieldIs } from "../../../protocol/filter.ts";
+import { propose, readState, toError } from "../../deciding/loop/propose.ts";
+import { loadBelow, memberOf, possibleLinks } from "../../lineage/load.ts";
+import type { Archive, JobRow, JobsQuery } from "../../storage/archive/archive.ts";
+import { decodeJob } from "../../storage/archive/job-json.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { Obstacle } from "./erasures.ts";
+import { removeRows } from "./outbox-rows.ts";
+
+type Take = (step: ErasureStep) => Promise<number>;
+
+export async function erasureRound(master: Master, key: string): Promise<Obstacle | undefined> {
+  const { loop, archive, outbox } = master;
+  const [erasure, term] = loop.peek((state) => [state.erasures.get(key), state.term] as const);
+  if (erasure?.ended !== null) return undefined;
+  const take: Take = async (step) => {
+    const bytes = 256 + ("jobs" in step ? 8 * step.jobs.length : 0);
+    return (await propose(master, { kind: "erase", of: key, term, step }, bytes)).changed;
+  };
+  const eraseRows = async (only?: "refused") => {
+    const rows = await removeRows(master, erasure, only);
+    if (rows > 0) await take({ kind: "countRows", rows });
+  };
+  while ((await take({ kind: "removeSchedules" })) > 0);
+  // The others may come from an undo, and must first become jobs.
+  if (outbox?.facts.refused) await eraseRows("refused");
+  if ((await cancelAll(master, erasure, take)) > 0) return undefined;
+  const unfinished = await findUnfinished(master, erasure);
+  if (unfinished) return unfinished;
+  if (outbox) {
+    // A round that is under way may have read the table before an undo's last commit.
+    for (let rounds = erasure.waivesUndos ? 0 : 2; rounds > 0; rounds--) await outbox.nextRound();
+    await eraseRows();
+    // And it must not enqueue a row that it has read after the erasure has ended.
+    await outbox.nextRound();
+    if (await findUnfinished(master, erasure)) return undefined;
+  }
+  if ((await deleteAll(archive, erasure, take)) > 0) return undefined;
+  const [left] = (await archive.jobs({ terms: termsOf(erasure), order: "oldest", limit: 1 })).items;
+  if (left) return readState(master, (state) => whyLeft(state, erasure, left));
+  requireWholeArchive(archive, erasure);
+  await take({ kind: "end" });
+  return undefined;
+}
+
+/** @throws SkeinError `archive_gone` */
+export function requireWholeArchive({ lacks }: Archive, { tenant }: ErasureTarget): void {
+  if (lacks.length === 0) return;
+  const what = `every job of tenant ${JSON.stringify(tenant)}`;
+  throw mayRemain(what, "The leader's archive is missing some batches.");
+}
+
+function termsOf({ tenant, app }: ErasureTarget) {
+  return [fieldIs("tenant", tenant), ...(app === null ? [] : [fieldIs("app", app)])];
+}
+
+/** Newest first, so that no job starts in the place of one that was just cancelled. */
+export async function* pagesOfTenant(
+  archive: Archive,
+  target: ErasureTarget,
+  among: Pick<JobsQuery, "states"> = {},
+): AsyncGenerator<readonly JobRow[]> {
+  const query = {
+    ...among,
+    terms: termsOf(target),
+    order: "newest",
+    limit: deletedAtOnce,
+  } as const;
+  for (let beyond = Number.MAX_SAFE_INTEGER; ;) {
+    const { items } = await archive.jobs({ ...query, beyond });
+    if (items.length > 0) yield items;
+    const last = items[deletedAtOnce - 1];
+    if (!last) return;
+    beyond = last.number;
+  }
+}
+
+async function cancelAll(master: Master, erasure: Erasure, take: Take): Promise<number> {
+  let cancelled = 0;
+  for await (const rows of pagesOfTenant(master.archive, erasure, { states: ["unfinished"] }))
+    cancelled += await take({ kind: "cancel", jobs: rows.map(({ number }) => number) });
+  const ended = await readState(master, (state) => outstandingOf(state, erasure));
+  while (ended.length > 0)
+    cancelled += await take({ kind: "cancel", jobs: ended.splice(0, deletedAtOnce) });
+  return cancelled;
+}
+
+/** The jobs that have ended, but have an undo, an attempt or a descendant left. */
+function outstandingOf(state: State, erasure: Erasure): number[] {
+  return [...state.finished].filter((number) => {
+    const job = state.jobs.ifUnpacked(number);
+    return job && covers(erasure, job.spec) && isOutstanding(state, job);
+  });
+}
+
+/** The archive is read first, because a job that ends in between is still in the state if it owes an undo. */
+async function findUnfinished(master: Master, erasure: Erasure): Promise<Obstacle | undefined> {
+  const query = {
+    terms: termsOf(erasure),
+    states: ["unfinished"],
+    order: "newest",
+    limit: 1,
+  } as const;
+  const { items } = await master.archive.jobs(query);
+  return readState(master, (state) => {
+    const failed = checkFailedUndos(state, erasure);
+    if (failed) return { text: failed.message, hint: failed.hint, error: toError(failed) };
+    const [first] = items;
+    if (first) return waitFor(state.jobs.peek(first.number) ?? first);
+    for (const number of outstandingOf(state, erasure)) {
+      const job = state.jobs.ifUnpacked(number);
+      const found = erasure.waivesUndos
+        ? [...withForeignBelow(state, erasure, job)].find(({ ended }) => ended === "")
+        : job && unfinishedIn(state, job);
+      if (found) return waitFor(found);
+    }
+    return undefined;
+  });
+}
+
+function waitFor(job: ScannedJob | JobRow): Obstacle {
+  if (!("spec" in job)) return { text: `Job ${job.id} (${job.task}) has not finished.` };
+  const name = `${job.id} (${job.spec.task})`;
+  const hint = `See \`skein why ${job.id}\`.`;
+  if (!isPacked(job) && job.ended !== "" && job.tasks.terminating > 0) {
+    return {
+      text: `An attempt of job ${name} has not stopped.`,
+      hint: `If it ignores its signal, restart its worker. ${hint}`,
+    };
+  }
+  return { text: `Job ${name} is ${phaseOf(job) ?? "being undone"}.`, hint, job: job.number };
+}
+
+/** A job goes after its descendants of other tenants, because the next leader could find those only through it. */
+async function deleteAll(archive: Archive, erasure: Erasure, take: Take): Promise<number> {
+  let deleted = 0;
+  for await (const rows of pagesOfTenant(archive, erasure)) {
+    const jobs = [...(await descendantsOf(archive, rows)), ...rows.map(nameOf)];
+    while (jobs.length > 0)
+      deleted += await take({ kind: "delete", jobs: jobs.splice(0, deletedAtOnce) });
+  }
+  return deleted;
+}
+
+/** Those that are not among the rows, newest first. */
+export async function descendantsOf(archive: Archive, rows: readonly JobRow[]): Promise<JobName[]> {
+  const roots = rows.map(({ json }) => memberOf(decodeJob(json))).filter((one) => one.hasChildren);
+  const [job] = roots;
+  if (!job) return [];
+  const lineage = { job, members: new Map(), rows: new Map() };
+  await loadBelow(archive, lineage, roots, possibleLinks);
+  for (const { id } of rows) lineage.members.delete(id);
+  return Array.from(lineage.members.values(), nameOf).sort((a, b) => b.number - a.number);
+}
+
+function nameOf({ number, id }: JobName): JobName {
+  return { number, id };
+}
+
+function whyLeft(state: State, erasure: Erasure, row: JobRow): Obstacle {
+  const needed = checkNeeded(state, erasure, [row]);
+  if (needed) return { text: needed.message, hint: needed.hint };
+  const all = [...withForeignBelow(state, erasure, state.jobs.peek(row.number))];
+  const stopping = all.find((job) => !isPacked(job) && job.tasks.terminating > 0);
+  return stopping ? waitFor(stopping) : { text: `Job ${row.id} (${row.task}) is being deleted.` };
+}
