@@ -4,6 +4,7 @@
 import { applyEnvironmentFailed, applyEnvironmentResumed } from "./environments/pauses.ts";
 import { applyBraked } from "./workers/brake.ts";
 import { applyAsked } from "./audit.ts";
+import { applyBatching } from "./batching/settle.ts";
 import { applyKeyed } from "./masters/cluster-key.ts";
 import { applyRetired } from "./jobs/end-job.ts";
 import { applyWorkerForgotten } from "./workers/forget-worker.ts";
@@ -116,7 +117,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "filesKept":
       return applyFilesKept(state, entry, effects);
     case "released":
-      return applyReleased(state, entry);
+      return applyReleased(state, entry, effects);
     case "unassigned":
       return applyUnassigned(state, entry, effects);
     case "reported":
@@ -208,6 +209,10 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "answered":
     case "keyNoted":
       return applyFlow(state, entry, effects);
+    case "inputBatchStarted":
+    case "inputAnswered":
+    case "inputBatchDissolved":
+      return applyBatching(state, entry, effects);
     case "roundStarted":
     case "memberEnded":
     case "roundEnded":

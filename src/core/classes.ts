@@ -11,6 +11,7 @@
 import type { WorkerNumber } from "../protocol/ids.ts";
 import { taskState, type Needs, environmentHash } from "../protocol/model.ts";
 import { drillQueue } from "../protocol/model/drills.ts";
+import { countInLine, joinLine, leaveLine } from "./batching/lines.ts";
 import { present } from "./invariants.ts";
 import { insertJob, makeLine, removeJob, scanLine } from "./job-line.ts";
 import { isCrowded } from "./flows/crowds.ts";
@@ -41,7 +42,13 @@ export function classKeyOf(spec: JobSettings): string {
   // Each version of a service is a class of its own, so that it can reserve a worker for itself.
   if (spec.serves) return JSON.stringify([spec.queue, spec.task]);
   const place = spec.childOf ? [spec.childOf.depth, spec.childOf.keeps] : [];
-  return JSON.stringify([spec.queue, spec.priority, ...needsOf(spec), ...place]);
+  return JSON.stringify([
+    spec.queue,
+    spec.priority,
+    ...needsOf(spec),
+    ...place,
+    ...(spec.batch ? ["batch"] : []),
+  ]);
 }
 
 function needsOf(spec: JobSettings) {
@@ -207,9 +214,10 @@ export function readyAssigned(state: State, job: Job, count: number, now: number
   readyChanged(state, job, -count, now);
   if (job.ticket === 0) return;
   const own = classOf(state, job);
-  closeJob(state, own, job);
+  const { batch } = job.spec;
+  (batch ? leaveLine : closeJob)(state, own, job);
   job.ticket += count;
-  openJob(state, own, job);
+  (batch ? joinLine : openJob)(state, own, job);
 }
 
 function changeClass(state: State, job: Job, change: number, now: number): void {
@@ -224,13 +232,15 @@ export function restoreReady(state: State, job: PackedJob): void {
 
 function changeLines(state: State, own: TaskClass, job: ScannedJob, change: number, now: number) {
   const before = now - change;
+  const { batch } = job.kind.spec;
   if (before === 0 && now > 0) {
     insertJob(own, job.number);
-    openJob(state, own, job);
+    (batch ? joinLine : openJob)(state, own, job);
   } else if (before > 0 && now === 0) {
     removeJob(own, job.number);
-    closeJob(state, own, job);
+    (batch ? leaveLine : closeJob)(state, own, job);
   }
+  if (batch) countInLine(state, job, change);
   own.ready += change;
   if (own.ready === 0) {
     own.headSince = -1;

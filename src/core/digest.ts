@@ -4,6 +4,7 @@
 import { describeLoans } from "./flows/loans.ts";
 import { endStates } from "../protocol/model.ts";
 import { byText } from "./classes.ts";
+import { describeBatching } from "./batching/records.ts";
 import { isLean } from "./columns.ts";
 import { digestsKeySums } from "./masters/old-rules.ts";
 import { storedPaces } from "./rates/rates.ts";
@@ -383,6 +384,7 @@ function describeRest(state: State): string {
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
     ...[...state.apps.values()].map(describeApp),
+    ...describeBatching(state),
     ...state.removedUndos,
     ...state.oldOnceTasks,
     ...[...state.hooks.values()].map(describeHook),

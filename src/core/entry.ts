@@ -9,6 +9,7 @@ import type {
   TokenRole,
   StorageIdentity,
 } from "../protocol/model/cluster.ts";
+import type { BatchingEntry } from "./batching/input-batch.ts";
 import type { ReplicaPlace } from "../protocol/model/services.ts";
 import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
@@ -655,6 +656,7 @@ export type Entry =
   | NameSet
   | ResultsFreed
   | FlowEntry
+  | BatchingEntry
   | GangEntry
   | StepSaved
   | StepsAdded

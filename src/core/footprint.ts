@@ -41,6 +41,7 @@ const bytesPerMapEntry = 300;
 const bytesPerUserKey = 250;
 const bytesPerClient = 400;
 const bytesPerClientKey = 200;
+const bytesPerBatchMember = 330;
 const bytesPerUniqueName = 24;
 const bytesPerErasure = 800;
 /** A bucket, a lane or a line of limits on calls, and a job or a step in a lane. */
@@ -139,6 +140,8 @@ export function bytesUnpacked(state: State): number {
     bytesOfObjects(state) +
     state.footprint.keys +
     state.queues.size * bytesPerQueue +
+    (state.batching.members + state.batching.open.size) * bytesPerBatchMember +
+    state.batching.lineBytes +
     state.classes.size * bytesPerClass +
     state.unique.size * bytesPerUniqueName +
     state.orderedKeys.size * bytesPerOrderedKey +

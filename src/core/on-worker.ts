@@ -15,7 +15,11 @@ const slack = 1_024;
 export function addTasksOn(state: State, worker: Worker, range: TaskRange): void {
   append(worker.ranges, range.job, range.first, range.count);
   worker.ranged += range.count;
-  if (worker.ranged <= 2 * (worker.activeCount + worker.aheadCount) + slack) return;
+  if (
+    worker.ranged <=
+    2 * (worker.activeCount + worker.aheadCount + state.batching.running) + slack
+  )
+    return;
   worker.ranges = tasksOn(state, worker);
   worker.ranged = worker.ranges.reduce((sum, { count }) => sum + count, 0);
 }

@@ -1,9 +1,11 @@
 // The state of the cluster, which is the result of folding the journal. It is plain data that only `apply`
 // changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
+import type { Charge } from "./call-limits/ledger.ts";
 import type { Places } from "../protocol/apps/places.ts";
 import type { LateCancel } from "./ids/entries.ts";
 import type { SharedSlots } from "../protocol/compute/mixing.ts";
+import { createBatching, type Batching } from "./batching/input-batch.ts";
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobPhase, JobSpec } from "../protocol/model.ts";
 import type { FeatureLevels, QueueSettings, StorageIdentity } from "../protocol/model/cluster.ts";
@@ -87,6 +89,7 @@ export interface State {
   readonly ledger: Ledger;
   /** By `parentKey`, in the order of their last failures (S16). */
   readonly streaks: Map<string, Streaks>;
+  readonly batching: Batching<BatchLine>;
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
   readonly payloads: Map<PayloadHash, PayloadUse>;
@@ -610,6 +613,21 @@ export interface KeyLine extends JobLine {
   shownTicket: number;
 }
 
+/** The jobs whose ready tasks may be batched together (see batching/lines.ts). */
+export interface BatchLine extends JobLine {
+  readonly key: string;
+  /** The number of those tasks. */
+  ready: number;
+  /** The cluster time at which a batch starts although it is not full, and whether that time has come. */
+  dueAt: number;
+  hasWaited: boolean;
+  /** The job that represents this line among the open jobs of a class, or 0. */
+  shown: JobNumber;
+  shownIn: TaskClass | undefined;
+  /** What its next batch takes from limits, once placement has considered that under these `uses`. */
+  cost: { readonly uses: object | undefined; readonly charges: readonly Charge[] } | undefined;
+}
+
 /** The unsettled jobs with one ordered key, oldest first. */
 export interface OrderedKey extends JobLine {
   /** The job that has `holdsKey`, or 0. */
@@ -638,6 +656,8 @@ export interface Queue {
   asleep: number;
   /** Derived: attempts that are overdue on hosted workers. They do not count toward `runningMax` either. */
   overdue: number;
+  /** Derived: the attempts in input batches, less one for each batch, which counts once toward `runningMax`. */
+  batched: number;
   /** Derived: waiting tasks that are suspended, and so do not count toward `queuedMax`. Most of them are dormant. */
   suspended: number;
   dormant: number;
@@ -882,6 +902,7 @@ export function createState(journalId: string, spill: Spill = new MemorySpill())
     keyPauses: new Map(),
     ledger: createLedger(),
     streaks: new Map(),
+    batching: createBatching(),
     clients: new Map(),
     userKeys: new Map(),
     payloads: new Map(),

@@ -7,6 +7,7 @@
 import { taskState } from "../protocol/model.ts";
 import type { WorkerNumber } from "../protocol/ids.ts";
 import { loanOf } from "./flows/loans.ts";
+import { memberOf, setStatus } from "./batching/members.ts";
 import { book, bookBorrower, unbook } from "./accounting.ts";
 import { readyAssigned, readyChanged } from "./classes.ts";
 import {
@@ -73,16 +74,25 @@ export function wake(state: State, job: Job, first: number, count: number, isBac
     const before = stateOf(job.tasks, task);
     if (before !== taskState.waiting && before !== taskState.backoff) continue;
     if (job.parking && isParked(job, task)) continue;
+    if (job.spec.batch && memberOf(state, job, task)?.batch.run) continue;
     if (job.steps) leaveSuspension(state, job, task);
     move(job, task, before, taskState.ready);
     // A suspension or a hold has no date, so only now is it known when the wait for a worker begins.
     if (attemptOf(job.tasks, task) > 0 && !job.spec.serves)
       runOf(state, job).since[task] = state.time - job.createdTime;
-    if (job.retries) noteRetryReady(state, job, task, true);
+    if (job.retries) noteRetryReady(state, job, task, !isBack);
     woken++;
   }
   becameReady(state, job, first, woken, isBack);
   return woken;
+}
+
+/** Sets the end of a backoff that has no timer yet. If that time has passed, the task keeps its turn. */
+export function resumeAt(state: State, job: Job, task: number, until: number): void {
+  if (until <= state.time) return void wake(state, job, task, 1, true);
+  runOf(state, job).since[task] = until - job.createdTime;
+  endBackoff(job, task);
+  beginBackoff(state, job, task, until);
 }
 
 /** A task that does not run goes into backoff without a date, and keeps the reason that it failed for (F9). */
@@ -94,6 +104,8 @@ export function startHold(state: State, job: Job, task: number, reason: number):
   move(job, task, before, taskState.backoff);
   if (before === taskState.ready)
     readyChanged(state, job, -1, job.tasks.counts[taskState.ready] ?? 0);
+  const member = memberOf(state, job, task);
+  if (member) setStatus(state, member, "done");
 }
 
 /** A ready task goes into a backoff without a timer, in which it is parked (Q31). */
@@ -183,10 +195,13 @@ export function assign(
   const queue = present(state.queues.get(job.spec.queue), "queue");
   queue.assigned += range.count;
   queue.waiting -= range.count;
-  useKey(state, job, range.count);
-  if (isThrottled(queue, job)) countStarts(state, queue, job, range.count);
-  if (worker.loans && loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
-  else book(state, worker, job, range.count);
+  if (job.spec.batch && memberOf(state, job, range.first)) startMembers(state, job, range);
+  else {
+    useKey(state, job, range.count);
+    if (isThrottled(queue, job)) countStarts(state, queue, job, range.count);
+    if (worker.loans && loanOf(worker, job)?.task === range.first) bookBorrower(state, worker, job);
+    else book(state, worker, job, range.count);
+  }
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });
   if (job.parking) state.parking.due.add(job);
   job.attempts += range.count;
@@ -198,8 +213,19 @@ export function assign(
   touch(state, job, worker);
 }
 
-/** Moves an assigned task to backoff, or to ready if `until` has passed. The worker is not notified. */
+/** Their batch has taken a place and its limits for all of them. */
+function startMembers(state: State, job: Job, { first, count }: { first: number; count: number }) {
+  for (let task = first; task < first + count; task++)
+    setStatus(state, present(memberOf(state, job, task), "a member"), "running");
+}
+
+/**
+ * Moves an assigned task to backoff, or to ready if `until` has passed. The worker is not notified. A member of a batch
+ * stays in backoff until the attempts of the others are over too.
+ */
 export function unassign(state: State, job: Job, task: number, until: number): void {
+  if (job.spec.batch && memberOf(state, job, task))
+    return takeBack(state, job, { first: task, count: 1, to: taskState.backoff, since: until });
   if (until <= state.time) {
     unassignRange(state, job, task, 1);
     return;
@@ -221,6 +247,10 @@ export function awaitMemory(state: State, job: Job, task: number): void {
 
 /** Makes a range of assigned tasks ready again. The range can be very large when a worker is lost. */
 export function unassignRange(state: State, job: Job, first: number, many: number): void {
+  if (job.spec.batch && (many > 1 || memberOf(state, job, first))) {
+    for (let task = first; task < first + many; task++) unassign(state, job, task, state.time);
+    return;
+  }
   takeBack(state, job, { first, count: many, to: taskState.ready, since: state.time });
   becameReady(state, job, first, many, true);
 }
@@ -268,7 +298,9 @@ function takeBack(
   const queue = present(state.queues.get(job.spec.queue), "queue");
   queue.assigned -= range.count;
   queue.waiting += range.count;
-  useKey(state, job, -range.count);
+  const member = job.spec.batch && memberOf(state, job, range.first);
+  if (member) setStatus(state, member, member.status === "answered" ? "done" : "pending");
+  else useKey(state, job, -range.count);
   state.jobs.markDue(job.number);
   state.touched.jobs.add(job.number);
 }
@@ -297,10 +329,12 @@ export function endTask(
   const queue = present(state.queues.get(job.spec.queue), "queue");
   if (before === taskState.assigned) queue.assigned--;
   else queue.waiting--;
+  const member = job.spec.batch && memberOf(state, job, task);
   if (before === taskState.assigned && end.attemptOver) {
     endAttempt(state, job, task);
-    useKey(state, job, -1);
+    if (!member) useKey(state, job, -1);
   }
+  if (member && !terminating) setStatus(state, member, "done");
   const run = end.reason === 0 ? job.tasks.run : runOf(state, job);
   sumTask(job, task, -1);
   ownColumns(job).state[task] = terminating ? end.state | taskState.terminating : end.state;
@@ -318,6 +352,7 @@ export function endTask(
   // The tasks of a version end only when it is dropped, and they were no work that anybody gave up.
   else if (!job.spec.serves) state.totals.cancelled++;
   if (isUndone) noteUndoReady(state, job, task);
+  else if (member) member.holdsInput = true;
   else dropInput(state, job, task);
   state.touched.jobs.add(job.number);
 }
@@ -325,7 +360,9 @@ export function endTask(
 /** Called when an attempt no longer runs, or its worker is lost. */
 function endAttempt(state: State, job: Job, task: number): void {
   endOverdue(state, job, task);
-  if (state.ledger.holds.size > 0) releaseHolds(state, job.number, task);
+  // A batch keeps its limits until all of its attempts are over.
+  if (state.ledger.holds.size > 0 && !memberOf(state, job, task))
+    releaseHolds(state, job.number, task);
 }
 
 /** Called just before a task ends. It is no longer asleep or held, and its children become orphans (F3). */
@@ -347,8 +384,12 @@ export function release(state: State, job: Job, task: number, worker: Worker): v
   sumTask(job, task, 1);
   job.tasks.terminating--;
   present(state.queues.get(job.spec.queue), "queue").terminating--;
-  useKey(state, job, -1);
-  unbook(state, worker, job, 1);
+  const member = memberOf(state, job, task);
+  if (member) setStatus(state, member, "done");
+  else {
+    useKey(state, job, -1);
+    unbook(state, worker, job, 1);
+  }
   if (job.steps) noteUndoReady(state, job, task);
   touch(state, job, worker);
 }
@@ -441,7 +482,7 @@ function count(job: Job, to: number, tasks: number, from?: number): void {
   countPhase(job, 1);
 }
 
-function useKey(state: State, job: Job, change: number): void {
+export function useKey(state: State, job: Job, change: number): void {
   if (job.spec.concurrency === null) return;
   const { key, hold } = job.spec.concurrency;
   const use = present(state.concurrency.get(key), "concurrency key");

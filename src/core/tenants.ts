@@ -68,6 +68,10 @@ function beginTickets(state: State, queue: Queue, priority: number): Tickets {
   const keys = new Set(classes.map(({ key }) => key));
   for (const { classKey, members } of state.waiters.lanes.values())
     if (keys.has(classKey)) setTickets(members, ticketOf);
+  for (const line of state.batching.lines.values()) {
+    const spec = peekFront(line)?.kind.spec;
+    if (spec?.queue === queue.name && spec.priority === priority) setTickets(line, ticketOf);
+  }
   return tickets;
 }
 
@@ -104,8 +108,10 @@ function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job)
   const { concurrency, priority } = job.spec;
   let least = Infinity;
   for (const line of (concurrency && state.keyLines.get(concurrency.key)) ?? []) {
-    if (line.own.queue === queue.name && line.own.priority === priority)
-      least = Math.min(least, peekFront(line)?.ticket ?? Infinity);
+    const first = peekFront(line);
+    // A job with `batch` is in such a line only while its batch is due, which follows the leader's timers.
+    if (line.own.queue === queue.name && line.own.priority === priority && !first?.kind.spec.batch)
+      least = Math.min(least, first?.ticket ?? Infinity);
   }
   if (least === Infinity) least = oldestTicket(state.classes.get(job.apartKey ?? job.classKey));
   if (least < Infinity) return Math.min(serving, least);
@@ -120,7 +126,7 @@ function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job)
 /** A job with a key may be far behind only because of that key. */
 function oldestTicket(own: TaskClass | undefined): number {
   const job = own && peekFront(own);
-  return job?.kind.spec.concurrency === null ? job.ticket : Infinity;
+  return job && (job.kind.spec.concurrency === null || job.kind.spec.batch) ? job.ticket : Infinity;
 }
 
 /** Called when more tasks of a job with a ticket become ready. */

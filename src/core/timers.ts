@@ -11,6 +11,7 @@ export type Timer =
   | RateTimer
   | LimitTimer
   | WakeTimer
+  | { readonly at: number; readonly kind: "inputBatch"; readonly key: string }
   | { readonly at: number; readonly kind: "hook" }
   | { readonly at: number; readonly kind: "probation" }
   | { readonly at: number; readonly kind: "trial" }

@@ -7,6 +7,7 @@ const jobEventKinds = [
   "job.created",
   "job.ended",
   "job.cancelled",
+  "job.rebatched",
   "attempt.failed",
   "schedule.skipped",
   "schedule.missed",

@@ -6,6 +6,7 @@
 // `npm run reference` lists those in docs/reference/limits.md. The others tune Skein, and the manual omits them.
 
 import { apiLimits } from "./limits/api.ts";
+import { batchingLimits } from "./limits/batching.ts";
 import { clientLimits } from "./limits/clients.ts";
 import { computeLimits } from "./limits/compute.ts";
 import { flowLimits } from "./limits/flows.ts";
@@ -23,6 +24,7 @@ import { workerLimits } from "./limits/workers.ts";
 export const limits = {
   ...optionLimits,
   ...jobLimits,
+  ...batchingLimits,
   ...storageLimits,
   ...placementLimits,
   ...workerLimits,

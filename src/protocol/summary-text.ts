@@ -35,6 +35,7 @@ const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = 
   heldKey: "for its ordered key",
   keyLimit: "for its key's limit",
   rate: "for a rate limit",
+  batch: "for its batch to fill",
 };
 
 /** When an unfinished job is due, or what it waits for: "due in 5 min", 'for event "paid"'. */

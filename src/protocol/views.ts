@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { lazyObject } from "./lazy-object.ts";
 import { measuredSchema } from "./compute/slot-samples.ts";
+import { batchSchema } from "./apps/batch-schema.ts";
 import { eventKinds, eventLevels } from "./event.ts";
 import { devicesSchema } from "./fields.ts";
 import { archiveGapsSchema } from "./masters/master-views.ts";
@@ -136,7 +137,7 @@ export const jobSchema = z.object({
   loss: z.int().optional(),
   /** For a job that is `ready`: what else keeps it from starting, other than a lack of workers. */
   limitedBy: z
-    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate"])
+    .enum(["queuePause", "queueLimit", "keyPause", "heldKey", "keyLimit", "rate", "batch"])
     .optional(),
   /** For a job that is `ready`: the limits in its `uses` that it is waiting for. */
   limits: z.array(z.string()).optional(),
@@ -149,6 +150,8 @@ export const jobSchema = z.object({
   concurrencyKey: z.string().optional(),
   /** The latest progress of an unfinished single-task job. Lists include it only with `values`. */
   progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),
+  /** Set if its inputs run in batches. `key` is their value of the field `keyFrom`. */
+  batch: batchSchema.extend({ key: z.string().optional() }).optional(),
   /** The maximum number of attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),
   environment: z

@@ -3,6 +3,7 @@
 import { checkNames } from "../protocol/calls/check-call.ts";
 import { refuseRemovedOptions } from "../protocol/removed-names.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
+import { SkeinError } from "../protocol/errors.ts";
 import type { Dependency } from "../protocol/model.ts";
 import {
   definitionOptionNames,
@@ -56,6 +57,12 @@ export function toSpec(
     });
     // Every submit route takes this form. The public type leaves it out, because programs switch over its `code`.
     return named as JobSpecInput;
+  }
+  if ("batch" in task.policy && task.policy.batch !== undefined) {
+    const message = `Task ${task.name} runs in batches, so it cannot be submitted with its code.`;
+    const hint =
+      "Give it to a worker, with worker.handle or `skein worker --app`, and enqueue it or invoke it from that app.";
+    throw new SkeinError("invalid", message, { hint });
   }
   const policy = withOlderNames(task.policy);
   refuseRemovedOptions(submitted);

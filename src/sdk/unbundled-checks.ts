@@ -4,6 +4,9 @@
 import { undoFault } from "../protocol/apps/undos.ts";
 import { checkCall } from "../protocol/calls/check-call.ts";
 import { refuseRemovedOptions } from "../protocol/removed-names.ts";
+import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import { batchFault, batchUseFault } from "../protocol/model/batching.ts";
+import { batchSettingsOf } from "../protocol/policy/batch-settings.ts";
 import { retryNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
 import { copied, names, orScalar, withRule } from "../protocol/calls/signature.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -52,11 +55,29 @@ const command = withRule(common, ({ undo }) => {
   if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
 });
 
+const task = withRule(common, (given) => {
+  const batch = batchSettingsOf(given);
+  if (!batch) return;
+  const {
+    needs,
+    retry,
+    gang,
+    undo,
+    uses = [],
+  }: Partial<TaskPolicy & { undo: unknown; uses: unknown }> = given;
+  const amounts = { gpu: needs?.gpu ?? 0, ...needs?.custom };
+  const fault =
+    batchFault({ gang, undo: undo !== undefined, retry, needs: { amounts } }) ??
+    batchUseFault(batch, taskUsesOf(uses));
+  if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
+});
+
 const signatures = {
   defineTask: [
     {
-      ...withRule(common, ({ uses }) => void taskUsesOf(uses === undefined ? [] : uses)),
+      ...withRule(task, ({ uses }) => void taskUsesOf(uses === undefined ? [] : uses)),
       uses: "list",
+      batch: copied({ ...names("size", "wait", "mixTenants"), key: fromInput }),
       ...names("run", "setup", "undo", "errors", "module", "events", "emits", "subscribe"),
       undoRetry: retryNames,
       changes: {

@@ -3,6 +3,7 @@
 import { keysOfInput, type InputKeys } from "../protocol/apps/input-keys.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import { batchSettingsOf } from "../protocol/policy/batch-settings.ts";
 import { tooManyInputs, unlessGiven } from "../protocol/model/concurrency.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import { keysFromOf, policySpec } from "../protocol/policy/policy-spec.ts";
@@ -18,7 +19,7 @@ export function withCheckedKeys(task: AnyTask, invocation: Invocation): Invocati
   const { policy } = task;
   // `policySpec` checks the options, and `invokedTask` has checked the list.
   const options = (invocation.options ?? {}) as SubmitOptions;
-  if (!keysFromOf(policy) && !policy.concurrency && !options.concurrency) return invocation;
+  if (!allKeysFrom(policy) && !policy.concurrency && !options.concurrency) return invocation;
   const { gang } = policySpec(policy, withOlderNames(options));
   const { isMany, input } = invocation;
   const inputs = isMany ? [...(input as Iterable<unknown>)] : [input];
@@ -30,13 +31,18 @@ export function withCheckedKeys(task: AnyTask, invocation: Invocation): Invocati
   throw new SkeinError("invalid", message, { hint });
 }
 
+function allKeysFrom(policy: AnyTask["policy"]) {
+  const from = batchSettingsOf(policy)?.keyFrom;
+  return from === undefined ? keysFromOf(policy) : { ...keysFromOf(policy), batch: { from } };
+}
+
 /** Returns the keys that the job takes from its inputs. @throws SkeinError `invalid` */
 export function checkInputKeys(
   { name, policy }: AnyTask,
   options: SubmitOptions,
   inputs: readonly unknown[],
 ): InputKeys {
-  const declared = keysFromOf(policy);
+  const declared = allKeysFrom(policy);
   if (!declared) return {};
   const given = { ...options, tenant: options.tenant ?? undefined };
   const spec = { task: name, keysFrom: unlessGiven(declared, given) };

@@ -9,6 +9,7 @@ import type { StepRun } from "../worker/slots/steps/step-run.ts";
 import type { Judge } from "../protocol/calls/invalid-call.ts";
 import { never } from "../worker/slots/steps/step-port.ts";
 import { isListed } from "../worker/slots/steps/changes.ts";
+import { MemoryBatches } from "./memory-batches.ts";
 import { MemoryJobs } from "./memory-jobs.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";
 import { checkStepStubs } from "./unused-options.ts";
@@ -17,6 +18,7 @@ type FlowOptions = Pick<RunTaskOptions, "cancelAt" | "children" | "steps">;
 
 export class MemoryFlow {
   readonly jobs: MemoryJobs;
+  readonly batches = new MemoryBatches();
   /** The names of all invokes and of their tasks. */
   readonly invoked: Set<string>;
   /** Rejects if a task of the flow is parked. */

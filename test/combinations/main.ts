@@ -10,6 +10,7 @@ const options = {
   seeds: { type: "string", default: "1..2000" },
   trace: { type: "boolean" },
   liveness: { type: "boolean" },
+  batching: { type: "boolean" },
   parity: { type: "boolean" },
   build: { type: "string" },
   without: { type: "string", multiple: true },
@@ -42,7 +43,7 @@ function printTotals(): void {
     const examples = found.slice(0, 5).map(({ seed }) => seed);
     console.log(`${kind}: ${found.length} seeds, such as ${examples.join(", ")}`);
   }
-  if (runOptions.liveness ?? runOptions.parity) printSituations();
+  if (runOptions.liveness ?? runOptions.batching ?? runOptions.parity) printSituations();
   else printPairs();
   console.log(`${failures.length} of ${results.length} seeds failed.`);
 }

@@ -32,6 +32,8 @@ const withoutCollections: Plugin = {
 export interface SeedOptions {
   /** Plays the scenario with faults that never heal, in place of the shop's. */
   readonly liveness?: boolean | undefined;
+  /** Plays the scenario of a batch task. */
+  readonly batching?: boolean | undefined;
   /** The features and operations to leave out, because another build lacks them. */
   readonly without?: readonly string[] | undefined;
 }

@@ -8,7 +8,7 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import type { Entry } from "../../src/core/entry.ts";
 import { createState, type State } from "../../src/core/state.ts";
 import { openTurn } from "../../src/core/machine.ts";
-import { emit, type BatchPosition } from "../../src/core/turn.ts";
+import { emit, type BatchPosition, type Turn } from "../../src/core/turn.ts";
 import { decodeBatch, encodeBatch } from "../../src/journal/batch.ts";
 import type { EncodedBatch } from "../../src/journal/journal.ts";
 import { encodeEntries, entriesFormat } from "../../src/master/deciding/state-machine/codec.ts";
@@ -17,6 +17,7 @@ import { digestOf } from "../simulator/check-state.ts";
 import { releases } from "../released/releases.ts";
 import { runScript } from "../scenarios/run-script.ts";
 import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
+import { tellOfBatches } from "./batch-story.ts";
 import { tellOfHosted } from "./hosted-story.ts";
 import { tellOfServices } from "./service-story.ts";
 import { tellOfWork } from "./work-story.ts";
@@ -61,10 +62,11 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   for (const { bytes } of before) foldBatch(state, decodeBatch(bytes), check);
   const addresses = ["http://m2"];
   const made: EncodedBatch[] = [];
+  const keep = (turn: Turn) => void made.push(encodeTurn(made.at(-1) ?? last, turn));
   const add = (term: number, entry: Entry) => {
     const turn = openTurn(state, term, state.time + 500, state.wall + 500);
     emit(turn, entry);
-    made.push(encodeTurn(made.at(-1) ?? last, turn));
+    keep(turn);
   };
   const { term } = state;
   for (const tell of [tellOfServices, tellOfWork])
@@ -102,10 +104,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   made.push(encodeTurn(made.at(-1) ?? last, firing));
   const facts = { wasStopped: false, leavesNoStandby: true };
   add(term, { kind: "troubleSet", v: 2, ...away, ...words, about: "m5", facts, until: null });
-  const [worker = 0] = state.workers.keys();
-  for (const isSilent of [true, false]) add(term, { kind: "workerSilent", v: 1, worker, isSilent });
-  for (const holds of [true, false, true]) add(term, { kind: "workerHolds", v: 1, worker, holds });
-  add(term, { kind: "workerProbed", v: 1, job: moved.job, worker });
+  for (const entry of marksOfWorker(state, moved.job)) add(term, entry);
   const [ended = 0] = state.retirable;
   add(term, { kind: "jobsDeleted", v: 1, jobs: [ended, delayed?.number ?? 0] });
   add(term, { kind: "retired", v: 1, job: ended });
@@ -113,7 +112,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const kept = { name: "kept", namespace: "default", by: "token", paused: false, pausedReason: "" };
   add(term, { kind: "queueSet", v: 3, ...kept, settings });
   add(term, { kind: "queueSet", v: 4, ...kept, settings: { ...settings, stallAfterMs: 120_000 } });
-  tellOfHosted(state, (turn) => made.push(encodeTurn(made.at(-1) ?? last, turn)));
+  for (const tell of [tellOfHosted, tellOfBatches]) tell(state, keep);
   add(term, { kind: "storageSeen", v: 1, identity: { inode: "4243540", birth: "1799177226676" } });
   add(term, { kind: "sessionEnded", v: 1, id: "q0fX", untilWall: state.wall + 9, throughWall: 1 });
   for (const tenant of ["acme", "globex"]) add(term, erasureOf(tenant, state));
@@ -124,6 +123,15 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const elected = { term: term + 1, id: "m2", incarnation: "1", addresses };
   add(term + 1, { kind: "elected", v: 1, ...elected, digest: digestOf(state) });
   return made;
+}
+
+function marksOfWorker(state: State, job: number): Entry[] {
+  const [worker = 0] = state.workers.keys();
+  return [
+    ...[true, false].map((isSilent): Entry => ({ kind: "workerSilent", v: 1, worker, isSilent })),
+    ...[true, false, true].map((holds): Entry => ({ kind: "workerHolds", v: 1, worker, holds })),
+    { kind: "workerProbed", v: 1, job, worker },
+  ];
 }
 
 function topics(): Entry[] {

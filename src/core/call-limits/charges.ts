@@ -37,7 +37,11 @@ export function chargesOfStart(state: State, job: ScannedJob, task: number): Cha
   return chargesOf(lenient, job.spec.tenant);
 }
 
-function readerOfTask(scanned: ScannedJob, task: number, fields: readonly string[]): FieldReader {
+export function readerOfTask(
+  scanned: ScannedJob,
+  task: number,
+  fields: readonly string[],
+): FieldReader {
   const job = isPacked(scanned) ? scanned.toJob() : scanned;
   const line = new TextDecoder().decode(inputsOf(job, task) ?? new Uint8Array(0));
   return readerOf(line, fields, (hash, name) => job.storedFields?.[`${hash} ${name}`]);

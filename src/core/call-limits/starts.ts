@@ -36,6 +36,8 @@ export function admit(
   for (room.looks -= looksPerJob; room.looks > 0; room.looks -= looksPerJob) {
     const next = peekFront(own.open);
     if (!next || !usesOf(turn.state, next.kind.spec)) break;
+    // The cost of a batch is read from all of its inputs.
+    room.looks -= looksPerJob * (next.kind.spec.batch?.size ?? 0);
     if (!setAsideIfBlocked(turn, own, next, isPacked(next) ? 0 : firstReady(next.tasks))) break;
   }
   return false;

@@ -1,5 +1,6 @@
 // Takes the limits of a task's start. Every assignment of a task with `uses` goes through `takeLimits`.
 
+import { awaitedCharges } from "../batching/charges.ts";
 import type { Job, ScannedJob } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { chargesOfStart, usesOf } from "./charges.ts";
@@ -7,12 +8,12 @@ import { declare, sourceOfTask } from "./declarations.ts";
 import { allowedAt, endInvitations, lineOf, serveAgainAt } from "./lanes.ts";
 import { bucketId, type Charge } from "./ledger.ts";
 
-/** The task's charges, after its limits have been offered to the ledger. */
+/** The charges that the task or its batch waits for, after its limits have been offered to the ledger. */
 export function declaredCharges(turn: Turn, job: ScannedJob, task: number): Charge[] {
   const { state } = turn;
   const source = sourceOfTask(state, job.kind.spec, job.createdTime);
   for (const { limit } of usesOf(state, job.kind.spec) ?? []) declare(turn, limit, source);
-  return chargesOfStart(state, job, task);
+  return (job.kind.spec.batch ? awaitedCharges : chargesOfStart)(state, job, task);
 }
 
 /** For callers that start a task out of order, and so ignore who else waits. If it does not fit, a turn follows when it may. */

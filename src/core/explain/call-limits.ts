@@ -3,6 +3,7 @@
 import { lasting, shortId } from "../../protocol/text.ts";
 import { chargesOfStart, usesOf } from "../call-limits/charges.ts";
 import { isBlocked, roomAt } from "../call-limits/lanes.ts";
+import { peekAwaitedCharges } from "../batching/charges.ts";
 import { bucketId, taskKey, type Charge } from "../call-limits/ledger.ts";
 import type { Job, State } from "../state.ts";
 import { peekFirstReady } from "../columns.ts";
@@ -10,7 +11,9 @@ import { peekFirstReady } from "../columns.ts";
 /** The charges that keep a ready task from starting. */
 export function blockersOf(state: State, job: Job, task: number, time: number): Charge[] {
   if (!usesOf(state, job.spec) || state.waiters.invited.has(taskKey(job.number, -1))) return [];
-  return chargesOfStart(state, job, task).filter((charge) => isBlocked(state, charge, time));
+  return (job.spec.batch ? peekAwaitedCharges : chargesOfStart)(state, job, task).filter((charge) =>
+    isBlocked(state, charge, time),
+  );
 }
 
 export function blockingLimitsOf(state: State, job: Job): string[] {

@@ -10,6 +10,7 @@ import {
   type TaskState,
 } from "../../protocol/model.ts";
 import { listed, plural, timeLeft } from "../../protocol/text.ts";
+import { fillingText, batchText } from "./batching.ts";
 import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
@@ -93,6 +94,8 @@ export function explain(
   const reasons = withParkedBelow(state, job, task, own);
   const suspected = byte < taskState.succeeded ? suspectText(job, task) : undefined;
   const more = suspected === undefined ? [] : [reason("suspect", suspected)];
+  const inBatch = batchText(state, job, task);
+  if (inBatch !== undefined) more.push(reason("batch", inBatch));
   return { state: name, verdict: verdictOf(name, reasons), reasons: [...reasons, ...more] };
 }
 
@@ -358,6 +361,8 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
     reasons.push(reason("concurrency", sharedKeyText(state, job) ?? text));
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
+  const filling = fillingText(state, job, time);
+  if (filling !== undefined) reasons.push(reason("batch", filling));
   for (const charge of blockersOf(state, job, task, time))
     reasons.push(reason("limit", blockerText(state, charge, time)));
   const lacking = job.gang && roomText(state, job, time, said.ailing);
@@ -365,7 +370,9 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
     if (text !== undefined) reasons.push(reason("gang", text));
   }
   // Room for one of its tasks does not make a gang the next in line, and a limit has an order of its own.
-  const isNext = !reasons.some(({ rule }) => rule === "gang" || rule === "limit");
+  const isNext = !reasons.some(
+    ({ rule }) => rule === "gang" || rule === "limit" || rule === "batch",
+  );
   const refusals = byWorkers(state, job, task, time, said).filter(
     ({ rule }) => isNext || rule !== "order",
   );

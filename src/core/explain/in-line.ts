@@ -129,12 +129,14 @@ class Walk {
   readonly #state: State;
   readonly #job: Job;
   readonly #ownLines: readonly KeyLine[];
+  readonly #byBatchFront = new Map<JobNumber, JobLine>();
   #byFront: Map<JobNumber, KeyLine> | undefined;
 
   constructor(state: State, job: Job) {
     const { concurrency } = job.spec;
     this.#state = state;
     this.#job = job;
+    for (const line of state.batching.lines.values()) this.#byBatchFront.set(line.shown, line);
     this.#ownLines = [...((concurrency && state.keyLines.get(concurrency.key))?.values() ?? [])];
   }
 
@@ -145,7 +147,12 @@ class Walk {
     isAhead: (other: Place) => boolean,
     see: (other: Place) => void,
   ): void {
-    const seeOther = (other: Place) => other.number !== this.#job.number && see(other);
+    const seeJob = (other: Place) => other.number !== this.#job.number && see(other);
+    // A line of inputs that may be batched together has only its first job in the other lines.
+    const seeOther = (other: Place) => {
+      const batched = this.#byBatchFront.get(other.number);
+      return batched ? visitWhile(batched, isAhead, seeJob) : seeJob(other);
+    };
     const ownLines = this.#ownLines.filter((line) => line.own === own);
     if (sharesKey) {
       for (const line of ownLines) visitWhile(line, isAhead, seeOther);

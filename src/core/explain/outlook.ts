@@ -4,6 +4,7 @@
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
+import { fillingLineOf } from "./batching.ts";
 import { isHeld } from "../flows/held.ts";
 import { isParked } from "../parking/parking.ts";
 import { isRefusedByAll } from "../parking/trials.ts";
@@ -71,6 +72,15 @@ export function outlook(
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
   if (held) return { line, change, forecast: null };
+  // The forecasts count one place for each task that is ahead.
+  if (job.spec.batch) {
+    const filling = fillingLineOf(state, job);
+    return {
+      line,
+      change,
+      forecast: filling ? forecastIn(Math.max(0, filling.dueAt - time)) : null,
+    };
+  }
   const situation = { line, suitable: takers, time };
   if (isOvertaken(state, job, situation)) {
     const text = "No estimate: tasks with a higher priority keep overtaking it.";

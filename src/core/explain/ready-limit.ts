@@ -4,9 +4,17 @@
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import { holderAheadOf } from "../settling/key-sharing.ts";
 import type { Job, State } from "../state.ts";
+import { fillingLineOf } from "./batching.ts";
 import { rateSentences } from "./rates.ts";
 
-type ReadyLimit = "queuePause" | "queueLimit" | "keyPause" | "heldKey" | "keyLimit" | "rate";
+type ReadyLimit =
+  | "queuePause"
+  | "queueLimit"
+  | "keyPause"
+  | "heldKey"
+  | "keyLimit"
+  | "rate"
+  | "batch";
 
 /** Returns the first that applies, in the order of `explain`. */
 export function readyLimitOf(state: State, job: Job): ReadyLimit | undefined {
@@ -18,5 +26,6 @@ export function readyLimitOf(state: State, job: Job): ReadyLimit | undefined {
   if (concurrency && state.keyPauses.has(concurrency.key)) return "keyPause";
   if (holderAheadOf(state, job)) return "heldKey";
   if (keyLimitRoom(state, job) === 0) return "keyLimit";
-  return rateSentences(state, job, state.time).length > 0 ? "rate" : undefined;
+  if (rateSentences(state, job, state.time).length > 0) return "rate";
+  return fillingLineOf(state, job) && "batch";
 }

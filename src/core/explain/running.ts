@@ -16,9 +16,9 @@ export function activeOn(state: State, worker: Worker) {
 }
 
 /** The job's assigned tasks that wait on their workers for a free slot. */
-export function aheadOf(state: State, { number, tasks }: Job): number {
+export function aheadOf(state: State, { number, tasks, spec }: Job): number {
   const assigned = tasks.counts[taskState.assigned] ?? 0;
-  if (assigned === 0) return 0;
+  if (assigned === 0 || spec.batch) return 0;
   // A worker may have a thousand jobs ahead, so this subtracts the active attempts instead of searching those.
   let ahead = assigned + tasks.terminating;
   for (const { active } of state.workers.values()) ahead -= active.get(number) ?? 0;

@@ -3,6 +3,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { pinByChild } from "../apps/pins.ts";
+import { settleBatches } from "../batching/settle.ts";
 import { bytesPerChild, isEnded, workerOf } from "../columns.ts";
 import { noteRetirable } from "../jobs/end-job.ts";
 import { rememberKey } from "../jobs/keys.ts";
@@ -25,7 +26,7 @@ export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): vo
   if (entry.kind === "keyNoted") return rememberKey(state, entry.key, entry.job, entry.skipped);
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
   state.touched.jobs.add(job.number);
-  if (entry.kind === "asking") return applyHeld(state, job, entry);
+  if (entry.kind === "asking") return applyHeld(state, job, entry, effects);
   if (entry.kind === "answered") return applyHeldRetried(state, job, entry);
   const family = familyOf(job, entry.task);
   switch (entry.kind) {
@@ -93,7 +94,12 @@ function applyChildrenLeft(state: State, job: Job, family: Family, entry: Childr
   noteRetirable(state, job);
 }
 
-function applyHeld(state: State, job: Job, { first, count, reason }: Held): void {
+function applyHeld(
+  state: State,
+  job: Job,
+  { first, count, reason }: Held,
+  effects: Effect[],
+): void {
   const flow = flowOf(job);
   if (flow.held === 0) {
     flow.heldUntil = state.time + limits.heldTaskMs;
@@ -101,6 +107,7 @@ function applyHeld(state: State, job: Job, { first, count, reason }: Held): void
     addTimer(state.timers, { at: flow.heldUntil, kind: "held", job: job.number, first: 0 });
   }
   for (let task = first; task < first + count; task++) startHold(state, job, task, reason);
+  settleBatches(state, effects);
 }
 
 function applyHeldRetried(state: State, job: Job, { first, count }: HeldRetried): void {

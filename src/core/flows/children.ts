@@ -3,6 +3,7 @@
 import { isMapKey } from "../../protocol/model/map-key.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
+import { memberOf } from "../batching/members.ts";
 import { inheritedByChild } from "../../protocol/model/job-inheritance.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
 import { isLendable } from "../accounting.ts";
@@ -19,11 +20,11 @@ import { childConcurrency } from "../settling/ordered-keys.ts";
 import { checkChildKey } from "../settling/key-checks.ts";
 import { jobAbove } from "../settling/settled.ts";
 
-/** The job of an attempt that is assigned now (F1). */
+/** The job of an attempt that is assigned now (F1). One in an input batch has no children, steps or place of its own. */
 export function runningJob(state: State, { job: number, task, attempt }: AttemptName) {
   const job = state.jobs.get(number);
   const runs = job?.stopping === null && isCurrent(job, task, attempt, workerOf(job.tasks, task));
-  return runs ? job : undefined;
+  return runs && !(job.spec.batch && memberOf(state, job, task)) ? job : undefined;
 }
 
 export function attemptOver({ task, attempt }: AttemptName): Refusal {

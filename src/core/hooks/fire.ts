@@ -63,10 +63,17 @@ export function specOfHook(
 ): Answer<{ spec: JobSpec }> {
   const made = target.kind === "task" ? namedSpec(state, target.task, {}, by) : undefined;
   if (made && !made.ok) return made;
-  const own = made?.spec ?? webhookSpec;
+  const own = made ? unbatched(made.spec) : webhookSpec;
   const concurrency = own.concurrency ?? { key: `hook:${name}`, limit: limits.hookRunningMax };
   const labels = { hook: name };
   return { ok: true, spec: { ...own, queue: hooksQueue, concurrency, labels, by, hook: name } };
+}
+
+/** An attempt fetches its event itself, so a batch task gets one event at a time. */
+function unbatched(spec: JobSpec): JobSpec {
+  if (!spec.batch) return spec;
+  const { batch: _batch, keysFrom, ...others } = spec;
+  return keysFrom ? { ...others, keysFrom: { ...keysFrom, batch: undefined } } : others;
 }
 
 const webhookSpec: JobSpec = {

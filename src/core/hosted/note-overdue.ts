@@ -3,6 +3,7 @@
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { noteAsked, type Actor } from "../audit.ts";
 import { attemptOf, workerOf } from "../columns.ts";
+import { takesPlace } from "../batching/members.ts";
 import type { AttemptName } from "../flows/flow.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { isOnAny } from "../on-worker.ts";
@@ -25,7 +26,7 @@ export function noteOverdue(turn: Turn, request: NoteOverdueRequest): Answer {
   for (const name of request.attempts) {
     const { task, attempt } = name;
     const job = jobRunningOn(state, worker, name);
-    if (job && !isOverdue(state, job, task))
+    if (job && !isOverdue(state, job, task) && takesPlace(state, job, task))
       emit(turn, { kind: "attemptOverdue", v: 1, job: job.number, task, attempt });
   }
   return { ok: true };
@@ -33,11 +34,13 @@ export function noteOverdue(turn: Turn, request: NoteOverdueRequest): Answer {
 
 /** Returns the attempt's job if the state still waits for this worker to report the attempt's end. */
 export function jobRunningOn(
-  { jobs }: State,
+  { jobs, batching }: State,
   worker: Worker,
   { job: number, task, attempt }: AttemptName,
 ): Job | undefined {
-  const job = worker.active.has(number) || worker.aheadCount > 0 ? jobs.get(number) : undefined;
+  const mayBeHere =
+    worker.active.has(number) || worker.aheadCount > 0 || batching.byJob.has(number);
+  const job = mayBeHere ? jobs.get(number) : undefined;
   if (!job || task >= job.tasks.count || !isOnAny(job.tasks, task)) return undefined;
   const isSame = attemptOf(job.tasks, task) === attempt;
   return isSame && workerOf(job.tasks, task) === worker.number ? job : undefined;

@@ -160,7 +160,7 @@ export function noteSettling(state: State, job: Job | undefined): void {
 
 /** Whether the child has come to rest in the family of a task that has ended. */
 export function mayLeaveEnded(state: State, child: Job): boolean {
-  const family = child.ended !== "" && !isUnwinding(child) && familyAbove(state, child);
+  const family = child.ended !== "" && !isUnwinding(state, child) && familyAbove(state, child);
   return family ? isEnded(jobNumbered(state, family.job).tasks, family.task) : false;
 }
 

@@ -3,6 +3,8 @@
 import { endReasons } from "../../protocol/model.ts";
 import { unbookUnstarted } from "../accounting.ts";
 import { attemptOf, isTerminating } from "../columns.ts";
+import { memberOf } from "../batching/members.ts";
+import { settleBatches } from "../batching/settle.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Unassigned } from "../entry.ts";
 import { memberLeft } from "../gangs/reports.ts";
@@ -70,7 +72,9 @@ export function releaseTasks(
 export function applyUnassigned(state: State, entry: Unassigned, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  let booked = entry.count;
   for (let task = entry.first; task < entry.first + entry.count; task++) {
+    if (job.spec.batch && memberOf(state, job, task)) booked--;
     noteUnstarted(state, job, task);
     effects.push({
       kind: "attempt",
@@ -87,7 +91,8 @@ export function applyUnassigned(state: State, entry: Unassigned, effects: Effect
     });
   }
   unassignRange(state, job, entry.first, entry.count);
-  unbookUnstarted(state, worker, job, entry.count);
+  unbookUnstarted(state, worker, job, booked);
+  settleBatches(state, effects);
   noteService(job.spec, effects);
   touch(state, job, worker);
 }

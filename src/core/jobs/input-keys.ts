@@ -1,7 +1,7 @@
 // Gives a new job the tenant and the concurrency key that its task takes from the input, and checks that later
 // inputs agree (K18). A retry already has the keys of the job that it repeats.
 
-import { keyFieldsOf, keysOfParts } from "../../protocol/apps/input-keys.ts";
+import { keyFieldsOf, keysOfParts, variousKeys } from "../../protocol/apps/input-keys.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { JobSettings } from "../state.ts";
@@ -28,14 +28,22 @@ export function withInputKeys(
   const keys = keysOfParts(spec, parts);
   if ("message" in keys) return refuse("invalid", keys.message, { hint: keys.hint });
   const { tenant, key } = keys;
+  const batchKey = open && spec.keysFrom.batch ? variousKeys : keys.batch;
   // A job without inputs needs no key.
   const concurrency = spec.concurrency && key !== undefined ? { ...spec.concurrency, key } : null;
   const own = [tenant !== undefined && { tenant }, spec.keysFrom.key && { concurrency }] as const;
-  return { ok: true, spec: Object.assign({}, spec, ...own) };
+  return {
+    ok: true,
+    spec: Object.assign({}, spec, ...own, batchKey !== undefined && { batchKey }),
+  };
 }
 
 export function checkLaterInputs(spec: JobSettings, parts: Parts): Refusal | undefined {
   if (!spec.keysFrom || spec.retryOf !== null) return undefined;
-  const keys = keysOfParts(spec, parts, { tenant: spec.tenant, key: spec.concurrency?.key });
+  const keys = keysOfParts(spec, parts, {
+    tenant: spec.tenant,
+    key: spec.concurrency?.key,
+    batch: spec.batchKey,
+  });
   return "message" in keys ? refuse("invalid", keys.message, { hint: keys.hint }) : undefined;
 }

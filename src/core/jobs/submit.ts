@@ -4,6 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { stepLabel } from "../../protocol/model/steps.ts";
+import { memberOf } from "../batching/members.ts";
 import { unfollowForChild } from "../settling/unkeyed-jobs.ts";
 import { withInputKeys } from "./input-keys.ts";
 import { findKey } from "./keys.ts";
@@ -45,7 +46,7 @@ export function submit(
   const foreign = checkOwnTask(state, request.actor?.scope?.app, request.spec);
   if (foreign) return foreign;
   const job = parent && runningJob(state, parent);
-  if (parent && !job) return attemptOver(parent);
+  if (parent && !job) return refuseParent(state, parent);
   const known = key === null ? null : findKey(state, key);
   if (known?.ok === false) return known;
   if (request.enqueued && !known) {
@@ -62,6 +63,12 @@ export function submit(
   const refusal = checkWait(state, job, parent.task, answer.job);
   if (!refusal) lendFor(turn, job, parent, answer.job);
   return refusal ?? answer;
+}
+
+function refuseParent(state: State, parent: Parent): Refusal {
+  if (!memberOf(state, { number: parent.job }, parent.task)) return attemptOver(parent);
+  const hint = "Enqueue the job, or submit it from a task that invokes the batch task.";
+  return refuse("invalid", "A task that runs in batches cannot have children.", { hint });
 }
 
 /** A submit of a running task. */

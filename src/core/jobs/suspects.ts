@@ -26,7 +26,8 @@ export function runsAlone(job: Job, task: number): boolean {
 
 /** Notes that the task's attempt died with its slot. Only `apply` may call this. */
 export function noteSlotDeath(state: State, job: Job, task: number): void {
-  if (job.spec.perSlot === undefined) return;
+  // A batch runs in a shared slot even without `perSlot`.
+  if (job.spec.perSlot === undefined && !job.spec.batch) return;
   const before = job.suspects?.get(task) ?? cleared;
   noteSuspect(state, job, task, { deaths: before.deaths + 1 });
 }

@@ -3,6 +3,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { armTimers } from "../arm-timers.ts";
 import type { Effect } from "../effect.ts";
+import { joinLine, leaveLine } from "../batching/lines.ts";
 import { present } from "../invariants.ts";
 import { scanLine } from "../job-line.ts";
 import { closeJob, openJob } from "../open-jobs.ts";
@@ -71,13 +72,17 @@ function setLosses(state: State, known: readonly Loss[]): void {
     for (const job of scanLine(own)) if (isChanged(job)) numbers.push(job.number);
     return { own, numbers };
   });
-  const visit = (change: typeof openJob) => {
-    for (const { own, numbers } of changed)
-      for (const number of numbers) change(state, own, present(state.jobs.peek(number), "a job"));
+  const visit = (change: typeof openJob, changeBatched: typeof openJob) => {
+    for (const { own, numbers } of changed) {
+      for (const number of numbers) {
+        const job = present(state.jobs.peek(number), "a job");
+        (job.kind.spec.batch ? changeBatched : change)(state, own, job);
+      }
+    }
   };
-  visit(closeJob);
+  visit(closeJob, leaveLine);
   losses.known = known;
-  visit(openJob);
+  visit(openJob, joinLine);
   losses.needsReview = true;
 }
 

@@ -49,7 +49,7 @@ export function aheadDepth(state: State, job: Job): number {
 function mayWait(state: State, job: Job): boolean {
   // An attempt that waits on its worker would start later than its rate has counted it.
   if (state.queues.get(job.spec.queue)?.pace || keyPaceOf(state, job)) return false;
-  if (usesOf(state, job.spec)) return false;
+  if (job.spec.batch ?? usesOf(state, job.spec)) return false;
   return job.spec.group === null && !job.spec.gang && !sleeps(job);
 }
 

@@ -93,6 +93,8 @@ class Isolator {
   /** Returns whether the ready suspect has been assigned. */
   start(job: Job, task: number): boolean {
     const { state } = this.#turn;
+    // It may have started with another member of its batch.
+    if (stateOf(job.tasks, task) !== taskState.ready) return false;
     const waits = this.#isInTime(job, task);
     const likeness = `${keyOfClass(job)} ${job.deaths.get(task)?.join()} ${waits}`;
     if (this.#stuck.has(likeness) || !mayStartNow(this.#turn, job, task)) return false;

@@ -66,6 +66,7 @@ export interface Placed extends Recalled {
 const looksPerTurn = 25_000;
 const looksPerRun = 40;
 const looksPerClass = 6;
+const looksPerMember = 20;
 
 /** Emits `assigned`, `placeLent` and `reserved`, and their counterparts for gangs. */
 export function place(turn: Turn, options: PlaceOptions): Placed {
@@ -156,7 +157,12 @@ function fill(
     const line = lines.pop();
     if (!line) break;
     const own = line.first;
-    const first = present(frontOf(own), "job of a class");
+    const first = frontOf(own);
+    // A batch of another class has taken its tasks.
+    if (!first) {
+      requeue(lines, totals, line, true);
+      continue;
+    }
     const fair = fairCount(totals, line, first, lines.first);
     const placed = first.gang
       ? placeGang(turn, room, own, options.hostOf)
@@ -254,6 +260,12 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
       const { apartKey } = job;
       const count = assignRun(turn, run);
       if (job.apartKey !== apartKey && firstReady(job.tasks) >= 0) room.hasRegrouped = true;
+      if (job.spec.batch) {
+        // Even a small batch may have looked at the tasks for a full one.
+        room.looks -= Math.min(job.spec.batch.size, count + own.ready) * looksPerMember;
+        // The next job of its line may be in a class that has been tried already.
+        room.lookAt = turn.time;
+      }
       return count;
     }
     // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job

@@ -8,11 +8,12 @@ import {
   runWithoutSuspects,
   waitsAsSuspect,
 } from "../hosted/suspects.ts";
+import { assignBatch } from "../batching/assign.ts";
 import type { Job } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isIsolated } from "../workers/suspects.ts";
 import type { Choice } from "./choose.ts";
-import { usesOf } from "../call-limits/charges.ts";
+import { chargesOfStart, usesOf } from "../call-limits/charges.ts";
 import { declaredCharges, takeLimits } from "../call-limits/take.ts";
 
 export interface Run extends Pick<Choice, "worker" | "count" | "isProbe"> {
@@ -43,11 +44,13 @@ export function assignRun(turn: Turn, run: Run): number {
   const { job, task: first, worker } = run;
   const charges = usesOf(turn.state, job.spec) && declaredCharges(turn, job, first);
   // Each task has costs and keys of its own.
-  const most = charges ? 1 : run.count;
+  const most = (charges ?? job.spec.batch) ? 1 : run.count;
   const count = job.suspects ? runWithoutSuspects(job, first, most) : most;
   worker.assignedElsewhere = 0;
   if (run.isProbe)
     emit(turn, { kind: "workerProbed", v: 1, job: job.number, worker: worker.number });
+  const members = job.spec.batch ? assignBatch(turn, run, charges) : 0;
+  if (members > 0) return members;
   emit(turn, {
     kind: "assigned",
     v: 1,
@@ -57,6 +60,7 @@ export function assignRun(turn: Turn, run: Run): number {
     attempt: attemptOf(job.tasks, first) + 1,
     worker: worker.number,
   });
-  if (charges) takeLimits(turn, job, first, charges);
+  if (charges)
+    takeLimits(turn, job, first, job.spec.batch ? chargesOfStart(turn.state, job, first) : charges);
   return count;
 }

@@ -14,6 +14,8 @@ import { hasPendingUndo, hasUndo, mayChildHaveUndo, owesUndo } from "../undos/st
 
 export function isSettled(state: State, job: Job): boolean {
   if (job.ended === "" || job.tasks.terminating > 0 || hasPendingUndo(job)) return false;
+  // A batch that restarts passes its input to the function again (R10).
+  if (state.batching.byJob.has(job.number)) return false;
   for (const number of state.outstanding.get(job.id) ?? nothing) {
     const below = state.jobs.ifUnpacked(number);
     if (!below || !isSettled(state, below)) return false;
@@ -22,7 +24,8 @@ export function isSettled(state: State, job: Job): boolean {
 }
 
 /** An outstanding job stays in the state, so the archive cannot prune it. */
-export function isOutstanding({ outstanding }: State, job: Job): boolean {
+export function isOutstanding({ outstanding, batching }: State, job: Job): boolean {
+  if (job.spec.batch && batching.byJob.has(job.number)) return true;
   if (job.ended === "" || job.tasks.terminating > 0 || owesUndo(job)) return true;
   return outstanding.size > 0 && outstanding.has(job.id);
 }

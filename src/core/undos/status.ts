@@ -48,18 +48,18 @@ export function originalOf(state: State, { number, spec: { undoOf } }: Job): Job
 
 /** Whether a child must stay in its family, because an undo above it may have to wait for it (Q18). */
 export function isAwaited(state: State, child: Job): boolean {
-  if (!isUnwinding(child)) return false;
+  if (!isUnwinding(state, child)) return false;
   for (let above = parentOf(state, child); above; above = parentOf(state, above)) {
     if (hasUndo(state, above) || owesUndo(above)) return true;
   }
   return false;
 }
 
-/** Whether the job has ended or is being stopped, but its attempts, children or undos may still have effects. */
-export function isUnwinding(job: Job): boolean {
+/** Whether the job has ended or is being stopped, but its attempts, batches, children or undos may still have effects. */
+export function isUnwinding(state: State, job: Job): boolean {
   if (job.ended === "") return job.stopping !== null;
   if (job.tasks.terminating > 0 || job.flow?.families.size) return true;
-  return hasPendingUndo(job);
+  return hasPendingUndo(job) || state.batching.byJob.has(job.number);
 }
 
 /** Whether one of its tasks has an undo that has not ended. */

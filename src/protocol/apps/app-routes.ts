@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
+import { batchSchema } from "./batch-schema.ts";
 import { jobUseSchema, slotUseSchema } from "../compute/use-view.ts";
 import { appLabel } from "../fields.ts";
 import { limits } from "../limits.ts";
@@ -62,6 +63,8 @@ const taskSchema = lazyObject(() => ({
     })
     .nullable(),
   perSlot: z.int(),
+  /** Set if it takes its inputs in batches. */
+  batch: batchSchema.optional(),
 }));
 
 const appSchema = lazyObject(() => ({

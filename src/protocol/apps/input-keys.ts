@@ -32,8 +32,11 @@ export type FieldReader = (name: string) => string | null | undefined;
 
 type KeyedSpec = Pick<JobSpec, "task" | "keysFrom">;
 
-const options = { tenant: "tenant", key: "concurrency key" } as const;
-const optionNames = ["tenant", "key"] as const;
+const options = { tenant: "tenant", key: "concurrency key", batch: "batch key" } as const;
+const optionNames = ["tenant", "key", "batch"] as const;
+
+/** The batch key of a job whose inputs may have different ones. No input can have it. */
+export const variousKeys = "";
 
 /** The names of the fields that the keys come from. */
 export function keyFieldsOf(keysFrom: KeysFrom | undefined): string[] {
@@ -102,11 +105,13 @@ function keysOf(spec: KeyedSpec, read: FieldReader, known: InputKeys): InputKeys
     if (!source) continue;
     const key = keyOf(source, read(source.from));
     const earlier = known[option];
-    if (typeof key === "string" && (earlier ?? key) === key) {
-      keys[option] = key;
+    const agrees = (earlier ?? key) === key;
+    if (typeof key === "string" && (agrees || option === "batch")) {
+      keys[option] = agrees ? key : variousKeys;
       continue;
     }
     const rule = `Task ${spec.task} takes its ${options[option]} from the field ${JSON.stringify(source.from)} of its input`;
+    const asOption = option === "batch" ? "" : `, or pass the ${options[option]} as an option`;
     if (typeof key === "string") {
       const both = `${JSON.stringify(earlier)} and ${JSON.stringify(key)}`;
       return {
@@ -116,7 +121,7 @@ function keysOf(spec: KeyedSpec, read: FieldReader, known: InputKeys): InputKeys
     }
     return {
       message: `${rule}, but ${key.problem}.`,
-      hint: `Send a string or a number in that field, or pass the ${options[option]} as an option. The defaults and transforms of the task's schema do not count.`,
+      hint: `Send a string or a number in that field${asOption}. The defaults and transforms of the task's schema do not count.`,
     };
   }
   return keys;

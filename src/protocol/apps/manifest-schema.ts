@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { appLabel, name } from "../fields.ts";
 import { jobSpecSchema } from "../job-spec.ts";
+import { batchSchema } from "./batch-schema.ts";
 import { limits } from "../limits.ts";
 import type { FieldName } from "../model/job-fields.ts";
 
@@ -28,6 +29,7 @@ export const manifestTaskSchema = jobSpecSchema
   } satisfies Record<FieldName<"policy"> | "undo" | "undoRetry" | "keysFrom" | "uses", true>)
   .extend({
     name,
+    batch: batchSchema.strict().optional(),
     statedDefaults: z
       .array(z.enum(["queue", "priority"]))
       .max(2)

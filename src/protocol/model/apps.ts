@@ -48,6 +48,7 @@ type PolicyField =
   | "scratch"
   | "gang"
   | "perSlot"
+  | "batch"
   | "undo"
   | "undoRetry";
 

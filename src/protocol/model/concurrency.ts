@@ -70,8 +70,9 @@ export function unlessGiven(
 ): KeysFrom {
   const hasKey = given.concurrency?.key !== undefined;
   if (given.tenant === undefined && !hasKey) return keysFrom;
-  const { tenant, key } = keysFrom;
+  const { tenant, key, batch } = keysFrom;
   return {
+    ...(batch && { batch }),
     ...(tenant && given.tenant === undefined && { tenant }),
     ...(key && !hasKey && { key }),
   };

@@ -19,6 +19,7 @@ import type {
   StartRange,
 } from "../../protocol/messages.ts";
 import { type Amounts, endReasons, unstartedCode } from "../../protocol/model.ts";
+import type { BatchOrder } from "../../protocol/model/batching.ts";
 import type { Hosted } from "../../protocol/model/workers.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { QueuedAttempt } from "../data/early-fetches.ts";
@@ -131,7 +132,12 @@ export class WorkerAttempts {
     for (const descriptor of jobs)
       this.#jobs.describe(hosted && app ? asHosted(descriptor, app.manifest.app) : descriptor);
     try {
-      for (const range of ranges) this.#acceptRange(range);
+      for (let at = 0, range = ranges[0]; range; range = ranges[at]) {
+        const count = range.batch?.members.filter(({ input }) => !input).length ?? 1;
+        if (range.batch) this.#acceptBatch(range.batch, ranges.slice(at, at + count));
+        else this.#acceptRange(range);
+        at += Math.max(1, count);
+      }
     } finally {
       for (const { number } of jobs) this.#jobs.settle(number);
     }
@@ -158,6 +164,33 @@ export class WorkerAttempts {
     if (job.descriptor.perSlot !== undefined && this.#mayPass())
       this.#shared.pass(job, range, isNew);
     line.push(job, range, isNew);
+  }
+
+  /** The leader never sends a batch ahead, so it skips the queue. A worker knows either all of its attempts or none. */
+  #acceptBatch(batch: BatchOrder, ranges: readonly StartRange[]): void {
+    const queue = new OrderQueue();
+    const members = ranges.map((sent) => {
+      const job = this.#jobs.get(sent.job);
+      if (!job)
+        throw new RangeError(`received an order for job ${sent.job} without its descriptor`);
+      return { job, range: this.#o.hosted ? withoutSuspicion(sent) : sent };
+    });
+    const [head] = members;
+    const refusal = head && this.#refusal(head.job, head.range);
+    const attempts = members.flatMap(({ job, range }) => {
+      if (refusal !== undefined) this.#decline(job, range, refusal);
+      queue.push(job, range, (task) => this.#jobs.known(job.number).add(range.attempt, task));
+      return queue.take(1);
+    });
+    const [first, ...others] = attempts;
+    if (!first) return;
+    if (attempts.length < members.length)
+      return attempts.forEach((one) => this.#return(one.job.number, one));
+    // The leader has counted the earlier attempts first, so this batch must not take their room.
+    this.dispatch();
+    const borrows = head?.range.borrows === true;
+    if (borrows) this.#lanes.pool.borrowers.add(keyOf(first.job.number, first));
+    this.#shared.addBatch(batch, [first, ...others], borrows);
   }
 
   /** Starts an attempt in the place of one that waits for it, past the queue and whether it fits or not (F15). */

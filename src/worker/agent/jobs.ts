@@ -111,7 +111,7 @@ export class Jobs {
   #derive(descriptor: JobDescriptor): Derived {
     const slotKey = slotKeyOf(descriptor);
     const profile = this.#profile(`${slotKey} ${descriptor.task}`);
-    const mixes = descriptor.perSlot !== undefined && mayMix(descriptor);
+    const mixes = (descriptor.perSlot ?? 1) > 1 && mayMix(descriptor);
     const shareKey = mixes ? slotKeyOf({ ...descriptor, perSlot: 0 }) : slotKey;
     return { needs: needList(descriptor.needs.amounts), slotKey, shareKey, profile };
   }

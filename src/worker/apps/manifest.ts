@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { manifestTaskSchema } from "../../protocol/apps/manifest-schema.ts";
+import { batchSettingsOf } from "../../protocol/policy/batch-settings.ts";
 import { checkNames } from "../../protocol/calls/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
@@ -88,6 +89,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   const parsed = manifestTaskSchema.safeParse({
     ...policySpec(policy),
     name: checkName(task.name),
+    ...defined({ batch: batchSettingsOf(policy) }),
   });
   if (!parsed.success) {
     const issues = parsed.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`);

@@ -3,6 +3,7 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
+import { batchSettingsOf } from "../../protocol/policy/batch-settings.ts";
 import {
   defined,
   policySpec,
@@ -48,7 +49,7 @@ function describeWith(task: AnyTask, check: typeof checkHostable): ManifestTask 
     name,
     ...spec,
     ...defined({ needs: needsOf(spec), statedDefaults, undo, hasSchema }),
-    ...defined({ subscribe: topicOf(policy) }),
+    ...defined({ subscribe: topicOf(policy), batch: batchSettingsOf(policy) }),
   };
   // The leader parses the manifest with its schema, which fills in the missing fields.
   // The copy can be posted to the thread even if a setting is a proxy, or is changed later.

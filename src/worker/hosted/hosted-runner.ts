@@ -119,6 +119,8 @@ export class HostedRunner {
         return runner.outbox.send({ kind: "pong" });
       case "abort":
         return runner.abort(message);
+      case "discard":
+        return runner.discard(message);
       case "giveUp":
         return runner.giveUp(message.seq);
       case "answer":

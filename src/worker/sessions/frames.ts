@@ -201,7 +201,23 @@ const round = fields({
 const isPositive: Check = (value) => isCount(value) && value > 0;
 const generation: Check = (value) =>
   Array.isArray(value) && isString(value[0]) && isCount(value[1]);
+const member = fields({
+  jobId: isString,
+  task,
+  callerId: isString,
+  tenant: maybe(isString),
+  origin: maybe(fields({ seed: isString, task: isCount })),
+  input: maybe(isBytes),
+});
 const rangeExtras = {
+  batch: maybe(
+    fields({
+      seed: isString,
+      members: listOf(member),
+      mixesTenants: isBoolean,
+      hasLostInputs: isBoolean,
+    }),
+  ),
   round: maybe(round),
   suspectPerSlot: maybe(isPositive),
   borrows: maybe(isBoolean),

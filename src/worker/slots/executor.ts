@@ -17,6 +17,7 @@
 import type { LongStep } from "../../protocol/model/steps.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
+import type { BatchOrder } from "../../protocol/model/batching.ts";
 import type { RangeOrigin } from "../../protocol/model.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import type { Devices } from "../../protocol/model/workers.ts";
@@ -35,6 +36,22 @@ export interface SlotAttempt {
   readonly failures?: number | undefined;
   readonly origin?: RangeOrigin | undefined;
   readonly hasHistory?: boolean | undefined;
+  /** Set for all attempts of an input batch. */
+  readonly batch?: GivenBatch | undefined;
+}
+
+/** Only the head is given, dropped, cancelled or abandoned, which then holds for all. Each attempt has its own outcome. */
+export interface GivenBatch {
+  readonly order: BatchOrder;
+  readonly head: SlotAttempt;
+  readonly others: readonly SlotAttempt[];
+  /** The end reasons of the attempts whose tasks have been cancelled. */
+  readonly cancelled: ReadonlyMap<SlotAttempt, number>;
+}
+
+/** Whether the attempt is in a batch whose head is another one. */
+export function isBehindHead(given: SlotAttempt): boolean {
+  return given.batch !== undefined && given.batch.head !== given;
 }
 
 /** A value is JSON, or a stored payload if `storedBit` is set. */
@@ -97,6 +114,8 @@ export interface Slot {
    * (a command gets SIGTERM), and the process group is killed after `graceMs`, or once its finished step is recorded.
    */
   cancel(given: SlotAttempt, code: number, graceMs: number): void;
+  /** Says that one attempt of a batch will end with `code`. The batch continues. */
+  discard?(given: SlotAttempt, code: number): void;
   /** Ends an overdue attempt with the reason of its abort, although its code is still running. */
   abandon?(given: SlotAttempt): void;
   /** Marks the running attempt as waiting for a child, or clears the mark. It does not count as silent meanwhile. */

@@ -133,6 +133,8 @@ function take(message: ToSlot): void {
       return outbox.send({ kind: "pong" });
     case "abort":
       return runner.abort(message);
+    case "discard":
+      return "discard" in runner ? runner.discard(message) : undefined;
     case "answer":
       return runner.files.answered(message);
     case "drain":

@@ -3,6 +3,7 @@
 import { useState } from "react";
 import type { AppView } from "../../../../src/client/index.ts";
 import { rateText } from "../../../../src/protocol/data/rate.ts";
+import { batchOptionText } from "../../../../src/protocol/apps/batch-text.ts";
 import { amount, count, duration, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { useAppActivity } from "../../api/app-activity.ts";
@@ -92,6 +93,7 @@ function settingsOf(task: Task, { current }: AppView): string[] {
     attemptsText(task.retry),
     task.undoRetry ? `${attemptsText(task.undoRetry)} for its undo` : [],
     timeouts.runMs === 0 ? [] : `timeout ${duration(timeouts.runMs)}`,
+    task.batch ? `batches of ${batchOptionText(task.batch)}` : [],
     task.perSlot > 1 && !hosted ? `${count(task.perSlot)} per slot` : [],
     key
       ? `${key.hold ? "ordered key" : "key"} ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}`

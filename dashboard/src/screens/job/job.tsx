@@ -3,6 +3,7 @@
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { whom } from "../../../../src/protocol/access/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
+import { batchOptionText } from "../../../../src/protocol/apps/batch-text.ts";
 import { shownCommand } from "../../../../src/protocol/shown-command.ts";
 import { environmentText } from "../../../../src/protocol/compute/environment.ts";
 import { isSingle } from "../../../../src/protocol/summary-text.ts";
@@ -324,6 +325,7 @@ function SlotFacts({ job }: { readonly job: JobView }) {
       {job.perSlot === undefined ? null : (
         <Fact name="Per slot">up to {count(job.perSlot)} attempts</Fact>
       )}
+      {job.batch ? <Fact name="Batch">{batchOptionText(job.batch)}</Fact> : null}
       {job.cache ? <Fact name="Cache">{cacheText(job.cache)}</Fact> : null}
       {job.environment ? <Fact name="Environment">{environmentText(job.environment)}</Fact> : null}
     </>

@@ -89,6 +89,7 @@ function taskView({ task, version, isOffered }: Definition) {
     ...(undoRetry && { undoRetry: { ...undoRetry, finalErrors: [...undoRetry.finalErrors] } }),
     concurrency,
     perSlot,
+    ...(task.batch && { batch: task.batch }),
   };
 }
 

@@ -61,6 +61,8 @@ const identifies: Record<keyof JobSpec, boolean | ((spec: Given) => unknown)> = 
   serves: false,
   hook: false,
   mixes: false,
+  batch: false,
+  batchKey: false,
   traceparent: false,
   childOf: false,
   undoOf: false,

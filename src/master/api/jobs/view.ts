@@ -6,7 +6,7 @@ import { aheadOf } from "../../../core/explain/running.ts";
 import { waitLeft } from "../../../core/explain/wait-left.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
 import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
-import type { Job, State } from "../../../core/state.ts";
+import type { Job, State, Worker } from "../../../core/state.ts";
 import { listedCommand } from "../../../protocol/shown-command.ts";
 import { withoutResumeLabels } from "../../../protocol/compute/resume.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
@@ -55,11 +55,20 @@ export function currentView(state: State, job: Job): JobView {
   } else if (job.ended !== "" && job.tasks.terminating > 0) {
     // Any other worker kills the attempt within seconds.
     const hosts = [...state.workers.values()].filter(
-      (one) => one.hosted && one.active.has(job.number),
+      (one) => one.hosted && (one.active.has(job.number) || runsBatchOf(state, one, job)),
     );
     if (hosts.length > 0) view.stillRunningOn = hosts.map(({ info }) => info.id);
   }
   return view;
+}
+
+function runsBatchOf({ batching }: State, { number }: Worker, job: Job): boolean {
+  return (
+    batching.byJob
+      .get(job.number)
+      ?.values()
+      .some(({ batch }) => batch.run?.worker === number) === true
+  );
 }
 
 export function aheadView(state: State, job: Job): Pick<JobView, "ahead"> | undefined {
@@ -113,6 +122,8 @@ function optionsOf({
   keysFrom,
   concurrency,
   perSlot,
+  batch,
+  batchKey,
   environment,
   resumes,
 }: Job["spec"]): Partial<JobView> {
@@ -128,6 +139,7 @@ function optionsOf({
   if (concurrency) view.concurrencyKey = concurrency.key;
   if (scheduled) view.schedule = scheduled.name;
   if (perSlot !== undefined) view.perSlot = perSlot;
+  if (batch) view.batch = { ...batch, ...(batchKey && { key: batchKey }) };
   if (environment) {
     const layers = environment.layers.map(({ name, hash }) => ({ name, hash }));
     view.environment = { ...environment, layers };

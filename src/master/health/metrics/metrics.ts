@@ -10,6 +10,8 @@
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
 import type { AppendResult } from "../../../journal/journal.ts";
+import { settingsOf } from "../../../core/batching/lines.ts";
+import { memberOf } from "../../../core/batching/members.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
@@ -150,6 +152,7 @@ export class Metrics {
    */
   startAtZero({ definitions, queues }: State): void {
     this.named.startAtZero(definitions.keys());
+    for (const [name, { task }] of definitions) if (task.batch) this.named.batchesAtZero(name);
     const ofTasks = [...definitions.values()].map(({ task }) => task.queue);
     const names = new Set([...queues.keys(), ...ofTasks].filter(isJobQueue));
     for (const queue of this.queues.including(names))
@@ -231,8 +234,14 @@ export class Metrics {
   }
 
   /** The tasks of a range became ready together, so they waited equally long. */
-  #assigned(state: State, { job: number, count, attempt, waitedMs }: Of<"start">): void {
+  #assigned(state: State, { job: number, first, count, attempt, waitedMs }: Of<"start">): void {
     const job = state.jobs.get(number);
+    const batch = job?.spec.batch && memberOf(state, job, first)?.batch;
+    const [head, task = -1] = batch?.run?.head ?? [];
+    if (job && batch && head === number && task >= first && task < first + count) {
+      const { length } = batch.members;
+      this.named.countBatches(job.spec.task, 1, length, length >= settingsOf(state, job).size);
+    }
     if (!job || attempt !== 1 || job.spec.serves || waitedMs === null) return;
     this.#wait.at(this.queues.of(job.spec.queue)).observe(waitedMs / 1_000, count);
   }

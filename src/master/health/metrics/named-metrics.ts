@@ -21,6 +21,8 @@ export class NamedMetrics {
   readonly #jobs: MetricCounter;
   readonly #attempts: MetricCounter;
   readonly #deferrals: MetricCounter;
+  readonly #batches: MetricCounter;
+  readonly #batchInputs: MetricCounter;
   readonly #wait: Histogram;
   readonly #run: Histogram;
 
@@ -38,6 +40,10 @@ export class NamedMetrics {
     const deferrals =
       "Attempts of named jobs that threw ctx.retryAfter without using up an attempt.";
     this.#deferrals = registry.counter(about("skein_app_deferrals_total", deferrals));
+    const batches = "Runs of a task's input batches, by whether they were full or partial.";
+    this.#batches = registry.counter(about("skein_app_batches_total", batches, "fill"));
+    const inputs = "Inputs in the runs of a task's batches.";
+    this.#batchInputs = registry.counter(about("skein_app_batch_inputs_total", inputs));
     const wait = "Time from a named job becoming ready to its assignment, for every attempt.";
     this.#wait = registry.histogram(about("skein_app_wait_seconds", wait), bounds);
     const run = "Run time of the attempts of named jobs.";
@@ -51,6 +57,16 @@ export class NamedMetrics {
       for (const outcome of outcomes) this.#jobs.add(0, task, outcome);
       for (const outcome of Object.values(attemptOutcomes)) this.#attempts.add(0, task, outcome);
     }
+  }
+
+  batchesAtZero(name: string): void {
+    for (const isFull of [true, false]) this.countBatches(name, 0, 0, isFull);
+  }
+
+  countBatches(name: string, batches: number, inputs: number, isFull: boolean): void {
+    const task = this.tasks.of(name);
+    this.#batches.add(batches, task, isFull ? "full" : "partial");
+    this.#batchInputs.add(inputs, task);
   }
 
   count({ kind, task: name, count, micros }: Measure): void {

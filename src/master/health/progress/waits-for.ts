@@ -4,6 +4,8 @@
 import { isLendable } from "../../../core/accounting.ts";
 import { versionFloor } from "../../../core/apps/fallback.ts";
 import { classFor } from "../../../core/classes.ts";
+import { lineOf } from "../../../core/batching/lines.ts";
+import { fillingLineOf } from "../../../core/explain/batching.ts";
 import { peekFirstReady, sinceOf } from "../../../core/columns.ts";
 import { failedBuildOf } from "../../../core/environments/failed-builds.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
@@ -178,7 +180,10 @@ export class WaitsFor implements Graph<Node> {
     const { queue: name, concurrency } = job.spec;
     const queue = state.queues.get(name);
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
-    if (blockingLoss(state, job) || state.waiters.jobs.has(job.number)) return notDue;
+    if (blockingLoss(state, job) ?? fillingLineOf(state, job)) return notDue;
+    // The first job of a line waits for the limits of its batch.
+    const first = (job.spec.batch && lineOf(state, job)?.shown) ?? job.number;
+    if (state.waiters.jobs.has(first)) return notDue;
     if (queue.retryPause) return { is: "stuck", waitsFor: this.#groups(`queue ${name}`) };
     const key = concurrency ? [`key ${concurrency.key}`] : [];
     if (concurrency) {

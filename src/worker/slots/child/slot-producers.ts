@@ -80,7 +80,8 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
   const isOver = () => skein.hasReturned || !host.isRunning(attempt);
   const seedsJobs = (attempt.job.featureLevel ?? 0) >= seedLevel;
   return (attempt.producer = new TaskProducer({
-    isRepeat: mayHaveRecords(attempt),
+    // A batch has no records, so only their derived ids protect its enqueues.
+    isRepeat: !attempt.batch && mayHaveRecords(attempt),
     receipts: skein.receipts,
     seedsJobs,
     sender: senderOf(attempt),

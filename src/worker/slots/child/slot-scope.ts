@@ -51,6 +51,7 @@ export interface TaskDefinition {
     readonly timeouts?: { readonly run?: number | string };
     readonly environment?: unknown;
     readonly uses?: unknown;
+    readonly batch?: object | undefined;
     readonly retry?: { readonly attempts?: number };
     readonly undoRetry?: { readonly attempts?: number };
   };

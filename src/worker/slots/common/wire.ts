@@ -8,6 +8,7 @@
 import type { NamedFiles } from "../../../protocol/compute/facts.ts";
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
+import type { BatchOrder } from "../../../protocol/model/batching.ts";
 import type { readVariables } from "../../../lib/variables-file.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type {
@@ -95,6 +96,15 @@ export interface SlotGive {
   readonly inputs: Uint8Array;
   /** Set for a member of a gang, which comes alone. */
   readonly round?: SlotRound;
+  /** The input batches among the attempts, each with the number of its head. Its other attempts follow that one. */
+  readonly batches?: readonly (BatchOrder<string> & { readonly seq: number })[];
+}
+
+/** The task of one attempt in a batch has been cancelled, so the attempt ends with `code` when the batch does. */
+export interface SlotDiscard {
+  readonly kind: "discard";
+  readonly seq: number;
+  readonly code: number;
 }
 
 /** A job, and how many of the next attempts belong to it. */
@@ -200,7 +210,15 @@ export interface SlotPing {
   readonly kind: "ping";
 }
 
-export type ToSlot = SlotPing | SlotJob | SlotGive | SlotAbort | SlotDrain | SlotStop | SlotAnswer;
+export type ToSlot =
+  | SlotPing
+  | SlotJob
+  | SlotGive
+  | SlotAbort
+  | SlotDiscard
+  | SlotDrain
+  | SlotStop
+  | SlotAnswer;
 
 // ── slot to worker ───────────────────────────────────────────────────────────────────────
 

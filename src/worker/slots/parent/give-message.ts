@@ -98,6 +98,18 @@ export function giveMessage(
   };
 }
 
+export function batchesAmong(sent: readonly SentAttempt[]): NonNullable<SlotGive["batches"]> {
+  return sent.flatMap(({ seq, given }) => {
+    if (given.batch?.head !== given) return [];
+    const { order } = given.batch;
+    const members = order.members.map(({ input, ...member }) => ({
+      ...member,
+      ...(input && { input: Buffer.from(input).toString() }),
+    }));
+    return [{ ...order, members, seq }];
+  });
+}
+
 function historyOf({ job, given }: SentAttempt): boolean | null {
   return given.hasHistory ?? (job.featureLevel < historyLevel ? null : false);
 }

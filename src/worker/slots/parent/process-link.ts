@@ -29,6 +29,8 @@ export class ProcessLink implements SlotLink {
   readonly #support: SlotSupport;
   readonly #process: SlotProcess<FromSlot | SharedNews>;
   readonly #recycleFrom: number;
+  /** False in a slot that runs one batch at a time. */
+  readonly #hasNeighbours: boolean;
   /** The aborted attempts whose grace period is over. */
   readonly #overdue = new Set<SentAttempt>();
   /** The process must have started, and its code must be here. */
@@ -44,6 +46,7 @@ export class ProcessLink implements SlotLink {
 
   constructor(job: JobDescriptor, id: number, support: SlotSupport, slot: LinkedSlot) {
     this.#id = id;
+    this.#hasNeighbours = job.perSlot !== 1;
     this.#slot = slot;
     this.#support = support;
     this.#recycleFrom = support.clock.now() + support.recycleAgeMs;
@@ -198,7 +201,7 @@ export class ProcessLink implements SlotLink {
   }
 
   silent(forMs: number, isPreparing: boolean): void {
-    if (isPreparing || forMs < limits.retireMs) return;
+    if (isPreparing || !this.#hasNeighbours || forMs < limits.retireMs) return;
     const message = `its process was blocked for ${limits.retireMs / 1_000} s. A CPU-bound task that blocks this long cannot use perSlot`;
     this.#kill({ reason: endReasons.crashed, message });
   }

@@ -5,11 +5,17 @@ import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { LogEntry } from "../../../protocol/log-record.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
+import {
+  isBehindHead,
+  type Slot,
+  type SlotAttempt,
+  type SlotHandlers,
+  type SlotOutcome,
+} from "../executor.ts";
 import type { Row } from "../common/rows.ts";
 import { type FromSlot, type SharedNews, type SlotValue, timeoutCodes } from "../common/wire.ts";
 import { cancelVerdict, type SentAttempt, type Verdict } from "./attempt-queue.ts";
-import { giveMessage } from "./give-message.ts";
+import { batchesAmong, giveMessage } from "./give-message.ts";
 import { LoopWatch } from "./loop-watch.ts";
 import { rowItem } from "./outcome-items.ts";
 import { SharedTimeouts } from "./shared-timeouts.ts";
@@ -34,6 +40,8 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   readonly #graces = new Map<SentAttempt, CancelTimer>();
   #items: SlotOutcome[] = [];
   #lastSeq = 0;
+  /** A batch counts once. */
+  #givenCount = 0;
   /** The attempts up to the first were reported as started. Those up to the second are next, if they still run. */
   #noticed: [done: number, next: number] = [0, 0];
   #isTaking = true;
@@ -56,7 +64,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     });
     this.link = open({
       open: this.#open,
-      givenCount: () => this.#lastSeq,
+      givenCount: () => this.#givenCount,
       isLoading: () => this.#timeouts.isLoading,
       onReady: handlers.onReady,
       onOverdue: (given, code) => handlers.onOverdue?.(given, code),
@@ -75,7 +83,15 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       onStalled: (entry, forMs) => this.#timeouts.stalled(entry, forMs),
       giveUp: ({ seq }, itemOf) => {
         const entry = this.#end(seq);
-        if (entry) this.#items.push(itemOf((clock.now() - entry.sentAt) * 1_000));
+        if (!entry) return;
+        const item = itemOf((clock.now() - entry.sentAt) * 1_000);
+        this.#items.push(item);
+        for (const other of this.#othersOf(entry)) {
+          const { given, logBytes } = other;
+          this.#end(other.seq);
+          this.link.services.files.ended(other);
+          this.#items.push({ ...item, task: given.task, attempt: given.attempt, logBytes, given });
+        }
       },
       flush: () => this.#flushItems(),
       onRetiring: () => this.#sayTaking(),
@@ -105,7 +121,12 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   give(attempts: readonly SlotAttempt[]): void {
     if (this.link.isRetiring) return queueMicrotask(() => this.#handlers.onDropped(attempts));
     const sentAt = this.#clock.now();
-    const sent = attempts.map((given) => {
+    const hasBatch = attempts.some(({ batch }) => batch);
+    const all = hasBatch
+      ? attempts.flatMap((one) => [one, ...(one.batch?.others ?? [])])
+      : attempts;
+    this.#givenCount += attempts.length;
+    const sent = all.map((given) => {
       const entry: Entry = {
         seq: ++this.#lastSeq,
         given,
@@ -122,7 +143,11 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       return entry;
     });
     const passes = this.link.services.files.passesAhead(sent);
-    if (sent[0]) this.link.send(Object.assign(giveMessage(sent[0], sent), passes && { passes }));
+    const batches = hasBatch && { batches: batchesAmong(sent) };
+    if (sent[0])
+      this.link.send(Object.assign(giveMessage(sent[0], sent), passes && { passes }, batches));
+    for (const { batch } of hasBatch ? attempts : [])
+      for (const [given, code] of batch?.cancelled ?? []) this.discard(given, code);
     this.#loop.start();
   }
 
@@ -218,7 +243,9 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
 
   #onDropped(seqs: readonly number[]): void {
     const entries = seqs.flatMap((seq) => this.#end(seq) ?? []);
-    for (const entry of entries) this.link.services.files.ended(entry);
+    const others = entries.flatMap((entry) => this.#othersOf(entry));
+    for (const { seq } of others) this.#end(seq);
+    for (const entry of [...entries, ...others]) this.link.services.files.ended(entry);
     this.#handlers.onDropped(entries.map(({ given }) => given));
   }
 
@@ -252,6 +279,12 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     return entry;
   }
 
+  /** The unfinished attempts of the batch whose head this is. */
+  #othersOf({ given }: SentAttempt): Entry[] {
+    if (given.batch?.head !== given) return [];
+    return given.batch.others.flatMap((other) => this.#entries.get(other) ?? []);
+  }
+
   #flushItems(): void {
     if (this.#items.length > 0) this.#handlers.onOutcomes(this.#items.splice(0));
   }
@@ -259,11 +292,18 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   // ── cancels, timeouts and blocks ───────────────────────────────────────────────────────
 
   cancel(given: SlotAttempt, code: number, graceMs: number): void {
+    for (const other of given.batch?.others ?? [])
+      if (!this.#entries.has(other)) this.link.services.uploads.cancel(other, code);
     const entry = this.#entries.get(given);
     if (!entry) return this.link.services.uploads.cancel(given, code);
     const verdict = cancelVerdict(code, graceMs);
     this.link.cancelled?.(code, graceMs);
     this.link.services.stalls.whenDue(entry, verdict, () => this.#abort(entry, verdict));
+  }
+
+  discard(given: SlotAttempt, code: number): void {
+    const entry = this.#entries.get(given);
+    if (entry) this.link.send({ kind: "discard", seq: entry.seq, code });
   }
 
   abandon(given: SlotAttempt): void {
@@ -274,10 +314,12 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   /** The first verdict stands, but a later one may shorten the grace period. */
   #abort(entry: SentAttempt, verdict: Verdict): void {
     const { code, reason, graceMs } = verdict;
-    if (entry.done || graceMs >= (entry.verdict?.graceMs ?? Infinity)) return;
+    if (entry.done || isBehindHead(entry.given) || graceMs >= (entry.verdict?.graceMs ?? Infinity))
+      return;
     if (!entry.verdict) this.link.send({ kind: "abort", seq: entry.seq, code, reason, graceMs });
     entry.verdict = { ...(entry.verdict ?? verdict), graceMs };
     if (this.#isBlocked) this.#excuse(entry);
+    for (const other of this.#othersOf(entry)) other.verdict = entry.verdict;
     this.#graces.get(entry)?.();
     const onOverdue = () => this.link.overdue(entry, entry.verdict ?? verdict);
     const ms = this.link.graceMsOf(verdict);
@@ -317,6 +359,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     const { verdict } = entry;
     if (!verdict || !this.link.canIsolate || !timeoutCodes.includes(verdict.code)) return;
     entry.verdict = { ...verdict, code: endReasons.slotDied.code, reason: blockedText };
+    for (const other of this.#othersOf(entry)) other.verdict = entry.verdict;
   }
 
   // ── ending ─────────────────────────────────────────────────────────────────────────────

@@ -4,6 +4,7 @@
 import type { Questions } from "../common/file-questions.ts";
 import { phase } from "../common/rows.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
+import { isBehindHead } from "../executor.ts";
 import { AttemptTimers, type TimersOptions, type Wait } from "./attempt-timers.ts";
 
 export interface SharedTimeoutsOptions extends TimersOptions {
@@ -42,6 +43,7 @@ export class SharedTimeouts {
   sent(entry: SentAttempt): void {
     const { task, timeouts } = entry.job;
     if (timeouts.runMs + timeouts.silenceMs === 0 || !this.#prepared.has(task)) return;
+    if (isBehindHead(entry.given)) return;
     const timers = new AttemptTimers(this.#o);
     this.#timers.set(entry, timers);
     timers.running(entry, phase.run, 0);

@@ -50,10 +50,10 @@ export function noteWords(
       const facts = { loss: { cause, tasks }, ...(isHosted && { isHosted }) };
       return { ...ofWorker(worker, kind, "bad", `is lost: ${reason}${held(tasks)}`), facts };
     }
-    case "job.cancelled": {
-      const text = `Job ${job.id} was stopped: ${stoppedText(note)}`;
-      return { ...nobody, kind, level: "warn", text, job: job.id, queue: job.queue };
-    }
+    case "job.cancelled":
+      return ofJob(job, kind, `Job ${job.id} was stopped: ${stoppedText(note)}`);
+    case "job.rebatched":
+      return ofJob(job, kind, `The batch of job ${job.id} ${rebatchedText(note)}`);
     case "queue.changed":
       return queueWords(note.queue, note.before, note.after);
     case "master.elected":
@@ -93,6 +93,20 @@ export function noteWords(
     default:
       return { ...nobody, kind, level: "info", ...fleetWords(note) };
   }
+}
+
+function ofJob(
+  job: { readonly id: string; readonly queue: string },
+  kind: TimelineEvent["kind"],
+  text: string,
+): TimelineEvent {
+  return { ...nobody, kind, level: "warn", text, job: job.id, queue: job.queue };
+}
+
+function rebatchedText({ why, inputs }: Note & { readonly about: "job.rebatched" }): string {
+  const cause =
+    why === "deploy" ? "a deploy has changed its task" : "one of its inputs was deleted";
+  return `runs again with another idempotency key, because ${cause}: ${plural(inputs, "input")} may be processed twice`;
 }
 
 type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
@@ -281,6 +295,7 @@ const names: Partial<Record<EventKind, string>> = {
   "job.created": "jobs were submitted",
   "job.ended": "jobs finished",
   "job.cancelled": "jobs were stopped",
+  "job.rebatched": "batches got another idempotency key",
   "attempt.failed": "attempts failed",
   "data.named": "names were changed",
 };

@@ -1,0 +1,75 @@
+// Follows the members of input batches through the transitions of their tasks (tasks.ts). Whatever that means for a
+// whole batch is left to settle.ts, which runs before the entry is over.
+
+import { isEnded } from "../columns.ts";
+import { jobNumbered, present } from "../invariants.ts";
+import type { Job, Queue, State } from "../state.ts";
+import type { InputBatch, Member } from "./input-batch.ts";
+
+export function memberOf(
+  { batching }: State,
+  { number }: Pick<Job, "number">,
+  task: number,
+): Member | undefined {
+  return batching.byJob.get(number)?.get(task);
+}
+
+export function isOnWorker({ status }: Member): boolean {
+  return status === "running" || status === "answered";
+}
+
+export function addMember(state: State, member: Member): void {
+  const { batching } = state;
+  const { batch, job, task } = member;
+  batching.byJob.set(job, (batching.byJob.get(job) ?? new Map<number, Member>()).set(task, member));
+  batching.members++;
+  batch.members.push(member);
+  count(state, member, 1);
+}
+
+/** The caller removes it from `members`. */
+export function forgetMember(state: State, member: Member): void {
+  const { batching } = state;
+  const ofJob = present(batching.byJob.get(member.job), "the members of a job");
+  ofJob.delete(member.task);
+  if (ofJob.size === 0) batching.byJob.delete(member.job);
+  batching.members--;
+  count(state, member, -1);
+}
+
+export function setStatus(state: State, member: Member, status: Member["status"]): void {
+  const { batch } = member;
+  const wasOnWorker = isOnWorker(member);
+  count(state, member, -1);
+  member.status = status;
+  count(state, member, 1);
+  if (batch.running === 0 && (wasOnWorker || batch.pending === 0))
+    state.batching.changed.add(batch);
+}
+
+function count(state: State, member: Member, sign: 1 | -1): void {
+  const { batch } = member;
+  if (member.status === "pending") batch.pending += sign;
+  if (!isOnWorker(member)) return;
+  batch.running += sign;
+  state.batching.running += sign;
+  queueOf(state, batch).batched += sign;
+}
+
+export function queueOf({ queues }: State, { queue }: InputBatch): Queue {
+  return present(queues.get(queue), "the queue of a batch");
+}
+
+/** Whether the task is the one in whose name its batch takes a place, or is in no batch. */
+export function takesPlace(state: State, job: Job, task: number): boolean {
+  const head = memberOf(state, job, task)?.batch.run?.head;
+  return !head || (head[0] === job.number && head[1] === task);
+}
+
+/** Whether the task is in a batch that still runs for a task that has not ended. The batch uses the pass of its head. */
+export function isBatchWanted(state: State, job: Job, task: number): boolean {
+  const members = memberOf(state, job, task)?.batch.members ?? [];
+  return members.some(
+    (one) => isOnWorker(one) && !isEnded(jobNumbered(state, one.job).tasks, one.task),
+  );
+}

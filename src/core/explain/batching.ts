@@ -1,0 +1,37 @@
+// Says what a task waits for, or runs with, because its task takes inputs in batches.
+
+import { taskState } from "../../protocol/model.ts";
+import { count, plural, timeLeft } from "../../protocol/text.ts";
+import { isDue, lineOf, settingsOf } from "../batching/lines.ts";
+import { isOnWorker, memberOf } from "../batching/members.ts";
+import { stateOf } from "../columns.ts";
+import type { BatchLine, Job, State } from "../state.ts";
+
+/** The line of a ready job, unless a batch may start from it. */
+export function fillingLineOf(state: State, job: Job): BatchLine | undefined {
+  const line = job.spec.batch && lineOf(state, job);
+  return line && !isDue(state, line) ? line : undefined;
+}
+
+/** For a ready task. */
+export function fillingText(state: State, job: Job, time: number): string | undefined {
+  const line = fillingLineOf(state, job);
+  if (!line) return undefined;
+  const has = `${count(line.ready)} of ${plural(settingsOf(state, job).size, "input")}`;
+  return `It is waiting for its batch to fill, which has ${has} and starts in ${timeLeft(Math.max(0, line.dueAt - time))} at the latest.`;
+}
+
+export function batchText(state: State, job: Job, task: number): string | undefined {
+  const member = memberOf(state, job, task);
+  if (!member) return undefined;
+  const { members, run } = member.batch;
+  const batch = `a batch of ${plural(members.length, "input")}`;
+  if (run) {
+    const head = state.jobs.peek(run.head[0]);
+    const log = `${head?.id}${run.head[1] > 0 ? `/${run.head[1]}` : ""}`;
+    const is = isOnWorker(member) ? "It is in" : "Its input is in";
+    return `${is} ${batch} that is running, and whose output is in the log of ${log}.`;
+  }
+  const isLeft = stateOf(job.tasks, task) >= taskState.succeeded;
+  return `${isLeft ? "Its input is still in" : "It is in"} ${batch} that will run again with the same inputs and idempotency key.`;
+}

@@ -1,0 +1,79 @@
+// The batches of a task's inputs, as orders describe them, and the settings that rule them out.
+
+import type { BatchSettings, TaskUse } from "../model.ts";
+
+/** It comes with the first attempt of a batch, and the other attempts follow that one in the same message. */
+export interface BatchOrder<Input = Uint8Array> {
+  /** With the members, it determines the idempotency key. It is the same in every run of the batch. */
+  readonly seed: string;
+  readonly members: readonly OrderedMember<Input>[];
+  readonly mixesTenants: boolean;
+  /** A member has been deleted since an earlier run, so the key has changed. */
+  readonly hasLostInputs: boolean;
+}
+
+export interface OrderedMember<Input = Uint8Array> {
+  readonly jobId: string;
+  readonly task: number;
+  /** The id of its enqueue, or "". */
+  readonly callerId: string;
+  readonly tenant?: string | undefined;
+  /** What its own key is derived from, if that is not its job and task (Q13). */
+  readonly origin?: { readonly seed: string; readonly task: number } | undefined;
+  /** Set if the member has no attempt in this run, so that its outcome is discarded. */
+  readonly input?: Input | undefined;
+}
+
+const ofInputPrefix = Array.from('{"isOfInput":true', (character) => character.charCodeAt(0));
+
+/** Whether the function of a batch has returned this error for one input. `error` is the JSON of a `TaskError`. */
+export function isErrorOfInput(error: Uint8Array): boolean {
+  return ofInputPrefix.every((byte, at) => error[at] === byte);
+}
+
+interface Batchable {
+  readonly gang?: boolean | undefined;
+  readonly undo?: boolean | undefined;
+  readonly retry?: { readonly memoryMax?: unknown } | undefined;
+  readonly needs?: { readonly amounts?: Readonly<Record<string, number>> | undefined } | undefined;
+}
+
+/** Why a task or a job with these settings cannot run in batches, if it cannot. */
+export function batchFault(spec: Batchable): { message: string; hint: string } | undefined {
+  const cannot = (what: string, hint: string) => ({
+    message: `A task with batch cannot ${what}.`,
+    hint,
+  });
+  if (spec.undo) return cannot("have an undo", "Invoke it from a task that has the undo.");
+  if (spec.gang) return cannot("be a gang", "Use only one of the two options.");
+  if (spec.retry?.memoryMax !== undefined)
+    return cannot("have retry.memoryMax", "Set needs.memory for a full batch.");
+  const [other] =
+    Object.entries(spec.needs?.amounts ?? {}).find(
+      ([name, amount]) => amount > 0 && name !== "cpu" && name !== "memory",
+    ) ?? [];
+  return other === undefined
+    ? undefined
+    : cannot(`need ${other}`, "Choose its workers with needs.labels or a queue.");
+}
+
+/** Why the inputs of a batch might need different keys of a limit. One of these could then hold up all the others. */
+export function batchUseFault(
+  { keyFrom, mixTenants }: BatchSettings,
+  uses: readonly TaskUse[],
+): { message: string; hint: string } | undefined {
+  for (const { limit, key } of uses) {
+    if (limit.per === "tenant" && mixTenants) {
+      const message = `A batch that mixes tenants cannot use limit ${limit.name}, which is per tenant.`;
+      return {
+        message,
+        hint: "Remove mixTenants, or use that limit in the task that invokes this one.",
+      };
+    }
+    if (typeof key === "object" && key.from !== keyFrom) {
+      const message = `The inputs of a batch must agree on their key for limit ${limit.name}.`;
+      return { message, hint: `Set batch.key to { from: ${JSON.stringify(key.from)} }.` };
+    }
+  }
+  return undefined;
+}
