@@ -9,6 +9,10 @@ export const exemptions = {
     "steps.md",
     "A step is repeated only if it throws, is interrupted, or is cut off before it is recorded, as by a crash, a partition or a timeout.",
   ],
+  "lost holder": [
+    "call-limits.md",
+    "A worker that is declared lost while it still runs, as in a partition, can exceed a limit until it notices.",
+  ],
   "aborted attempt": [
     "steps.md",
     "A timeout or a crash counts against the task instead, so a step can run more often than that.",

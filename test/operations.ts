@@ -136,6 +136,8 @@ function namedCallsOf(client: Client) {
   return {
     declareTasks: () => client.request({ method: "POST", path: "/v1/apps/shop/tasks" }),
     removeApp: () => client.removeApp("shop"),
+    limits: () => client.limits(),
+    resumeLimit: () => client.resumeLimit("openai"),
     subscriptions: () => client.subscriptions(),
     unsubscribe: () => client.unsubscribe("order.paid", "bill"),
     enqueue: () => client.enqueue({ jobs: [] }),

@@ -60,6 +60,11 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
       load: async () => (await import("./commands/topic.ts")).defineTopicCommand,
     },
     {
+      name: "limit",
+      summary: "list limits on calls, and end their pauses",
+      load: async () => (await import("./commands/limit.ts")).defineLimitCommand,
+    },
+    {
       name: "queue",
       summary: "list, get, set, pause, resume queues",
       load: async () => (await import("./commands/queue.ts")).defineQueue,

@@ -139,6 +139,8 @@ const signatures: AnySignatures = {
   queues: [page, read],
   releaseJobs: ["json", call],
   removeApp: ["scalar", call],
+  limits: [call],
+  resumeLimit: ["scalar", call],
   subscriptions: [call],
   unsubscribe: ["scalar", "scalar", call],
   removeHook: ["scalar", call],

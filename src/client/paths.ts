@@ -131,6 +131,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   removeApp: ["DELETE", "/v1/apps/:app"],
   subscriptions: ["GET", "/v1/subscriptions"],
   unsubscribe: ["DELETE", "/v1/subscriptions/:topic/:task"],
+  limits: ["GET", "/v1/limits"],
+  resumeLimit: ["DELETE", "/v1/limits/:limit/pauses"],
   schedules: ["GET", "/v1/schedules"],
   schedule: ["GET", "/v1/schedules/:schedule"],
   setSchedule: ["PUT", "/v1/schedules/:schedule"],

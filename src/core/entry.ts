@@ -482,6 +482,7 @@ export interface Asked {
     | "declareTasks"
     | "removeApp"
     | "unsubscribe"
+    | "resumeLimit"
     | "acknowledgeLoss"
     | "stepDown";
   /** The public name of the job, task, queue, tenant, worker, app or master, or the first batch of a loss. */

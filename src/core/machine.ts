@@ -97,6 +97,7 @@ import { publish, type PublishRequest } from "./topics/publish.ts";
 import { unsubscribe, type UnsubscribeRequest } from "./topics/subscriptions.ts";
 import { wakeUndo, type WakeUndoRequest } from "./undos/wake.ts";
 import { releaseParked, type ReleaseParkedRequest } from "./parking/park.ts";
+import { resumeLimit, type ResumeLimitRequest } from "./call-limits/resume.ts";
 
 /** `actor` identifies the sender of a request that came through the API. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -143,6 +144,7 @@ type Command =
   | RemoveAppRequest
   | PublishRequest
   | UnsubscribeRequest
+  | ResumeLimitRequest
   | ReleaseForgottenRequest
   | JoinMasterRequest
   | ForgetMasterRequest
@@ -236,6 +238,7 @@ export interface Answers {
   readonly removeApp: ReturnType<typeof removeApp>;
   readonly publish: ReturnType<typeof publish>;
   readonly unsubscribe: Answer;
+  readonly resumeLimit: ReturnType<typeof resumeLimit>;
   readonly freePayloads: ReturnType<typeof freePayloads>;
   readonly keepLonger: Answer;
   readonly forgetPruned: Answer;
@@ -349,6 +352,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return declareTasks(turn, request);
     case "publish":
       return publish(turn, request);
+    case "resumeLimit":
+      return resumeLimit(turn, request);
     case "unsubscribe":
       return unsubscribe(turn, request);
     case "removeApp":

@@ -62,6 +62,7 @@ import { cacheRoutes } from "./compute/cache-routes.ts";
 import { resumeRoutes } from "./compute/resume-routes.ts";
 import { jobLogsSchema } from "./data/log-views.ts";
 import { bulkSchema } from "./routes/bulk-view.ts";
+import { limitRoutes } from "./apps/limit-routes.ts";
 
 /** Changes all jobs that match the filter, provided that their number is as expected. */
 const bulkBody = {
@@ -650,6 +651,7 @@ export const routes = {
   ...serviceRoutes,
   ...appRoutes,
   ...topicRoutes,
+  ...limitRoutes,
   ...scheduleRoutes,
   ...tenantRoutes,
   ...hookRoutes,

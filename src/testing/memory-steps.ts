@@ -16,6 +16,8 @@ import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";
 import type { StepPort, StepRequest } from "../worker/slots/steps/step-port.ts";
 import { withCheckedKeys } from "./job-keys.ts";
+import type { MemoryLimits } from "./memory-limits.ts";
+import type { LimitAsk } from "../protocol/model/call-limits.ts";
 
 export interface FlowEnvironment {
   /** JSON, by the names of the events. */
@@ -24,6 +26,7 @@ export interface FlowEnvironment {
   readonly delays: ReadonlyMap<string, number>;
   /** The task's own backoff. */
   readonly backoff: Backoff;
+  readonly limits: MemoryLimits;
   readonly runChild: (invocation: Invocation) => Promise<readonly unknown[]>;
 }
 
@@ -69,10 +72,8 @@ export class MemorySteps implements StepPort {
   }
 
   #add(ask: StepAsk): void {
-    if (ask.type === "limit")
-      return void (
-        ask.action === "take" && this.records.push({ type: "granted", name: ask.name, value: "" })
-      );
+    if (ask.type === "limit") return this.#askLimits(ask);
+    if (["value", "exhausted", "backoff"].includes(ask.type)) this.#dropWait("limit", ask.name);
     if (ask.type === "backoff") return ask.ofKey ? undefined : this.#beginBackoff(ask);
     const { type, name, call } = ask;
     if (type === "value" || type === "exhausted") this.#backoffs.delete(name);
@@ -91,6 +92,33 @@ export class MemorySteps implements StepPort {
     if (isWaitType(record.type)) this.#waits.push(record);
     if (call?.tries !== undefined) this.failures = failuresAfter(call) - 1;
     else if (type === "value" || type === "error") this.failures = 0;
+  }
+
+  #askLimits(ask: LimitAsk): void {
+    const [{ limits }, { name }] = [this.#around, ask];
+    if (ask.action !== "take") return limits.change(ask, this.elapsedMs);
+    if (this.#waits.some((one) => one.type === "limit" && one.name === name)) return;
+    const fault = limits.faultOf(ask.uses, `the step ${JSON.stringify(name)}`);
+    const at = limits.roomAt(ask.uses);
+    if (fault) this.records.push({ type: "refused", name, value: JSON.stringify(fault) });
+    else if (at <= this.elapsedMs) {
+      limits.take(name, ask.uses, this.elapsedMs);
+      this.records.push({ type: "granted", name, value: "" });
+    } else {
+      // The running steps will have ended when the task is suspended.
+      const value = String(this.#startWall + (at < Infinity ? at : this.elapsedMs));
+      this.records.push({ type: "limit", name, value });
+      this.#waits.push({ type: "limit", name, value });
+    }
+  }
+
+  /** Waits for the task's own limits. */
+  beginAttempt(): void {
+    this.backOff(this.#around.limits.beginAttempt(this.elapsedMs) - this.elapsedMs);
+  }
+
+  #dropWait(type: StepRecord["type"], name: string): void {
+    this.#waits = this.#waits.filter((one) => one.type !== type || one.name !== name);
   }
 
   /** An event is otherwise recorded only when it is read, but `stopWaiting` must know of one that has a step's name. */
@@ -137,8 +165,8 @@ export class MemorySteps implements StepPort {
     const { type, name } = wait;
     const event =
       this.#arrivalOf(wait) <= this.elapsedMs ? this.#around.events.get(name) : undefined;
-    this.#waits = this.#waits.filter((one) => one.type !== type || one.name !== name);
-    this.failures = 0;
+    this.#dropWait(type, name);
+    if (type !== "limit") this.failures = 0;
     this.records.push(
       event === undefined
         ? { type: "over", name, value: type }

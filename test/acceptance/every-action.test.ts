@@ -27,6 +27,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   smallPayloads: "`skein data get` asks for it by itself",
   declareTasks: "`worker.jobs` alone sends it",
   removeApp: "`skein app remove` needs a version without workers, which this cluster lacks",
+  resumeLimit: "`skein limit resume` needs a limit, which this cluster lacks",
   unsubscribe: "`skein topic unsubscribe` needs a subscription without workers, which it lacks too",
   submitJobs: "a command submits one job",
   namedResult: "`skein enqueue --wait` uses waitJobs, and this only for a large result",
@@ -85,6 +86,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   removeSchedule: "the same",
   declareTasks: "`worker.jobs` alone sends it",
   removeApp: "enqueues of its tasks fail afterward, so it is typed in a terminal",
+  resumeLimit: "it overrules what a provider has asked for, so it is typed in a terminal",
   unsubscribe: "later messages no longer reach the task, so it is typed in a terminal",
   deleteJobs: "the page deletes one job at a time, because a wrong filter cannot be taken back",
   eraseTenant: "it cannot be taken back, so it is typed in a terminal",
@@ -250,6 +252,7 @@ describe.skipIf(chromiumFound === undefined)(
 const commandsOfApps = (order: string, remind: string): readonly string[] => [
   "skein app list",
   "skein app get",
+  "skein limit list",
   "skein topic list",
   "skein enqueue remind --wait",
   `skein job change ${remind} --priority 1`,

@@ -102,6 +102,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
       ...world.apps?.undos?.checker.counts,
       ...world.apps?.rooms?.counts,
       ...world.apps?.topics?.counts,
+      ...world.apps?.limits?.counts,
       ...world.apps?.erasures?.counts,
     },
     hosted: world.hosts?.counts ?? {},

@@ -8,6 +8,7 @@ import {
   firstParkingSeed,
   firstReuseSeed,
   firstRoomSeed,
+  firstLimitSeed,
   firstTopicSeed,
   firstUndoSeed,
 } from "./apps/knobs.ts";
@@ -37,6 +38,7 @@ export const firstSeeds = {
   stalls: firstStallSeed,
   "shared slots": firstSharingSeed,
   apps: firstAppSeed,
+  "limits on calls": firstLimitSeed,
   erasures: firstErasureSeed,
   topics: firstTopicSeed,
   "reused ids": firstReuseSeed,

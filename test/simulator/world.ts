@@ -12,6 +12,7 @@ import {
   firstOrderedKeySeed,
   firstReuseSeed,
   firstRoomSeed,
+  firstLimitSeed,
   firstTopicSeed,
   firstParkingSeed,
   firstUndoSeed,
@@ -208,8 +209,9 @@ export class World {
     this.sharing = shares ? new SimSharing(this) : undefined;
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
-    const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed || hasTopics;
-    this.apps = hasApp ? new SimApps(this, hasUndos, hasTopics) : undefined;
+    const hasLimits = seed >= firstLimitSeed && seed < firstLimitSeed + 100_000;
+    const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed || hasTopics || hasLimits;
+    this.apps = hasApp ? new SimApps(this, hasUndos, hasTopics, hasLimits) : undefined;
     if (this.apps) varyApp(this.apps, seed);
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
@@ -470,6 +472,7 @@ function fieldsText(fields: LogFields | undefined): string {
 function varyApp(apps: SimApps, seed: number): void {
   const isIn = (first: number, next: number) => seed >= first && seed < next;
   apps.usesOrderedKeys = isIn(firstOrderedKeySeed, firstObjectSeed) || apps.topics !== undefined;
+  apps.usesOrderedKeys ||= apps.limits !== undefined && seed % 2 === 0;
   if (isIn(firstErasureSeed, firstTopicSeed)) apps.beginErasures();
   if (isIn(firstParkingSeed, firstRoomSeed)) apps.beginRefusals();
   if (isIn(firstRoomSeed, firstObjectSeed)) apps.beginWaitsForRoom();

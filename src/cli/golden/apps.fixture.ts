@@ -79,6 +79,19 @@ const activity: AppActivityView = {
 export const appRoutes: FakeRoutes = {
   "GET /v1/apps:activity": () => activity,
   "GET /v1/apps": () => ({ items: [shop] }),
+  "GET /v1/limits": () => ({
+    items: [
+      {
+        ...{ name: "customer", per: "tenant", concurrency: 3, rate: null },
+        ...{ running: 14, used: 0, waiting: 2, pauses: 0, pausedUntil: null },
+      },
+      {
+        ...{ name: "openai", per: "cluster", concurrency: null, rate: "1000000/1m" },
+        ...{ running: 0, used: 912_400, waiting: 12_000, pauses: 1, pausedUntil: before(-2) },
+      },
+    ],
+  }),
+  "DELETE /v1/limits/openai/pauses": () => ({ name: "openai", resumed: 1 }),
   "GET /v1/subscriptions": () => ({
     items: (["active", "absent", "undeclared"] as const).map((state, n) => ({
       ...{ topic: "order.paid", task: ["bill", "index", "mail"][n] ?? "", app: "shop", state },

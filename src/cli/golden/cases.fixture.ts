@@ -77,6 +77,9 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("what-if --since tomorrow"),
   ],
   app: [line("app")],
+  limit: [line("limit")],
+  "limit list": [line("limit list"), line("limit list", { real: true })],
+  "limit resume": [line("limit resume openai"), line("limit resume openai", { real: true })],
   topic: [line("topic")],
   "topic list": [line("topic list"), line("topic list", { real: true })],
   "topic unsubscribe": [

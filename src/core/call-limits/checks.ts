@@ -70,7 +70,8 @@ export function faultOfStep(
   return faultOf(charges, limitOf, held, `the step ${JSON.stringify(name)}`);
 }
 
-function faultOf(
+/** `held` has the holders of buckets. */
+export function faultOf(
   charges: readonly Charge[],
   limitOf: (name: string) => LimitDeclaration | undefined,
   held: ReadonlyMap<string, string>,

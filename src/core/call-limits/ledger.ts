@@ -80,6 +80,12 @@ export function bucketId({ limit, key }: Pick<Charge, "limit" | "key">): string 
   return `${limit}\t${key}`;
 }
 
+/** A name has no tab. */
+export function splitBucketId(id: string): Pick<Charge, "limit" | "key"> {
+  const at = id.indexOf("\t");
+  return { limit: id.slice(0, at), key: id.slice(at + 1) };
+}
+
 export function taskKey(job: number, task: number): string {
   return `${job}/${task}`;
 }

@@ -27,7 +27,7 @@ import type { Turn } from "../turn.ts";
 import { declare, sourceOfDefinition } from "./declarations.ts";
 import * as lanes from "./lanes.ts";
 import type { Lane, Line } from "./lanes.ts";
-import { bucketId, type Charge } from "./ledger.ts";
+import { bucketId, splitBucketId, type Charge } from "./ledger.ts";
 import { costFaultOf, failIfTooCostly } from "./starts.ts";
 import { declaredCharges } from "./take.ts";
 
@@ -240,7 +240,7 @@ function review(turn: Turn): void {
   for (const line of [...waiters.lines.values()]) {
     waiters.dueLines.add(line);
     const lane = unasked.size > 0 ? lanes.firstLane(line) : undefined;
-    if (lane?.classKey === "" && unasked.delete(line.id.slice(0, line.id.indexOf("\t"))))
+    if (lane?.classKey === "" && unasked.delete(splitBucketId(line.id).limit))
       dismiss(turn, headOf(turn, lane));
   }
 }

@@ -110,6 +110,7 @@ import { handleSubscriptions, handleUnsubscribe } from "./topics/subscriptions.t
 import { handleDeclareTasks, handleRemoveApp } from "./apps/change.ts";
 import { guardScope } from "./apps/scope-guard.ts";
 import { handleReleaseJobs } from "./jobs/release.ts";
+import { handleLimits, handleResumeLimit } from "./apps/call-limits.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -230,6 +231,8 @@ const handlers = {
   removeApp: handleRemoveApp,
   subscriptions: handleSubscriptions,
   unsubscribe: handleUnsubscribe,
+  limits: handleLimits,
+  resumeLimit: handleResumeLimit,
   schedules: handleSchedules,
   schedule: handleSchedule,
   setSchedule: handleSetSchedule,

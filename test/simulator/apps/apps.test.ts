@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { countSituations, seedRange, unmet } from "../situations.ts";
 import {
   firstAppSeed,
+  firstLimitSeed,
   firstErasureSeed,
   firstOrderedKeySeed,
   firstParkingSeed,
@@ -41,6 +42,7 @@ describe("the simulator with an app", () => {
       firstTopicSeed,
       ["messages", "repeatedMessages", "unsubscribes", "failedDeliveries"],
     ],
+    ["limits", firstLimitSeed, ["limitedCalls", "limitWaits", "limitPauses", "fullLimits"]],
     ["erasures", firstErasureSeed, ["erasures", "erasedJobs", "undosInErasures", "waivers"]],
     ["parked jobs", firstParkingSeed, ofParking],
     ["waits for room", firstRoomSeed, ["fullQueues", "fullMemories", "roomSleeps", "followUps"]],

@@ -11,7 +11,7 @@ import type { World } from "../world.ts";
 import { AppChecker } from "./checker.ts";
 import { SimErasures } from "./erasures.ts";
 import { SimFlow, type FlowOptions } from "./flow.ts";
-import { hasTask, topicVersions, undoVersions, versions } from "./knobs.ts";
+import { hasTask, limitVersions, topicVersions, undoVersions, versions } from "./knobs.ts";
 import { SimProducer } from "./producer.ts";
 import { SimRooms } from "./rooms.ts";
 import { SimTopics } from "./topics.ts";
@@ -19,6 +19,7 @@ import { SimUndos } from "./undos.ts";
 import { present } from "../../../src/core/invariants.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
 import { refusal } from "../../../src/core/parking/parking.fixture.ts";
+import { SimLimits } from "./call-limits.ts";
 
 const by = ownTokenName;
 const target = { kind: "task", task: "refund" } as const;
@@ -56,12 +57,14 @@ export class SimApps {
   readonly versions: readonly Manifest[];
   readonly undos: SimUndos | undefined;
   readonly topics: SimTopics | undefined;
+  readonly limits: SimLimits | undefined;
   readonly #producers: readonly SimProducer[];
   readonly #api: SimApi;
 
-  constructor(world: World, hasUndos: boolean, hasTopics = false) {
+  constructor(world: World, hasUndos: boolean, hasTopics = false, hasLimits = false) {
     this.world = world;
     this.versions = hasTopics ? topicVersions : hasUndos ? undoVersions : versions;
+    if (hasLimits) [this.versions, this.limits] = [limitVersions, new SimLimits(this)];
     this.topics = hasTopics ? new SimTopics(this) : undefined;
     this.undos = hasUndos ? new SimUndos(this) : undefined;
     const random = (this.random = world.random.apps);

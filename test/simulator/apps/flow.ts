@@ -5,7 +5,7 @@ import { namedSpec } from "../../../src/core/apps/named-spec.ts";
 import type { AttemptName } from "../../../src/core/flows/flow.ts";
 import { handleAttemptSteps } from "../../../src/master/api/steps/attempt.ts";
 import { propose, toError } from "../../../src/master/deciding/loop/propose.ts";
-import { isRetryAfter, RetryAfter } from "../../../src/protocol/data/retry-after.ts";
+import { isRetryAfter, RetryAfter, type RetryAfterOptions } from "../../../src/protocol/data/retry-after.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
@@ -30,6 +30,7 @@ import { callOf } from "./context.ts";
 import { drawStages, type Act, type Stage } from "./plans.ts";
 import { Bursts } from "../../../src/worker/slots/steps/bursts.ts";
 import type { Halt } from "../../../src/worker/slots/steps/step-halts.ts";
+import type { Use } from "./call-limits.ts";
 
 export interface FlowOptions {
   readonly given: SlotAttempt;
@@ -112,6 +113,10 @@ export class SimFlow {
   }
 
   async run(): Promise<void> {
+    const own = this.#apps.limits?.ownUses(this.#o) ?? [];
+    const endCall = this.#apps.limits?.call(this.#o, own);
+    // A slot does this after `sendingMs`.
+    if (own.some(({ limit }) => limit.rate)) void this.#pause(250).then(() => this.#run.noteSent());
     const end = await this.#function().then(
       (): FunctionEnd => ({ value: true }),
       (error: unknown) => ({ error }),
@@ -120,6 +125,7 @@ export class SimFlow {
       () => undefined,
       (error: unknown) => this.#failureOf(error),
     );
+    endCall?.();
     await this.#pause(0);
     this.#o.done(failure?.code ?? 0, failure?.value);
   }
@@ -161,8 +167,9 @@ export class SimFlow {
   async #act(act: Stage["acts"][number]): Promise<void> {
     const { name } = act;
     const run = this.#run;
+    const uses = this.#apps.limits?.usesOf(this.#o, name);
     const value = await (act.kind === "step"
-      ? run.step(name, () => this.#effect(name, act))
+      ? run.step(name, () => this.#effect(name, act, uses), uses && { uses })
       : act.kind === "invoke"
         ? run.invoke({ name, task: act.task, input: null, options: {}, isMany: false })
         : run.wait(act.kind, name, act.ms));
@@ -170,16 +177,18 @@ export class SimFlow {
   }
 
   /** Each run returns another value, so a value shows which run was recorded. */
-  async #effect(name: string, { ms, fails, how }: Act & { kind: "step" }): Promise<string> {
+  async #effect(name: string, { ms, fails, how }: Act & { kind: "step" }, uses: readonly Use[] = []): Promise<string> {
     const runs = this.#apps.checker.steps.runs(this.#name, name);
+    const endCall = this.#apps.limits?.call(this.#o, uses);
     await this.#pause(ms);
+    endCall?.();
     if (runs > fails) return `run ${runs}`;
     if (how === "error" || how === "final") throw planned(how === "final");
-    throw new RetryAfter(
-      this.#apps.random.pick([0, 300, 4_000]),
-      { pauseKey: how === "pauseKey" },
-      0,
-    );
+    const [{ limit, key } = {}] = uses;
+    // The cast stands for the key that only a limit per key has.
+    const pause = limit && ({ limit, key } as RetryAfterOptions["pause"]);
+    const options = { pauseKey: how === "pauseKey", pause };
+    throw new RetryAfter(this.#apps.random.pick([0, 300, 4_000]), options, 0);
   }
 
   // ── its way to the leader ──────────────────────────────────────────────────────────────

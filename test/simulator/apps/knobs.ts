@@ -7,6 +7,8 @@ import type { Random } from "../random.ts";
 import { undoName } from "../../../src/protocol/apps/undos.ts";
 
 export const firstAppSeed = 6_000_001;
+/** From this seed on, and until the next range, tasks with undos and their steps use limits. */
+export const firstLimitSeed = 6_100_001;
 /** From this seed on, and until the next range, tenants are erased, beside all that the next range has. */
 export const firstErasureSeed = 6_200_001;
 /** From this seed on, and until the next range, tasks with undos also subscribe to a topic. */
@@ -100,6 +102,21 @@ export const undoVersions: readonly Manifest[] = versions.map((one) => {
   const has = (name: string) => one !== firstVersion || name !== "mail";
   const tasks = one.tasks.map((own) => (has(own.name) ? { ...own, undo: true } : own));
   return { ...one, version: `${one.version}u`, tasks };
+});
+
+const taskLimits: Readonly<Record<string, ManifestTask["uses"]>> = {
+  order: [{ limit: { name: "customer", concurrency: 1, per: "tenant" } }],
+  mail: [{ limit: { name: "mails", rate: { count: 4, perMs: 1_000 } } }],
+};
+
+/** The same versions for the seeds with limits. A deploy adds the limit of refunds, changes it, or removes it. */
+export const limitVersions: readonly Manifest[] = undoVersions.map((one, place) => {
+  const refund = place > 0 ? [{ limit: { name: "bank", concurrency: place } }] : undefined;
+  const tasks = one.tasks.map((own) => {
+    const uses = own.name === "refund" ? refund : taskLimits[own.name];
+    return uses ? { ...own, uses } : own;
+  });
+  return { ...one, version: `${one.version}l`, tasks };
 });
 
 const subscribe = "placed";

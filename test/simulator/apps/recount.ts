@@ -11,10 +11,12 @@ import { jobPhases, taskState } from "../../../src/protocol/model.ts";
 import { holds, same, timersOf } from "../counted.ts";
 import { bytesOfTopic } from "../../../src/core/topics/records.ts";
 import { bytesOfParking, bytesOfRefusals, parkedIn } from "../../../src/core/parking/parking.ts";
+import { bucketId } from "../../../src/core/call-limits/ledger.ts";
 
 /** Returns their bytes. */
 export function recountApps(state: State): number {
   const jobs = [...state.jobs.values()];
+  checkHolds(state);
   let bytes = 0;
   for (const { versions } of state.apps.values())
     for (const { tasks } of versions.values()) bytes += 4 * tasks.length;
@@ -119,6 +121,21 @@ function checkSteps(state: State, job: Job): number {
     }
   }
   return bytes;
+}
+
+/** Only an attempt that may still run holds a limit, and each bucket counts exactly its holders (S19). */
+function checkHolds({ ledger, jobs }: State): void {
+  const counted = new Map<string, number>();
+  for (const [key, own] of ledger.holds) {
+    const [job = 0, task = 0] = key.split("/").map(Number);
+    const tasks = jobs.get(job)?.tasks;
+    const runs = tasks && (stateOf(tasks, task) === taskState.assigned || isTerminating(tasks, task));
+    holds(runs === true, `task ${key} holds a limit without an attempt`);
+    for (const charge of [...own.values()].flatMap(({ charges }) => charges))
+      counted.set(bucketId(charge), (counted.get(bucketId(charge)) ?? 0) + 1);
+  }
+  for (const id of new Set([...counted.keys(), ...ledger.buckets.keys()]))
+    same(ledger.buckets.get(id)?.active ?? 0, counted.get(id) ?? 0, `the holders of limit ${id}`);
 }
 
 function checkTickets({ name, tickets }: Queue, jobs: readonly Job[]): void {

@@ -8,6 +8,7 @@ import { isSuspended } from "../../../src/core/steps/steps.ts";
 import { endReason, endReasons } from "../../../src/protocol/model.ts";
 import {
   isOfBackoff,
+  isOfLimit,
   isWaitType,
   type EventOutcome,
   type StepRecord,
@@ -43,7 +44,7 @@ interface Flow {
 }
 
 /** What belongs to the attempts and children of one job, and must not reach its retry. */
-const forgottenTypes: readonly StepRecord["type"][] = ["failed", "reset", "woken", "child"];
+const forgottenTypes: readonly StepRecord["type"][] = ["failed", "reset", "woken", "child", "limit", "granted"];
 
 /** A name may have several of these. */
 const repeatedTypes: readonly StepRecord["type"][] = [
@@ -171,12 +172,14 @@ export class StepChecker {
     const { records, attempts } = flow;
     const { type, name, value } = record;
     const n = records.size + 1;
-    const isRepeated = repeatedTypes.includes(type) || isOfBackoff(record);
+    const isRepeated = repeatedTypes.includes(type) || isOfBackoff(record) || isOfLimit(record);
     const key = `${slotOf(record)} ${name}${isRepeated ? ` ${n}` : ""}`;
     this.#check(!records.has(key), `Q2: job ${job} records "${key}" twice`);
     const leftMs = Math.min(Number(value) - wall, record.call?.waitMs ?? Infinity);
     records.set(key, { ...record, n, attempts, dueTime: time + leftMs });
     const begun = records.get(`begun ${name}`);
+    if (type === "limit" && this.#apps.limits) this.#apps.limits.counts.limitWaits++;
+    if (isOfLimit(record)) return void (type === "over" && (flow.lastEnd = n));
     if (type !== "event" && type !== "over") return;
     if (isOfBackoff(record)) return this.#backoffEnded(job, name);
     const isBoth = records.has(`event ${name}`) && records.has(`over ${name}`);

@@ -25,6 +25,7 @@ import { State } from "../../ui/states.tsx";
 import { ChangeButton, Confirm, ConfirmButton } from "../actions/change-buttons.tsx";
 import { ActivityOnRequest, Charts, EndedJobs } from "./queue-activity.tsx";
 import { JobsByState } from "../jobs/jobs-by-state.tsx";
+import { Limits } from "./limits.tsx";
 
 export function Queues() {
   const queues = useQueues();
@@ -39,6 +40,7 @@ export function Queues() {
     { does: "Set a rate limit", command: "skein queue set NAME --rate 100/1m" },
     { does: "Keep its jobs for a day", command: "skein queue set NAME --keep 1d" },
     { does: "Alert sooner on a stall", command: "skein queue set NAME --stall-after 2m" },
+    { does: "The limits on calls", command: "skein limit list" },
   ]);
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
@@ -81,6 +83,7 @@ export function Queues() {
           ))}
         </ul>
       )}
+      {isPast ? null : <Limits />}
     </div>
   );
 }

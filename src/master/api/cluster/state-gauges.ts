@@ -29,6 +29,7 @@ import { addAppMetrics } from "../apps/list.ts";
 import { addStoreMetrics, type StoreSources } from "./store-status.ts";
 import { workIn } from "../../../core/jobs/phases.ts";
 import { jobPhases } from "../../../protocol/model.ts";
+import { addLimitMetrics } from "../apps/call-limits.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
@@ -108,6 +109,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addTaskGauges(metrics, master);
   addScheduleMetrics(metrics.registry, master);
   addHookMetrics(metrics.registry, master);
+  addLimitMetrics(metrics.registry, master);
   addTopicMetrics(metrics.registry, master);
   metrics.registry.beforeScrape(() => see((state) => metrics.startAtZero(state)));
 }

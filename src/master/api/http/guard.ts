@@ -93,6 +93,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   forgetWorker: "remove a worker",
   declareTasks: "declare tasks",
   removeApp: "remove an app",
+  resumeLimit: "resume a limit",
   unsubscribe: "end a subscription",
   drainWorker: "drain a worker",
   poolBeat: "scale a pool",

@@ -24,7 +24,7 @@ const admitted = {
   pass: "submit submitJobs part close waits passed attemptSteps undoWork hookWork saved save",
   neither: `probe openapi reference status overview series events incidents report whatIf
     findTasks taskImage markTask abandonTask freeResults findCached earlierTasks stream grid graph
-    queues queueActivity apps appActivity removeApp schedule pauseSchedule runSchedule
+    queues queueActivity limits resumeLimit apps appActivity removeApp schedule pauseSchedule runSchedule
     payloadCopies blobs names kept nameInfo keep removeName
     workers worker workerAttempts cordonWorker forgetWorker drainWorker masters stepDown loss acknowledgeLoss
     services service serviceWhy setService removeService gateways gatewayBeat

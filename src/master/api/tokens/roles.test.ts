@@ -121,6 +121,8 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/apps:activity": people,
   "POST /v1/apps/:app/tasks": "OAC",
   "DELETE /v1/apps/:app": "OAC",
+  "GET /v1/limits": people,
+  "DELETE /v1/limits/:limit/pauses": "OAC",
   "GET /v1/subscriptions": people,
   "DELETE /v1/subscriptions/:topic/:task": "OAC",
   "GET /v1/schedules": people,
@@ -249,7 +251,7 @@ test.each(Object.entries(table))(
       : [];
     // There is no such app, and no loss.
     if (route === "DELETE /v1/apps/:app" || route.includes("/losses/")) conflicts.push(404);
-    if (route.startsWith("DELETE /v1/subscriptions")) conflicts.push(404);
+    if (/^DELETE \/v1\/(subscriptions|limits)/.test(route)) conflicts.push(404);
     // The job in the path is not a named one.
     if (route === "PATCH /v1/jobs/:job") conflicts.push(409);
     // It is a command, which gets no events.

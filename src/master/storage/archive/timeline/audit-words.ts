@@ -28,6 +28,7 @@ const actions = {
   forgetWorker: ["removed worker", "worker"],
   declareTasks: ["declared new tasks of app", undefined],
   removeApp: ["removed old versions of app", undefined],
+  resumeLimit: ["resumed limit", undefined],
   unsubscribe: ["unsubscribed task", undefined],
   acknowledgeLoss: ["acknowledged the loss at batch", undefined],
   stepDown: ["requested the step-down of master", "master"],

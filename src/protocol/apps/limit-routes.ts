@@ -1,0 +1,44 @@
+// The routes that list limits on calls and end their pauses. Only code defines a limit.
+
+import { z } from "zod";
+import { may } from "../access/may.ts";
+import { name } from "../fields.ts";
+import { lazyObject } from "../lazy-object.ts";
+import type { Route } from "../route.ts";
+
+const limitSchema = lazyObject(() => ({
+  name: z.string(),
+  per: z.enum(["cluster", "tenant", "key"]),
+  concurrency: z.int().nullable(),
+  /** Such as "100/1m". */
+  rate: z.string().nullable(),
+  /** The calls that hold it. This and the following figures are sums over all tenants or keys. */
+  running: z.int(),
+  /** The cost that counts against its rate. */
+  used: z.number(),
+  /** The jobs and steps that are lined up for it. A job lines up once a worker has room for it. */
+  waiting: z.int(),
+  /** The number of its pauses, and when the last one ends. */
+  pauses: z.int(),
+  pausedUntil: z.string().nullable(),
+}));
+/** A limit on calls, and its current use. */
+export type LimitView = z.infer<typeof limitSchema>;
+
+export const limitRoutes = {
+  limits: {
+    method: "GET",
+    path: "/v1/limits",
+    may: may.view,
+    summary: "The limits on calls that tasks and steps have used, sorted by name",
+    answer: z.object({ items: z.array(limitSchema) }),
+  },
+  resumeLimit: {
+    method: "DELETE",
+    path: "/v1/limits/:limit/pauses",
+    may: may.operate,
+    summary: "End the pauses of a limit, for all its tenants or keys",
+    params: z.object({ limit: name }),
+    answer: z.object({ name: z.string(), resumed: z.int() }),
+  },
+} as const satisfies Record<string, Route>;
