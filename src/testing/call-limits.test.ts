@@ -95,7 +95,7 @@ test("a once step that waits has not started, so it runs after the suspension", 
 test("what a cluster refuses is refused", async () => {
   const step = (uses: never) => (ctx: TaskContext) => ctx.step("s", () => {}, { uses });
   await expect(run(step([{ limit: tokens, cost: 101 }] as never))).rejects.toThrow("can never fit");
-  await expect(run(step([one] as never), { uses: [one] })).rejects.toThrow("already holds");
+  await expect(run(step([hourly] as never), { uses: [hourly] })).rejects.toThrow("already uses");
   await expect(run(step([host] as never))).rejects.toThrow("no key is given");
   await expect(run((ctx) => ctx.step("outer", () => step([one] as never)(ctx)))).rejects.toThrow(
     'inside the step "outer"',

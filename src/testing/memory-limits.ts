@@ -45,7 +45,8 @@ export class MemoryLimits {
 
   faultOf(uses: readonly StepUse[], taker: string): LimitFault | undefined {
     const limitOf = (name: string) => this.#limits.get(name);
-    return faultOf(this.#chargesOf(uses), limitOf, this.forChildren.held, taker);
+    const taken = { held: this.forChildren.held, own: this.#holds.get("")?.charges ?? [] };
+    return faultOf(this.#chargesOf(uses), limitOf, taken, taker);
   }
 
   /** Releases what the last attempt has left, and takes the task's own limits. Returns the time at which it starts. */

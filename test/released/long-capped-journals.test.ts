@@ -31,7 +31,9 @@ const old: typeof current = {
 
 const seedsEach = 2;
 const snapshotBatches = 25;
-const runs = workloads.flatMap((workload) =>
+// A capped cluster refuses the workers of an app with limits.
+const capped = workloads.filter((workload) => workload !== "limits on calls");
+const runs = capped.flatMap((workload) =>
   Array.from({ length: seedsEach }, (_, n) => ({ workload, seed: firstSeeds[workload] + n })),
 );
 

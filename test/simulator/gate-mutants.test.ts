@@ -20,6 +20,7 @@ const names: Record<Exclude<ListedMutant["workload"], "combinations">, string> =
   "shared slots": "a worker keeps the booking of a shared attempt that sleeps",
   apps: "enqueue: an id whose job has retired is taken for new",
   topics: "message: an id whose jobs have retired is taken for new",
+  "limits on calls": "limit: a step is granted a limit that has no room",
   "reused ids": "reuseId: a resend after the job's end creates a second job",
   undos: "undo: it starts before the attempt is released",
   "ordered keys": "ordered key: it is released when its job ends",

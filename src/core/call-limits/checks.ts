@@ -2,7 +2,12 @@
 
 import { readerOf, storedIn } from "../../protocol/apps/input-keys.ts";
 import type { StoredField } from "../../protocol/apps/input-keys.ts";
-import { costFault, heldFault, useFieldsOf } from "../../protocol/model/call-limits.ts";
+import {
+  costFault,
+  heldFault,
+  reusedFault,
+  useFieldsOf,
+} from "../../protocol/model/call-limits.ts";
 import type { LimitDeclaration, LimitFault, StepUse } from "../../protocol/model/call-limits.ts";
 import { shortId } from "../../protocol/text.ts";
 import { isEnded } from "../columns.ts";
@@ -46,7 +51,7 @@ export function checkUses(
       const charges = chargesOf(own.filter(isUse), spec.tenant);
       const fault =
         own.find((one): one is LimitFault => !isUse(one)) ??
-        faultOf(charges, limitOf, held, `a job of task ${spec.task}`);
+        faultOf(charges, limitOf, { held, own: [] }, `a job of task ${spec.task}`);
       if (fault) return refuse("invalid", fault.message, { hint: fault.hint });
     }
   }
@@ -65,19 +70,20 @@ export function faultOfStep(
 ): LimitFault | undefined {
   const held = heldAbove(state, job.spec, stepAbove(state, job));
   const own = state.ledger.holds.get(taskKey(job.number, task))?.get("")?.charges ?? [];
-  for (const charge of own) held.set(bucketId(charge), "This task");
   const limitOf = (limit: string) => state.ledger.limits.get(limit)?.limit;
-  return faultOf(charges, limitOf, held, `the step ${JSON.stringify(name)}`);
+  return faultOf(charges, limitOf, { held, own }, `the step ${JSON.stringify(name)}`);
 }
 
-/** `held` has the holders of buckets. */
+/** `held` has the ancestors that use each bucket, and `own` what the task of a step has taken. */
 export function faultOf(
   charges: readonly Charge[],
   limitOf: (name: string) => LimitDeclaration | undefined,
-  held: ReadonlyMap<string, string>,
+  { held, own }: { readonly held: ReadonlyMap<string, string>; readonly own: readonly Charge[] },
   taker: string,
 ): LimitFault | undefined {
   for (const charge of charges) {
+    if (own.some((one) => bucketId(one) === bucketId(charge)))
+      return reusedFault(charge.limit, taker);
     const limit = limitOf(charge.limit);
     const holder = limit?.concurrency !== undefined && held.get(bucketId(charge));
     const fault = holder

@@ -109,9 +109,11 @@ test("a corrected cost frees what was estimated, and a surplus delays later call
   expect(cluster.take(job, "c", tokens(1))).toBe("limit");
 });
 
-test("a step is refused a cost that cannot fit, and a concurrency that its task or an ancestor holds", () => {
+test("a step is refused a cost that cannot fit, its task's limits, and an ancestor's concurrency", () => {
   const cluster = new LimitCluster();
-  const job = cluster.add(using(one));
+  const rate = { limit: perSecond("rate", 1) };
+  const job = cluster.add(using(one, rate));
+  expect(cluster.take(job, "rated", rate)).toBe("refused");
   expect(cluster.take(job, "dear", tokens(101))).toBe("refused");
   expect(cluster.take(job, "own", one)).toBe("refused");
   expect(cluster.take(cluster.child(cluster.job(job)).number, "above", one)).toBe("refused");

@@ -65,10 +65,18 @@ export function costFault({ name, rate }: LimitDeclaration, cost: number): Limit
   };
 }
 
-/** `holder` is a subject, such as "This task". */
+/** `holder` names an ancestor. */
 export function heldFault(holder: string, limit: string, taker: string): LimitFault {
   return {
     message: `${holder} already holds the concurrency of limit ${limit}, so ${taker} could wait for it forever.`,
     hint: "Use the limit only where the call is made, or define a second limit.",
+  };
+}
+
+/** A task that resumes for its step takes its own limits first, so it could use up the room each time. */
+export function reusedFault(limit: string, taker: string): LimitFault {
+  return {
+    message: `This task already uses limit ${limit}, so ${taker} could wait for it forever.`,
+    hint: "Remove the limit from the task's uses, and keep it on the steps that make the calls.",
   };
 }

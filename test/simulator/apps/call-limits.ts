@@ -43,7 +43,9 @@ export class SimLimits {
   }
 
   /** They follow from the job's input, apart from the size of the pool. */
-  usesOf({ input, given, code }: FlowOptions, step: string): (Use & LimitUse)[] {
+  usesOf(attempt: FlowOptions, step: string): (Use & LimitUse)[] {
+    const { input, given, code } = attempt;
+    const own = this.ownUses(attempt)[0]?.limit;
     const random = new Random(`${input.flow ?? given.job.id} ${step}`);
     const concurrency = code.startsWith("v2") || code.startsWith("v4") ? 2 : 1;
     this.#poolMax = Math.max(this.#poolMax, concurrency);
@@ -53,7 +55,7 @@ export class SimLimits {
       { limit: tokens, cost: random.pick([1, 5, 20]) },
       { limit: mails },
     ];
-    return all.filter(() => random.chance(0.4));
+    return all.filter(({ limit }) => random.chance(0.4) && limit !== own);
   }
 
   /** The limits of the task itself. */

@@ -61,7 +61,8 @@ export class AppChecker {
     else if (entry.kind === "tasksParked") this.#apps.counts.refusals++;
     else if (entry.kind === "trialSet") this.#apps.counts.trials += entry.woken.length;
     else if (entry.kind === "tasksUnparked") this.#apps.counts.releases++;
-    else if (entry.kind === "limitPaused") present(this.#apps.limits, "limits").counts.limitPauses++;
+    else if (entry.kind === "limitPaused")
+      present(this.#apps.limits, "limits").counts.limitPauses++;
     else if (entry.kind === "roomAwaited") this.#apps.rooms?.awaited(entry);
     else if (entry.kind === "partAdded") this.#input(entry);
     else if (entry.kind === "queueSet" && isResumed(entry, batch))

@@ -5,7 +5,11 @@ import { namedSpec } from "../../../src/core/apps/named-spec.ts";
 import type { AttemptName } from "../../../src/core/flows/flow.ts";
 import { handleAttemptSteps } from "../../../src/master/api/steps/attempt.ts";
 import { propose, toError } from "../../../src/master/deciding/loop/propose.ts";
-import { isRetryAfter, RetryAfter, type RetryAfterOptions } from "../../../src/protocol/data/retry-after.ts";
+import {
+  isRetryAfter,
+  RetryAfter,
+  type RetryAfterOptions,
+} from "../../../src/protocol/data/retry-after.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
@@ -177,7 +181,11 @@ export class SimFlow {
   }
 
   /** Each run returns another value, so a value shows which run was recorded. */
-  async #effect(name: string, { ms, fails, how }: Act & { kind: "step" }, uses: readonly Use[] = []): Promise<string> {
+  async #effect(
+    name: string,
+    { ms, fails, how }: Act & { kind: "step" },
+    uses: readonly Use[] = [],
+  ): Promise<string> {
     const runs = this.#apps.checker.steps.runs(this.#name, name);
     const endCall = this.#apps.limits?.call(this.#o, uses);
     await this.#pause(ms);

@@ -12,6 +12,13 @@ export const appMutants: readonly Mutant[] = [
     6_000_035,
   ),
   one(
+    "limit: a step is granted a limit that has no room",
+    "src/core/call-limits/asks.ts",
+    "if (charges.some(mustWait))",
+    "if (false)",
+    6_100_003,
+  ),
+  one(
     "retry: it returns to the same worker without waiting for another",
     "src/core/retries/avoidance.ts",
     "retry.readyTime + limits.retryElsewhereMs",

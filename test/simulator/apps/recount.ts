@@ -129,7 +129,8 @@ function checkHolds({ ledger, jobs }: State): void {
   for (const [key, own] of ledger.holds) {
     const [job = 0, task = 0] = key.split("/").map(Number);
     const tasks = jobs.get(job)?.tasks;
-    const runs = tasks && (stateOf(tasks, task) === taskState.assigned || isTerminating(tasks, task));
+    const runs =
+      tasks && (stateOf(tasks, task) === taskState.assigned || isTerminating(tasks, task));
     holds(runs === true, `task ${key} holds a limit without an attempt`);
     for (const charge of [...own.values()].flatMap(({ charges }) => charges))
       counted.set(bucketId(charge), (counted.get(bucketId(charge)) ?? 0) + 1);

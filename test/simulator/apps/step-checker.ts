@@ -44,7 +44,14 @@ interface Flow {
 }
 
 /** What belongs to the attempts and children of one job, and must not reach its retry. */
-const forgottenTypes: readonly StepRecord["type"][] = ["failed", "reset", "woken", "child", "limit", "granted"];
+const forgottenTypes: readonly StepRecord["type"][] = [
+  "failed",
+  "reset",
+  "woken",
+  "child",
+  "limit",
+  "granted",
+];
 
 /** A name may have several of these. */
 const repeatedTypes: readonly StepRecord["type"][] = [

@@ -1,8 +1,8 @@
 // The compiler checks the types of limits, and `defineTask` their values.
 
 import { expect, expectTypeOf, test } from "vitest";
-import { createProducer } from "../producer/index.ts";
-import { defineLimit, defineTask, type Limit, type TaskContext } from "./index.ts";
+import { createProducer } from "./index.ts";
+import { defineLimit, defineTask, type Limit, type TaskContext } from "../sdk/index.ts";
 
 const openai = defineLimit({ name: "openai", rate: "1000/1m" });
 const customer = defineLimit({ name: "customer", concurrency: 3, per: "tenant" });
@@ -16,7 +16,11 @@ async function uses(ctx: TaskContext) {
   defineLimit({ name: "empty" });
   const fetched = defineTask({
     name: "fetched",
-    uses: [customer, { limit: openai, cost: { from: "tokens" } }, { limit: host, key: { from: "url" } }],
+    uses: [
+      customer,
+      { limit: openai, cost: { from: "tokens" } },
+      { limit: host, key: { from: "url" } },
+    ],
     run,
   });
   const jobs = createProducer<{ fetched: typeof fetched }>();
