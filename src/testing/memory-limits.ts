@@ -5,18 +5,15 @@ import { unreserved } from "../core/call-limits/buckets.ts";
 import { chargesOf, useIn } from "../core/call-limits/charges.ts";
 import { faultOf } from "../core/call-limits/checks.ts";
 import { bucketId, type Bucket, type Charge } from "../core/call-limits/ledger.ts";
-import { readerOf, storedIn, tenantIn } from "../protocol/apps/input-keys.ts";
+import { readerOf, storedIn } from "../protocol/apps/input-keys.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { useFieldsOf, type LimitAsk, type LimitFault } from "../protocol/model/call-limits.ts";
 import type { LimitDeclaration, StepUse } from "../protocol/model/call-limits.ts";
-import { keysFromOf, usesIn } from "../protocol/policy/policy-spec.ts";
+import { usesIn } from "../protocol/policy/policy-spec.ts";
 import type { Task } from "../sdk/task.ts";
 
-/** What a job's ancestors have, and the tenant that it gets unless its input has one. */
-export interface LimitsAbove {
-  readonly tenant: string | undefined;
-  readonly held: ReadonlyMap<string, string>;
-}
+/** The buckets that a job's ancestors use, each with its holder. */
+export type HeldAbove = ReadonlyMap<string, string>;
 
 export class MemoryLimits {
   readonly #limits = new Map<string, LimitDeclaration>();
@@ -24,15 +21,20 @@ export class MemoryLimits {
   /** By the name of a step, or "" for the task. */
   readonly #holds = new Map<string, { charges: Charge[]; readonly time: number }>();
   readonly #own: readonly StepUse[];
-  readonly forChildren: LimitsAbove;
+  readonly #tenant: string;
+  readonly forChildren: HeldAbove;
 
   /** @throws SkeinError `invalid` if a cluster would refuse the job */
-  constructor({ name, policy }: Task<never, unknown>, json: string, above?: LimitsAbove) {
+  constructor(
+    { name, policy }: Task<never, unknown>,
+    json: string,
+    tenant = "",
+    above?: HeldAbove,
+  ) {
     const uses = usesIn(policy);
     const read = readerOf(json, useFieldsOf(uses), storedIn([]));
-    const source = keysFromOf(policy)?.tenant;
-    const held = new Map(above?.held);
-    this.forChildren = { held, tenant: (source && tenantIn(source, json)) ?? above?.tenant };
+    const held = (this.forChildren = new Map(above));
+    this.#tenant = tenant;
     this.#own = uses.map((use) => {
       const own = useIn(name, use, read);
       if ("message" in own) throw refusalOf(own);
@@ -45,7 +47,7 @@ export class MemoryLimits {
 
   faultOf(uses: readonly StepUse[], taker: string): LimitFault | undefined {
     const limitOf = (name: string) => this.#limits.get(name);
-    const taken = { held: this.forChildren.held, own: this.#holds.get("")?.charges ?? [] };
+    const taken = { held: this.forChildren, own: this.#holds.get("")?.charges ?? [] };
     return faultOf(this.#chargesOf(uses), limitOf, taken, taker);
   }
 
@@ -82,7 +84,7 @@ export class MemoryLimits {
     if (ask.action === "release") this.#release(ask.name);
     else if (ask.action === "pause") {
       const { limit, per, key = "" } = ask.paused;
-      const own = per === "tenant" ? (this.forChildren.tenant ?? "") : key;
+      const own = per === "tenant" ? this.#tenant : key;
       const bucket = this.#bucketOf({ limit, key: own });
       bucket.pausedUntil = Math.max(bucket.pausedUntil, time + (ask.ms ?? 0));
     } else if (ask.action === "cost" && hold) {
@@ -109,7 +111,7 @@ export class MemoryLimits {
 
   #chargesOf(uses: readonly StepUse[]): Charge[] {
     for (const { limit } of uses) this.#limits.set(limit.name, limit);
-    return chargesOf(uses, this.forChildren.tenant);
+    return chargesOf(uses, this.#tenant);
   }
 
   #bucketOf(of: Pick<Charge, "limit" | "key">): Bucket {
