@@ -11,8 +11,8 @@ import { testSeed } from "../tools/seed.ts";
 test("after odd requests to every changing route, a restarted master has the same state", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4 });
   await startEchoApp(cluster, "w3", ["a", "b", "constructor"]);
-  // Only an app without workers can be removed.
-  await startEchoApp(cluster, "w4", ["old"], undefined, "retired");
+  // Only an app or a subscription without workers can be removed.
+  await startEchoApp(cluster, "w4", ["old"], undefined, "retired", "paid");
   await cluster.killWorker("w4");
   // The task that lends its pass must run on w1.
   await using skein = await cluster.connect();

@@ -149,6 +149,7 @@ export class Fuzzer {
       job,
       worker: oneOf("w2"),
       task: oneOf("a", "b", "constructor"),
+      topic: oneOf("paid"),
       part: oneOf(0, 1),
       hash: () => hash("sha256", this.#bytes),
       code: () => ({ kind: "command", argv: ["no-such-program", this.#draws.text()] }),
@@ -207,6 +208,7 @@ export class Fuzzer {
     if (["changeJob", "sendEvent"].includes(name) || /Named(Job|Event)$/.test(name))
       return this.#namedTarget(name);
     if (name === "removeApp") return { app: "retired" };
+    if (name === "unsubscribe") return { topic: "paid", task: "old" };
     if (name === "loss" || name === "acknowledgeLoss") return this.#lossTarget();
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
     const onFailure = name === "retryTask" ? "ask" : "continue";

@@ -339,7 +339,10 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     const allowed = await shop.query(`
       select proname from pg_proc where pronamespace = '"user"'::regnamespace and has_function_privilege(oid, 'execute')
       union select relname from pg_class where relnamespace = '"user"'::regnamespace and has_table_privilege(oid, 'select, insert, update, delete')`);
-    expect(allowed.rows).toEqual([{ proname: "enqueue" }]);
+    // The second only calls the first, with the rights of its caller.
+    expect(new Set(allowed.rows)).toEqual(
+      new Set([{ proname: "enqueue" }, { proname: "publish" }]),
+    );
   });
 
   test("refused rows block no others, show as a trouble, and run once they are repaired", async () => {

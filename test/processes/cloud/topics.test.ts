@@ -7,9 +7,10 @@ import pg from "pg";
 import { createProducer, defineTopic, type SqlStatement } from "skein/producer";
 import { createWorker, defineTask } from "skein/worker";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { installRelease } from "../../released/releases.ts";
 import { linkSkein } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
-import { ProcessCluster } from "../process-cluster.ts";
+import { cli, ProcessCluster } from "../process-cluster.ts";
 
 const source = `
 import { appendFileSync } from "node:fs";
@@ -136,3 +137,45 @@ describe.skipIf(!hasPostgres())("topics (needs PostgreSQL)", () => {
     await delivered(numbers);
   });
 });
+
+test.skipIf(!hasPostgres())(
+  "an upgraded cluster refuses topics until its level has risen, and then gets the SQL function (needs PostgreSQL)",
+  async () => {
+    using old = installRelease("0.11.0");
+    await using postgres = await Postgres.start();
+    const journal = postgres.journalUrl({ schema: "skein" });
+    let [main, cap] = [old.cli, ""];
+    const env = () => ({ SKEIN_FEATURE_LEVEL: cap });
+    await using own = await ProcessCluster.start({ workers: 0, journal, cli: () => main, env });
+    await postgres.query(`create role shop; grant usage on schema skein to shop;
+      grant execute on function skein.enqueue to shop`);
+    const inSql = () =>
+      postgres.query("set role shop; select skein.publish('paid', '7', id => '7')");
+    const access = () => ({ url: own.urls.join(), token: own.token });
+    const bill = defineTask({ name: "bill", subscribe: paid, run: (message) => message });
+    const start = async () => {
+      await using worker = createWorker({ app: "shop", ...access() }).handle(bill);
+      await worker.start();
+      await expect.poll(inSql).toBeDefined();
+      return await worker.jobs.job("bill", "topic/paid/7").result();
+    };
+    const restartWith = async (level: string) => {
+      await own.stopMaster();
+      [main, cap] = [cli, level];
+      await own.startMaster();
+    };
+
+    await expect(start()).rejects.toThrow("subscribe");
+    await expect(createProducer(access()).publish(paid, 1)).rejects.toThrow("topic");
+
+    await restartWith("11");
+    await expect(start()).rejects.toMatchObject({ code: "not_yet" });
+    await expect(createProducer(access()).publish(paid, 1)).rejects.toMatchObject({
+      code: "not_yet",
+    });
+    await expect(inSql()).rejects.toThrow("does not exist");
+
+    await restartWith("");
+    expect(await start()).toBe(7);
+  },
+);

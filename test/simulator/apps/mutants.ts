@@ -28,8 +28,8 @@ export const appMutants: readonly Mutant[] = [
   one(
     "enqueue: an id whose job has retired is taken for new",
     "src/master/api/named/enqueue.ts",
-    "&& mayBeArchived(master, one)",
-    "&& false",
+    ": master.archive.mayHave(one)",
+    ": false",
     6_000_002,
   ),
   one(

@@ -5,6 +5,7 @@
 import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { roomForCall } from "../../../core/flows/flow.ts";
+import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
 import { areKeysCrowded, checkRoomForNewJob } from "../../../core/jobs/key-room.ts";
 import { findKey } from "../../../core/jobs/keys.ts";
@@ -18,7 +19,7 @@ import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import { type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
-import { subscriberJobId, topicAt } from "../../../protocol/model/topics.ts";
+import { subscriberJobId } from "../../../protocol/model/topics.ts";
 import { withCause } from "../../../core/steps/causes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { isEndState, type JobSpec } from "../../../protocol/model.ts";
@@ -41,7 +42,7 @@ import { earlierOutcome } from "./earlier-job.ts";
 import { findArchived, foundOf, type FoundJob } from "./find.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
-import { findEach, fitForBatch, isMessage, liveJobOf, mayBeArchived } from "./messages.ts";
+import { findEach, fitForBatch, liveJobOf, mayBeArchived } from "./messages.ts";
 import { memberFor, subscriberSpecs } from "./messages.ts";
 import { changing, isSameCall, judgeRepeats, withTenantSource, type Repeat } from "./repeats.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
@@ -96,7 +97,12 @@ export async function handleEnqueue(
   // A member that repeats an id may be decided in a later round. The next request then waits for this one's end (I13).
   const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
   const thisTry = EnqueueTry.of(context.receipts, call);
-  const described = (answer: EnqueuedView, i: number) => itemOf(context, answer, members[i]);
+  const described = (answer: EnqueuedView, i: number) => {
+    const [member, item] = [members[i], withTenantSource(context, answer, members[i])];
+    if (member instanceof SkeinError || member?.topic === undefined) return item;
+    // The jobs of a message may belong to other apps, and none of them stands for it.
+    return { id: item.id, created: item.created, tenantFrom: item.tenantFrom };
+  };
   // If this try has created every job, no later round and no confirmation of the lead can change the response.
   const onDecided: Sender["onDecided"] = (items) => {
     if (items.length === members.length && items.every(isCreated) && !thisTry?.createdBefore)
@@ -115,17 +121,6 @@ export async function handleEnqueue(
   const errors = answers.filter((one) => one instanceof SkeinError);
   const status = statusOfRejections({ errors, items, isOwnClient: isFromOwnClient(request) });
   return new JsonText(JSON.stringify({ items }), status);
-}
-
-/** The jobs of a message may belong to other apps, and none of them stands for it. */
-function itemOf(
-  context: ApiContext,
-  answer: EnqueuedView,
-  member: Member | SkeinError | undefined,
-) {
-  const item = withTenantSource(context, answer, member);
-  if (!member || member instanceof SkeinError || !isMessage(member)) return item;
-  return { id: item.id, created: item.created, tenantFrom: item.tenantFrom };
 }
 
 function isChecked(member: Member | SkeinError | Promise<unknown>): member is Member | SkeinError {
@@ -157,9 +152,9 @@ export async function enqueueMembers(
   members: readonly (Member | SkeinError)[],
   term: number,
 ): Promise<Answer[]> {
-  const fitted = members.map((one) =>
-    one instanceof SkeinError || !isMessage(one) ? one : fitForBatch(context.master, one),
-  );
+  const fitted = [...members];
+  for (const [i, one] of members.entries())
+    if (!(one instanceof SkeinError) && one.topic) fitted[i] = fitForBatch(context.master, one);
   const answers = await answerMembers(context, sender, fitted, term);
   const counts = { created: 0, repeated: 0, refused: 0 };
   for (const one of answers) {
@@ -267,7 +262,9 @@ function inState({ master }: ApiContext, some: readonly PendingEnqueue[]): Set<P
   for (const one of some) {
     one.answer ??= master.loop.peek((state) => one.thisTry?.recall(state, one));
     if (one.answer) continue;
-    const job = master.loop.peek((state) => liveJobOf(state, one));
+    const job = master.loop.peek((state) =>
+      one.member.topic ? liveJobOf(state, one) : jobOfCaller(state, one.task, one.id),
+    );
     one.reuses = job && takesOver(one, foundOf(job)) ? job.number : 0;
     if (job && one.reuses === 0) repeats.add(one);
   }
@@ -307,10 +304,13 @@ async function decideAll(
   const isOpen = (one: PendingEnqueue) => !one.answer && !live.has(one);
   const doubtful = all.filter(
     (one) =>
-      isOpen(one) && one.reuses === 0 && one.member.id !== undefined && mayBeArchived(master, one),
+      isOpen(one) &&
+      one.reuses === 0 &&
+      one.member.id !== undefined &&
+      (one.member.topic ? mayBeArchived(master, one) : master.archive.mayHave(one)),
   );
   if (doubtful.length > 0) {
-    const find = doubtful.some(isMessage) ? findEach : findArchived;
+    const find = doubtful.some(({ member }) => member.topic) ? findEach : findArchived;
     await answerFrom(context, sender, doubtful, find(master, doubtful));
   }
   const fresh = all.filter(isOpen);
@@ -399,8 +399,8 @@ async function storeInputs(
   for (const wanted of some) {
     const { large } = wanted.member.input;
     if (!large || wanted.answer) continue;
-    const spec = isMessage(wanted)
-      ? subscriberSpecs(context.master, wanted.member)
+    const spec = wanted.member.topic
+      ? subscriberSpecs(context.master, wanted.member.topic)
       : commonSpecOf(context.master, wanted.member, actor.name);
     wanted.answer =
       spec instanceof SkeinError ? spec : checkStorage(context, wanted.member, actor.pass);
@@ -441,8 +441,8 @@ const noneArchived: ReadonlyMap<string, string> = new Map();
 function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sending: Sending): void {
   const { master } = context;
   const { member } = wanted;
-  const prepared = isMessage(member)
-    ? prepareMessage(context, sender, wanted, sending)
+  const prepared = member.topic
+    ? prepareMessage(context, sender, wanted, sending, member.topic)
     : prepare(context, sender, wanted, sending, commonSpecOf(master, member, sender.actor.name));
   if (prepared instanceof SkeinError) {
     wanted.answer = prepared;
@@ -529,9 +529,10 @@ function prepareMessage(
   sender: Sender,
   wanted: PendingEnqueue,
   sending: Sending,
+  topic: string,
 ): Prepared<PublishRequest> | SkeinError {
   const { master } = context;
-  const specs = subscriberSpecs(master, wanted.member);
+  const specs = subscriberSpecs(master, topic);
   if (specs instanceof SkeinError) return specs;
   const jobIds = new Set([wanted.jobId]);
   while (jobIds.size < specs.length)
@@ -548,7 +549,7 @@ function prepareMessage(
   const request = {
     kind: "publish",
     actor: sender.actor,
-    topic: topicAt(wanted.task) ?? "",
+    topic,
     enqueues: each.map((one) => one.request),
     index: master.loop.peek(({ index }) => index),
     key: each[0]?.request.key ?? null,

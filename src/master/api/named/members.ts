@@ -42,6 +42,8 @@ type Fields = Readonly<Record<string, unknown>>;
 export interface Member {
   /** For a message, its topic's address. */
   readonly task: string;
+  /** Only a message has one. */
+  readonly topic: string | undefined;
   /** Undefined if the caller gave none. */
   readonly id: string | undefined;
   readonly reusesId: boolean;
@@ -220,12 +222,16 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
   }
   const { traceparent, converted, sender, senderTenant } = member;
   const id = idOf(exact["id"] ?? undefined);
-  const task = (member["topic"] ?? null) === null ? taskOf(member) : addressIn(member, id);
+  const topic = (member["topic"] ?? null) === null ? undefined : topicIn(member, id);
+  const task = topic === undefined ? member["task"] : addressOf(topic);
+  if (typeof task !== "string" || (topic === undefined && !namePattern.test(task)))
+    throw badName(task);
   const { reusesId, callKey } = reuseOf(member);
   if (reusesId && id === undefined) throw invalid("reuseId requires id.", "Add the id.");
   const cause = causeOf(task, id, member);
   const read: Member = {
     task,
+    topic,
     id,
     reusesId,
     callKey,
@@ -246,13 +252,12 @@ function readMember(parsed: Parsed, { wall, policies, isLong }: Reading): Member
   return { ...caused, sender, senderTenant: ownOf({ tenant: senderTenant }).tenant };
 }
 
-function taskOf({ task }: Fields): string {
-  if (typeof task === "string" && namePattern.test(task)) return task;
+function badName(task: unknown): SkeinError {
   const hint = "Use the name passed to defineTask: up to 128 letters, digits and _ . : @ # -.";
-  throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
+  return invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
 }
 
-function addressIn(message: Fields, id = ""): string {
+function topicIn(message: Fields, id = ""): string {
   const { topic } = message;
   if (typeof topic !== "string" || !namePattern.test(topic)) {
     const hint = "Use the name passed to defineTopic: up to 128 letters, digits and _ . : @ # -.";
@@ -266,7 +271,7 @@ function addressIn(message: Fields, id = ""): string {
     throw invalid(`A message cannot have the option ${other}.`, hint);
   }
   const address = addressOf(topic);
-  if (!callerNameProblem(subscriberJobId(address, id))) return address;
+  if (!callerNameProblem(subscriberJobId(address, id))) return topic;
   const most = limits.callerIdCharsMax - subscriberJobId(address, "").length;
   throw invalid(
     `The id of a message to ${topic} has more than ${most} characters.`,

@@ -17,32 +17,26 @@ import type { Master } from "../../wiring/parts.ts";
 import { findAll, type FoundJob } from "./find.ts";
 import { storedInput, type Member } from "./members.ts";
 
-export function isMessage({ task }: Pick<CallerRef, "task">): boolean {
-  return topicAt(task) !== undefined;
-}
-
 /** Each job has a copy of an inline input, and one batch holds them all. A payload is stored once. */
 export function fitForBatch({ loop }: Master, member: Member): Member {
   const { part, large } = member.input;
-  const topic = topicAt(member.task) ?? "";
+  const { topic = "" } = member;
   const copies = loop.peek(({ topics }) => topics.get(topic)?.subscriptions.size ?? 0);
   if (large || copies * (part.bytes.length - 1) <= limits.enqueueInlineBytesMax) return member;
   return { ...member, input: storedInput(part.bytes.subarray(0, -1)) };
 }
 
-/** The job in the state that has the id, or any job of the message. */
-export function liveJobOf(state: State, caller: CallerRef): Job | undefined {
-  if (!isMessage(caller)) return jobOfCaller(state, caller.task, caller.id);
-  for (const { task, id } of jobsOfMessage(state, caller)) {
+/** Any job of the message that is in the state. */
+export function liveJobOf(state: State, message: CallerRef): Job | undefined {
+  for (const { task, id } of jobsOfMessage(state, message)) {
     const job = jobOfCaller(state, task, id);
     if (job) return job;
   }
   return undefined;
 }
 
-export function mayBeArchived({ archive, loop }: Master, caller: CallerRef): boolean {
-  if (!isMessage(caller)) return archive.mayHave(caller);
-  return loop.peek((state) => jobsOfMessage(state, caller)).some((job) => archive.mayHave(job));
+export function mayBeArchived({ archive, loop }: Master, message: CallerRef): boolean {
+  return loop.peek((state) => jobsOfMessage(state, message)).some((job) => archive.mayHave(job));
 }
 
 /** Like `findAll`, and finds the first job of a message. */
@@ -51,7 +45,7 @@ export async function findEach<Caller extends CallerRef>(
   callers: readonly Caller[],
 ): Promise<Map<Caller, FoundJob | undefined>> {
   const groups = master.loop.peek((state) =>
-    callers.map((one) => (isMessage(one) ? jobsOfMessage(state, one) : [one])),
+    callers.map((one) => (topicAt(one.task) === undefined ? [one] : jobsOfMessage(state, one))),
   );
   const found = (await findAll(master, groups.flat())).values();
   const firsts = groups.map((group) => group.map(() => found.next().value).find(Boolean));
@@ -59,8 +53,7 @@ export async function findEach<Caller extends CallerRef>(
 }
 
 /** The spec of each subscriber's job, without the message's own options. */
-export function subscriberSpecs({ loop }: Master, { task }: Member): JobSpec[] | SkeinError {
-  const topic = topicAt(task) ?? "";
+export function subscriberSpecs({ loop }: Master, topic: string): JobSpec[] | SkeinError {
   return loop.peek((state) => {
     const specs: JobSpec[] = [];
     for (const subscription of state.topics.get(topic)?.subscriptions.values() ?? []) {

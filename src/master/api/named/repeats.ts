@@ -13,7 +13,6 @@ import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { callOfCause, type Member } from "./members.ts";
-import { isMessage } from "./messages.ts";
 import { isSameWithin, jsonIn, unreadable } from "./stored-json.ts";
 
 export interface Repeat {
@@ -67,7 +66,7 @@ export function withTenantSource(
   if (!member || member instanceof SkeinError || member.cause === undefined) return answer;
   if (member.own?.tenant !== undefined) return answer;
   const defined = master.loop.peek((state) => {
-    const [first = member] = isMessage(member) ? jobsOfMessage(state, { ...member, id: "" }) : [];
+    const [first = member] = member.topic ? jobsOfMessage(state, { ...member, id: "" }) : [];
     return state.definitions.get(first.task)?.task;
   });
   const tenantFrom = defined?.keysFrom?.tenant;
@@ -113,7 +112,7 @@ async function contentDifference(
   }
   const live = liveJob(context, job.id);
   // A message was published, whatever one subscriber has done with its job.
-  if (isMessage(member))
+  if (member.topic)
     return live && (await waitsForOtherTime(context, live, member)) ? "time" : undefined;
   if (found.state === "cancelled") return "cancelled";
   // A bulk cancel ends its jobs over several batches.
@@ -158,7 +157,7 @@ async function waitsForOtherTime(context: ApiContext, job: Job, member: Member) 
   if (spec.retryOf !== null || spec.delayMaxMs !== undefined) return false;
   const time = { atWall, calledWall, isDelay };
   // A transaction may commit any time after its call. The job of a message does not show whether it came from one.
-  const lateMs = spec.by === outboxName || isMessage(member) ? Infinity : undefined;
+  const lateMs = spec.by === outboxName || member.topic ? Infinity : undefined;
   if (isTimeOf(job, time, lateMs)) return false;
   // The job may have been moved. Until it ends, the archive has it as it was created.
   const created = await archivedJob(context, id);

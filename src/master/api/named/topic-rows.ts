@@ -49,7 +49,7 @@ export class TopicRows {
 
   /** Returns what to enqueue for a row, or why it must wait. */
   admit(member: Member): Member | SkeinError {
-    const topic = topicAt(member.task);
+    const { topic } = member;
     if (topic === undefined) return member;
     const sequence = this.#open.get(member.task);
     if (sequence) return { ...member, sequence };

@@ -10,7 +10,6 @@ import { hash } from "node:crypto";
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { State } from "../../../core/state.ts";
 import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
-import { topicAt } from "../../../protocol/model/topics.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
@@ -24,6 +23,7 @@ interface Wanted extends CallerRef {
   /** Its position in the request. */
   readonly index: number;
   readonly member: {
+    readonly topic: string | undefined;
     readonly id: string | undefined;
     readonly reusesId: boolean;
     readonly input: { readonly part: { readonly sum: number } };
@@ -98,11 +98,9 @@ export class EnqueueTry {
     const known = this.#receipts.enqueues.get(this.#receiptOf(wanted));
     if (known?.created) this.createdBefore++;
     if (known) return known;
-    const callers = topicAt(wanted.task) === undefined ? [wanted] : jobsOfMessage(state, wanted);
-    const former = callers.flatMap((one) => [
-      ...this.#receipts.formerJobs(one),
-      ...deletedJobs(state, one),
-    ]);
+    const former = [];
+    for (const one of wanted.member.topic ? jobsOfMessage(state, wanted) : [wanted])
+      former.push(...this.#receipts.formerJobs(one), ...deletedJobs(state, one));
     const own = former.find(({ id }) => this.hasCreated(wanted, id));
     if (!own) return undefined;
     this.createdBefore++;
