@@ -26,6 +26,14 @@ const strict = defineTask({
   input: z.string().max(10),
   run: (text, ctx) => [text, ctx.id],
 });
+const scored = defineTopic<{ n: number; model?: string }>({ name: "scored" });
+const bulk = defineTask({
+  name: "bulk",
+  subscribe: scored,
+  batch: { size: 3, wait: "1h", key: { from: "model" as never } },
+  run: (inputs, ctx) => inputs.map(({ n }) => `${n} of ${inputs.length} for ${ctx.tenant}`),
+});
+const single = defineTask({ name: "single", subscribe: scored, run: (_, ctx) => ctx.tenant ?? "" });
 const parent = defineTask({
   name: "parent",
   retry: { attempts: 3, backoff: 0 },
@@ -33,7 +41,7 @@ const parent = defineTask({
 });
 
 beforeAll(async () => {
-  cluster = await startHosted([parent, strict, ...subscribers]);
+  cluster = await startHosted([parent, strict, bulk, single, ...subscribers]);
   jobs = cluster.worker.jobs as Producer;
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
@@ -47,7 +55,7 @@ async function seenAfter(
   const job = jobs.job("parent", (await jobs.enqueue("parent", null)).id);
   await meanwhile?.(job);
   await job.result();
-  await expect.poll(() => jobs.subscriptions()).toMatchObject(Array(3).fill({ unfinished: 0 }));
+  await expect.poll(() => jobs.subscriptions()).toMatchObject(Array(5).fill({ unfinished: 0 }));
   return seen.toSorted();
 }
 
@@ -109,6 +117,18 @@ test("a subscriber whose own schema rejects a message fails alone", async () => 
   await expect(jobs.job("strict", "topic/said/long").result()).rejects.toThrow("BadInput");
   const id = "topic/said/short";
   expect(await jobs.job("strict", id).result()).toEqual([" short", id]);
+});
+
+test("a batch task gets messages together, and they inherit the publishing task's tenant", async () => {
+  program = async () => {
+    for (const n of [1, 2, 3]) await jobs.publish(scored, { n, model: "a" }, { id: `${n}` });
+    await jobs.publish(scored, { n: 4 }, { id: "4", tenant: null });
+  };
+  await jobs.job("parent", (await jobs.enqueue("parent", null, { tenant: "acme" })).id).result();
+  const resultOf = (task: string, n: number) => jobs.job(task, `topic/scored/${n}`).result();
+  expect(await resultOf("bulk", 2)).toBe("2 of 3 for acme");
+  await expect(resultOf("bulk", 4)).rejects.toThrow('takes its batch key from the field "model"');
+  expect([await resultOf("single", 1), await resultOf("single", 4)]).toEqual(["acme", ""]);
 });
 
 test("unsubscribe tells a missing subscription from one that a worker declares", async () => {

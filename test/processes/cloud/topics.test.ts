@@ -174,6 +174,18 @@ test.skipIf(!hasPostgres())(
       code: "not_yet",
     });
     await expect(inSql()).rejects.toThrow("does not exist");
+    {
+      const echo = defineTask({ name: "echo", run: (n: number) => n });
+      await using worker = createWorker({ app: "shop", ...access() }).handle(echo);
+      await worker.start();
+      const refused = new Promise((resolve) =>
+        worker.on("problem", ({ kind, error }) => kind === "refused" && resolve(error)),
+      );
+      worker.handle(bill);
+      expect(await refused).toMatchObject({ code: "not_yet" });
+      await worker.jobs.enqueue("echo", 1, { id: "1" });
+      expect(await worker.jobs.job("echo", "1").result()).toBe(1);
+    }
 
     await restartWith("");
     expect(await start()).toBe(7);
