@@ -103,7 +103,6 @@ function createLeadership(
     log,
     loop,
     identity: life.identity,
-    memory: () => world.apps?.rooms?.memory ?? [],
     look: (done) => lookNow(life, tail, done),
     headAt: () => tail.headAt,
     gaps: () => parts().repair.gaps,
@@ -229,6 +228,7 @@ function createLoop(
     get blobs() {
       return parts().blobs?.facts ?? noBlobs;
     },
+    memory: () => world.apps?.rooms?.memory ?? [],
     dispatchMax: () => world.dispatchMax,
     recalling: () => parts().sessions.recalls.recalling(),
     resting: () => parts().sessions.conditions.resting(parts().sessions.recalls.resting()),

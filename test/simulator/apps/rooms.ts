@@ -29,21 +29,27 @@ export class SimRooms {
   readonly #waiting = new Map<string, FlowOptions>();
   readonly #refused = new Set<string>();
   #memory: readonly MasterMemory[] = [];
+  #shortUntil = 0;
 
   constructor(apps: SimApps) {
     this.#apps = apps;
     this.#api = new SimApi(apps.world, "operator");
   }
 
-  /** Memory is plentiful after the faults, because more than jobs may have filled it. */
   get memory(): readonly MasterMemory[] {
-    return this.#apps.world.calm ? [] : this.#memory;
+    return this.#apps.world.timeline.now < this.#shortUntil ? this.#memory : [];
+  }
+
+  /** A shortage begins just before an enqueue, which would rarely meet it otherwise. It ends, because more than jobs fill the memory. */
+  #fillMemory(): void {
+    const { world, random } = this.#apps;
+    const bytes = bytesOfState(world.checker.shadow) / (1 + random.float());
+    this.#memory = [masterWithRoom(bytes)];
+    this.#shortUntil = world.timeline.now + 3_000 * random.float();
   }
 
   changeLimits(): void {
-    const { world, random } = this.#apps;
-    const bytes = bytesOfState(world.checker.shadow) / (1 + random.float());
-    this.#memory = random.chance(0.2) ? [masterWithRoom(Math.max(1_000, bytes))] : [];
+    const { random } = this.#apps;
     const settings = { queuedMax: random.pick([1, 1, 2, 4]) };
     const rest = { namespace: "default", by: "operator", paused: null, pausedReason: "" };
     const request = { kind: "setQueue", name: random.pick(queueNames), settings, ...rest } as const;
@@ -67,6 +73,7 @@ export class SimRooms {
     const caller = new SimCaller(this.#apps, node, pause);
     // The checker does not know that what a hook's job or its child enqueues fires no hook (C7).
     for (const job of input.flow && !input.isChild ? drawFollowUps(input.flow) : []) {
+      if (random.chance(0.15)) this.#fillMemory();
       for (;;) {
         const code = await this.#enqueue(caller, given, job);
         if (code === undefined || expected.has(code)) break;
