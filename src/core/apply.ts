@@ -42,6 +42,7 @@ import type { State } from "./state.ts";
 import { applyTroubleSet } from "./troubles/set-trouble.ts";
 import { unreachable } from "./invariants.ts";
 import { applyAppSet } from "./apps/records.ts";
+import { applyPinsRegrouped } from "./apps/regrouping.ts";
 import { applyTakeover } from "./ids/enqueue.ts";
 import { applyJobChanged } from "./ids/change.ts";
 import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
@@ -134,6 +135,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyWorkerHolds(state, entry);
     case "appSet":
       return applyAppSet(state, entry, effects);
+    case "pinsRegrouped":
+      return applyPinsRegrouped(state, entry);
     case "workerForgotten":
       return applyWorkerForgotten(state, entry);
     case "braked":

@@ -23,7 +23,7 @@ import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, PackedJob, ScannedJob, State, TaskClass } from "./state.ts";
 import { dropTicket, extendTicket, noteServed, takeTicket } from "./tenants.ts";
 import { raisedSpec } from "./memory/outgrown.ts";
-import { hasOlderVersion } from "./apps/ranks.ts";
+import { hasVersionClass } from "./apps/ranks.ts";
 import { groupsKey } from "./retries/groups.ts";
 
 /** Compares strings by code unit, so the order is the same on every machine and in every locale. */
@@ -132,6 +132,10 @@ function isSplit({ apartKey, parentKey }: Job, mark = splitMark): boolean {
   return apartKey !== null && apartKey.startsWith(mark, parentKey.length);
 }
 
+export function isSplitByVersion({ key, splitFrom }: TaskClass): boolean {
+  return splitFrom !== null && key.startsWith(versionMark, splitFrom.length);
+}
+
 function classOf(state: State, job: Job): TaskClass {
   return state.classes.get(keyOfClass(job)) ?? addClass(state, job);
 }
@@ -189,7 +193,7 @@ function apartKeyOf(state: State, job: Job): string | null {
 /** The key of the class for a job with ready tasks, if their past restricts where they may run. */
 export function restrictedKey(state: State, job: Job): string | undefined {
   if (!isRestricted(job)) return undefined;
-  const version = hasOlderVersion(state, job) ? `${versionMark}${job.versionRank}` : "";
+  const version = hasVersionClass(state, job) ? `${versionMark}${job.versionRank}` : "";
   const groups = groupsKey(job);
   const trial = job.parking?.trialOn ? `${splitMark}trial on ${job.parking.trialOn}` : "";
   const split =

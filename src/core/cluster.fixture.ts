@@ -54,6 +54,8 @@ export class Cluster {
   memory: readonly MasterMemory[] = [];
   isArchiveCrowded = false;
   fullStorage: Turn["fullStorage"];
+  /** How many slices of timed work may follow a request before placement. */
+  slicesMax = 1_001;
   /** The number in the id of the last job. */
   ids = 0;
 
@@ -74,7 +76,7 @@ export class Cluster {
     const turn = { ...opened, memory, isArchiveCrowded, fullStorage };
     const answer = decide(turn, request);
     let more = expire(turn);
-    for (let i = 0; more && i < 1_000; i++) {
+    for (let i = 1; more && i < this.slicesMax; i++) {
       turn.swept = 0; // reset the budget, as a new turn would
       more = expire(turn);
     }

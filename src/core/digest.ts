@@ -385,6 +385,7 @@ function describeRest(state: State): string {
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),
     ...[...state.apps.values()].map(describeApp),
     ...describeBatching(state),
+    ...state.regroupings,
     ...state.removedUndos,
     ...state.oldOnceTasks,
     ...[...state.hooks.values()].map(describeHook),

@@ -26,7 +26,7 @@ import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
-import type { AppSet } from "./apps/app.ts";
+import type { AppSet, PinsRegrouped } from "./apps/app.ts";
 import type {
   CancelledLate,
   IdReused,
@@ -637,6 +637,7 @@ export type Entry =
   | WorkerSilent
   | WorkerHolds
   | AppSet
+  | PinsRegrouped
   | WorkerForgotten
   | Braked
   | EnvironmentFailed

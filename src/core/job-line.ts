@@ -45,6 +45,15 @@ export function* numbersIn({ blocks }: JobLine): Generator<JobNumber> {
   for (const block of blocks) yield* block;
 }
 
+/** The first numbers above `after`, in a line that has no tickets. */
+export function numbersAfter(line: JobLine, after: JobNumber, most: number): JobNumber[] {
+  const found: JobNumber[] = [];
+  for (const block of line.blocks.slice(blockOf(line, after + 1, 0))) {
+    for (const number of block) if (number > after && found.push(number) === most) return found;
+  }
+  return found;
+}
+
 export function sortedNumbersIn(lines: readonly JobLine[]): Float64Array {
   const numbers = new Float64Array(lines.reduce((sum, { size }) => sum + size, 0));
   let at = 0;

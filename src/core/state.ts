@@ -22,7 +22,7 @@ import { createGangs, type Gang, type Gangs } from "./gangs/gang.ts";
 import type { JobSaves } from "./saves/entry.ts";
 import type { KeyClaim, KeyPace, Pace } from "./rates/pace-state.ts";
 import type { Trouble } from "./troubles/trouble.ts";
-import type { App, Definition } from "./apps/app.ts";
+import type { App, Definition, Regrouping } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
 import type { Topic } from "./topics/topic.ts";
 import type { JobSteps, TaskSteps } from "./steps/steps.ts";
@@ -83,6 +83,8 @@ export interface State {
   readonly concurrency: Map<string, KeyUse>;
   /** The rates of concurrency keys (S7). */
   readonly keyPaces: Map<string, KeyPace>;
+  /** By task. */
+  readonly regroupings: Map<string, Regrouping>;
   /** The concurrency keys that are paused (S11). */
   readonly keyPauses: Map<string, KeyPause>;
   /** The limits on calls, and what has been taken from them (S19). */
@@ -899,6 +901,7 @@ export function createState(journalId: string, spill: Spill = new MemorySpill())
     classes: new Map(),
     concurrency: new Map(),
     keyPaces: new Map(),
+    regroupings: new Map(),
     keyPauses: new Map(),
     ledger: createLedger(),
     streaks: new Map(),

@@ -44,6 +44,7 @@ import { hasTooManyFinished } from "./memory-limits.ts";
 import { releasedWallOf } from "./losses/exposure.ts";
 import { reviewLosses } from "./losses/withhold.ts";
 import { reviewTrials } from "./parking/trials.ts";
+import { regroupSlice } from "./apps/regrouping.ts";
 import { isParked } from "./parking/parking.ts";
 import { fireLimit } from "./call-limits/stored.ts";
 
@@ -87,7 +88,8 @@ export function expire(turn: Turn): boolean {
   retireSome(turn, fresh);
   const hasMoreHooks = turn.state.hooks.size > 0 && fireHooks(turn);
   const hasMoreTrials = turn.state.parking.byName.size > 0 && reviewTrials(turn);
-  if (finishDeletions(turn, fresh) || hasMoreHooks || hasMoreTrials) return true;
+  const hasMorePins = turn.state.regroupings.size > 0 && regroupSlice(turn);
+  if (finishDeletions(turn, fresh) || hasMoreHooks || hasMoreTrials || hasMorePins) return true;
   const { timers, sweeping, wakeChecks, orphans, rested, undosReady } = turn.state;
   if (hasMoreWaits || turn.state.losses.needsReview || rested.size + undosReady.size > 0)
     return true;

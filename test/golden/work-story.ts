@@ -49,6 +49,19 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfSchedules(cluster);
   tellOfParking(cluster);
   tellOfLimits(cluster);
+  tellOfRegrouping(cluster);
+}
+
+/** A version returns to a backlog that is too large for one entry. */
+function tellOfRegrouping(cluster: GangCluster): void {
+  const start = () =>
+    appWorker(cluster, "returner", manifestOf(["piled"], "v1", "regrouping"), {
+      incarnation: `returner-${cluster.state.nextWorker}`,
+      labels: { story: "regrouping" },
+    });
+  cluster.lose(start());
+  enqueue(cluster, "piled", {}, { tasks: limits.regroupedJobsMax + 1 });
+  cluster.lose(start());
 }
 
 /** One job is released, tried by a new version, and stays parked. */

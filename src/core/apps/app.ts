@@ -76,6 +76,22 @@ export interface AppSet {
   readonly current: string;
 }
 
+/** A pass that moves a task's ready jobs into the classes for another oldest live rank (see regrouping.ts). */
+export interface Regrouping {
+  readonly from: number;
+  readonly to: number;
+  /** The jobs up to this number are classed by `to`, and later ones by `from`. */
+  through: number;
+}
+
+/** The task's regrouping advances by this many jobs, or ends if fewer are left. */
+export interface PinsRegrouped {
+  readonly kind: "pinsRegrouped";
+  readonly v: 1;
+  readonly task: string;
+  readonly count: number;
+}
+
 export type AppNote = CurrentNote | WorkerNote | FallbackNote;
 
 /** Jobs with steps have begun to resume on `version`, which is older than their own. */

@@ -1,11 +1,13 @@
 // Which versions run a job that has steps.
 
-import { expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { assertState } from "../../../test/simulator/check-state.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { withoutMasterFacts } from "../../protocol/model/steps.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import { isSplitByVersion } from "../classes.ts";
 import { lines } from "../cluster.fixture.ts";
 import { workerOf } from "../columns.ts";
 import { digestOf } from "../digest.ts";
@@ -23,6 +25,11 @@ const charge = { type: "value", name: "charge", value: "1", call: { code: "", af
 
 /** Each worker runs one job at a time. Among idle workers, the first one is chosen. */
 class Rollout extends UndoCluster {
+  get splitJobs(): number {
+    const classes = [...this.state.classes.values()].filter(isSplitByVersion);
+    return classes.reduce((sum, { size }) => sum + size, 0);
+  }
+
   start(version: string, more: Partial<WorkerInfo> = {}, tasks = [order]): number {
     const id = `w${this.state.nextWorker}`;
     return appWorker(this, id, manifestOf(tasks, version), more);
@@ -356,4 +363,61 @@ it("the fallback of an undo names the version of its job, although that has no u
   shop.end(shop.begin(shop.start("v2", {}, ["order"])), endReasons.finalError.code);
   const note = expect.objectContaining({ from: "version v2", version: "v1" });
   expect(shop.effects).toContainEqual({ kind: "note", note });
+});
+
+describe("a backlog of pinned jobs", () => {
+  /** Ten ready jobs have steps from v2, which is busy and the only live version. */
+  function backlog(isPacked: boolean) {
+    const { regroupedJobsMax } = limits;
+    Object.assign(limits, { regroupedJobsMax: 3 });
+    onTestFinished(() => void Object.assign(limits, { regroupedJobsMax }));
+    const { shop, v1, v2 } = rollout();
+    shop.lose(v1);
+    const jobs = Array.from({ length: 10 }, () => shop.waiting(v2));
+    shop.begin(v2);
+    for (const job of jobs) shop.resume(job);
+    if (isPacked) packPages(shop.state, Infinity, () => true);
+    expect(shop.state.jobs.packedCount).toBe(isPacked ? 10 : 0);
+    shop.slicesMax = 1;
+    return { shop, v2 };
+  }
+
+  it("is regrouped in slices at a rollback, and none goes to the old version meanwhile", () => {
+    const [plain, packed] = [false, true].map((isPacked) => {
+      const { shop } = backlog(isPacked);
+      const v1 = shop.start("v1");
+      const digests = [3, 6, 9, 10].map((split) => {
+        expect([shop.splitJobs, shop.workerOf(v1).active.size]).toEqual([split, 0]);
+        if (isPacked) shop.restore();
+        shop.wait(0);
+        return digestOf(shop.state);
+      });
+      expect(shop.state.regroupings.size).toBe(0);
+      assertState(shop.state);
+      expect(shop.versionOf(enqueue(shop, "order"))).toBe("v1");
+      return digests;
+    });
+    expect(packed).toEqual(plain);
+  });
+
+  it("follows a version that leaves again while it is being regrouped", () => {
+    const { shop } = backlog(true);
+    shop.lose(shop.start("v1"));
+    const counts = Array.from({ length: 7 }, () => {
+      const { splitJobs } = shop;
+      shop.wait(0);
+      return splitJobs;
+    });
+    expect(counts).toEqual([6, 9, 10, 7, 4, 1, 0]);
+    expect(shop.state.regroupings.size).toBe(0);
+    assertState(shop.state);
+  });
+
+  it("is left alone by a rollout to a newer version", () => {
+    const { shop, v2 } = backlog(true);
+    shop.setQueue({}, true, "default");
+    shop.start("v3");
+    shop.lose(v2);
+    expect(shop.state.regroupings.size).toBe(0);
+  });
 });

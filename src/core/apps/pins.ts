@@ -6,8 +6,6 @@ import type { StepRecord } from "../../protocol/model/steps.ts";
 import { regroup } from "../classes.ts";
 import { workerOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
-import { peekFront, scanLine } from "../job-line.ts";
-import { isPacked } from "../packing/scanned.ts";
 import { pinsToVersions } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type StepsAdded } from "../steps/steps.ts";
@@ -90,19 +88,4 @@ export function pin(state: State, job: Job, rank = 0): void {
   sumVersionRank(job, 1);
   state.touched.jobs.add(job.number);
   regroup(state, job);
-}
-
-/**
- * Pinned jobs have classes of their own only while an older version is live, so that they cost nothing between
- * deploys. This moves the ready ones when their task's oldest live version has changed.
- */
-export function regroupPinned(state: State, before: State["definitions"]): void {
-  const pinned: number[] = [];
-  for (const own of state.classes.values()) {
-    const task = peekFront(own)?.kind.spec.task ?? "";
-    if (before.get(task)?.oldestLiveRank === state.definitions.get(task)?.oldestLiveRank) continue;
-    for (const job of scanLine(own))
-      if (isPacked(job) ? job.isPinned : job.versionRank !== undefined) pinned.push(job.number);
-  }
-  state.jobs.update(Float64Array.from(pinned).sort(), (job) => regroup(state, job));
 }

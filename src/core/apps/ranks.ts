@@ -75,6 +75,24 @@ export function hasOlderVersion({ definitions }: State, { versionRank, spec }: J
   return (definitions.get(spec.task)?.oldestLiveRank ?? Infinity) < versionRank;
 }
 
+/** Without a live version, it is above all ranks. Unlike Infinity, that can be stored. */
+export function oldestLiveRank(definitions: State["definitions"], task: string): number {
+  return Math.min(definitions.get(task)?.oldestLiveRank ?? Infinity, Number.MAX_SAFE_INTEGER);
+}
+
+/** Whether the job belongs in a class of its version. It follows `hasOlderVersion` once a regrouping has reached the job. */
+export function hasVersionClass(state: State, job: Job): boolean {
+  if (job.versionRank === undefined) return false;
+  const pass = state.regroupings.get(job.spec.task);
+  if (!pass) return hasOlderVersion(state, job);
+  return (job.number <= pass.through ? pass.to : pass.from) < job.versionRank;
+}
+
+/** Such a job must not be placed, because the workers of its present class include some that are too old for it. */
+export function awaitsVersionClass(state: State, job: Job): boolean {
+  return hasOlderVersion(state, job) && !hasVersionClass(state, job);
+}
+
 export function isOlderThanJob(state: State, { versionRank }: Job, worker: Worker): boolean {
   return versionRank !== undefined && rankOn(state, worker) < versionRank;
 }

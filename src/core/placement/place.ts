@@ -35,6 +35,7 @@ import { chooseNear, goesNear, type Head } from "./near.ts";
 import { DataLocality } from "./data-locality.ts";
 import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
 import { noteFallback } from "../apps/fallback.ts";
+import { awaitsVersionClass } from "../apps/ranks.ts";
 import { groupHeads, retryOf, runInGroup } from "../retries/groups.ts";
 import { chooseForRetry } from "./choose-retry.ts";
 import type { AttemptWaits } from "./attempt-waits.ts";
@@ -238,6 +239,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     const job = jobNumbered(state, number);
     if (job.stopping !== null) continue;
     if (step.isHolding && isFirstStart(job)) return 0;
+    if (state.regroupings.size > 0 && awaitsVersionClass(state, job)) return 0;
     const byKeyAndRate = isThrottled(queue, job)
       ? Math.min(keyRoom(state, job), rateRoom(state, queue, job, turn.time))
       : Infinity;

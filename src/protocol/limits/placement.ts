@@ -17,6 +17,11 @@ export const placementLimits = {
    */
   sliceTasksMax: 10_000,
   /**
+   * Maximum number of ready jobs that one entry regroups after a deploy. A packed one takes about 20 µs (K7).
+   * @reached The rest are regrouped in the next turns.
+   */
+  regroupedJobsMax: 1_000,
+  /**
    * Default number of concurrent attempts per core on a worker. The default is at least 32, and at least `--cpus`.
    * Override it with `--slots-max`. Each attempt needs a process, however little CPU it uses. Sleeping tasks and
    * replicas do not count. A low limit on open files overrides both.

@@ -58,7 +58,12 @@ export function withApps(knobs: Knobs, random: Random): Knobs {
  * a seed. The faults are short, because refused calls pile up.
  */
 export function withRooms(knobs: Knobs, random: Random): Knobs {
-  const limits = { ...knobs.limits, asleepMax: random.pick([1, 2]), reservedJobs: 0 };
+  const limits = {
+    ...knobs.limits,
+    asleepMax: random.pick([1, 2]),
+    reservedJobs: 0,
+    regroupedJobsMax: 1,
+  };
   return { ...knobs, faultsMs: random.between(8, 16) * 1_000, limits };
 }
 
