@@ -110,6 +110,8 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
   const reads: Partial<Archive> = {
     job: (ref) => read((archive) => archive.job(ref)),
     jobs: (query) => read((archive) => archive.jobs(query)),
+    jobRows: (jobs) => read((archive) => archive.jobRows(jobs)),
+    tenantJobs: (query) => read((archive) => archive.tenantJobs(query)),
     task: (job, task) => read((archive) => archive.task(job, task)),
     steps: (job, task, after) => read((archive) => archive.steps(job, task, after)),
     steppedTasks: (job) => read((archive) => archive.steppedTasks(job)),

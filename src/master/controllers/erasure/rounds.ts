@@ -17,8 +17,9 @@ import { mayRemain } from "../../../protocol/apps/may-remain.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { loadBelow, memberOf, possibleLinks } from "../../lineage/load.ts";
-import type { Archive, JobRow, JobsQuery } from "../../storage/archive/archive.ts";
+import type { Archive, JobRow } from "../../storage/archive/archive.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";
+import type { TenantJobs } from "../../storage/archive/tenant-jobs.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Obstacle } from "./erasures.ts";
 import { removeRows } from "./outbox-rows.ts";
@@ -70,31 +71,43 @@ function termsOf({ tenant, app }: ErasureTarget) {
   return [fieldIs("tenant", tenant), ...(app === null ? [] : [fieldIs("app", app)])];
 }
 
-/** Newest first, so that no job starts in the place of one that was just cancelled. */
+/** A window has the unfinished jobs, and those that ended after it opened. */
+const windows = {
+  all: { index: 0, wall: 0 },
+  unfinished: { index: Number.MAX_SAFE_INTEGER, wall: Number.MAX_SAFE_INTEGER },
+};
+
+/**
+ * Pages of job numbers, newest first, so that no job starts in the place of one that was just cancelled. `Archive.jobs` would
+ * count all the tenant's jobs again for each page.
+ */
+async function numbersOfTenant(
+  archive: Archive,
+  { tenant, app }: ErasureTarget,
+  among: keyof typeof windows,
+): Promise<number[][]> {
+  const query = { tenant, app: app ?? undefined, window: windows[among], limit: deletedAtOnce };
+  const pages: number[][] = [];
+  for (let beyond: number | undefined = 0; beyond !== undefined;) {
+    const { jobs, next }: TenantJobs = await archive.tenantJobs({ ...query, beyond });
+    if (jobs.length > 0) pages.push(jobs.map(({ number }) => number).reverse());
+    beyond = next;
+  }
+  return pages.reverse();
+}
+
 export async function* pagesOfTenant(
   archive: Archive,
   target: ErasureTarget,
-  among: Pick<JobsQuery, "states"> = {},
 ): AsyncGenerator<readonly JobRow[]> {
-  const query = {
-    ...among,
-    terms: termsOf(target),
-    order: "newest",
-    limit: deletedAtOnce,
-  } as const;
-  for (let beyond = Number.MAX_SAFE_INTEGER; ;) {
-    const { items } = await archive.jobs({ ...query, beyond });
-    if (items.length > 0) yield items;
-    const last = items[deletedAtOnce - 1];
-    if (!last) return;
-    beyond = last.number;
-  }
+  for (const jobs of await numbersOfTenant(archive, target, "all"))
+    yield await archive.jobRows(jobs);
 }
 
 async function cancelAll(master: Master, erasure: Erasure, take: Take): Promise<number> {
   let cancelled = 0;
-  for await (const rows of pagesOfTenant(master.archive, erasure, { states: ["unfinished"] }))
-    cancelled += await take({ kind: "cancel", jobs: rows.map(({ number }) => number) });
+  for (const jobs of await numbersOfTenant(master.archive, erasure, "unfinished"))
+    cancelled += await take({ kind: "cancel", jobs });
   const ended = await readState(master, (state) => outstandingOf(state, erasure));
   while (ended.length > 0)
     cancelled += await take({ kind: "cancel", jobs: ended.splice(0, deletedAtOnce) });
