@@ -120,6 +120,22 @@ test("a message for the tenant is refused as a whole, and its earlier jobs go", 
   expect([(await erase()).json["done"], await left()]).toEqual([true, []]);
 });
 
+test("a batch of several tenants runs on for the others, and the erasure waits for it", async () => {
+  const batch = { size: 2, waitMs: 3_600_000, mixTenants: true } as const;
+  const manifest = manifestOf([{ name: "embed", batch }], "v1", "search");
+  const w2 = await world.register("w2", { cpu: 16_000, memory: 8_000_000 }, manifest);
+  const erased = await ofAcme({ task: "embed" });
+  const kept = await ofAcme({ task: "embed", tenant: "globex" });
+  await expect.poll(() => world.assigned(w2, kept)).toHaveLength(1);
+  await waitsFor(`An attempt of job ${erased} (embed) has not stopped.`);
+  const sent = await enqueue(world, { task: "order", tenant: "globex", sender: erased, ...later });
+  await world.report(w2, erased, [{ value: Buffer.from("1") }]);
+  await world.report(w2, kept, [{ value: Buffer.from("1") }]);
+  expect((await erase()).json).toMatchObject({ done: true, jobs: 1 });
+  expect(await left()).toEqual([sent, kept]);
+  expect(await jobsThat(world, "state:succeeded")).toEqual([kept]);
+});
+
 test("a task that outlives its erased job cannot enqueue, and the state later forgets the tenant", async () => {
   const job = await ofAcme(later);
   await erase();
