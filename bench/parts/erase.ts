@@ -26,9 +26,9 @@ export async function erasureTimes(quick: boolean): Promise<Row[]> {
 }
 
 export async function openSkein(open: AsyncDisposableStack): Promise<Round> {
-  const { cluster, setPaused } = await startHosted(open, { work: "plain" });
-  await setPaused?.(true);
-  const producer = createProducer({ skein: open.use(await cluster.connect()), callTimeout: "1m" });
+  const hosted = await startHosted(open, { work: "plain" });
+  await hosted.setPaused?.(true);
+  const producer = createProducer({ skein: open.use(await hosted.cluster.connect()), callTimeout: "1m" });
   const tenant = "acme";
   return async (jobs) => {
     for (const part of partsOf(jobs))

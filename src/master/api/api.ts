@@ -140,10 +140,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     incompleteMessages: new IncompleteMessages(master.memory, master.log),
     routes: router.all,
     async close() {
-      master.outbox?.stop();
-      master.erasures?.stop();
-      watch.stop();
-      streams.stop();
+      for (const part of [master.outbox, master.erasures, watch, streams]) part?.stop();
       context.open.close();
       await closeServer(app.server);
       context.requests.stop();

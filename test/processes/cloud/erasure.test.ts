@@ -38,7 +38,7 @@ test.skipIf(!hasPostgres())(
       defineTask({ name: "refund", run: (_: null, ctx) => void refunds.push(ctx.tenant) }),
     );
     worker.handle(
-      defineTask({ name: "bill", tenant: { from: "org" }, run: (_: { org: number }) => {} }),
+      defineTask({ name: "bill", tenant: { from: "org" }, run: (_input: { org: number }) => {} }),
     );
     const paid = defineTopic<{ org: number; payer: number }>({ name: "paid" });
     for (const from of ["org", "payer"] as const)

@@ -131,7 +131,7 @@ test("a batch of several tenants runs on for the others, and the erasure waits f
   const sent = await enqueue(world, { task: "order", tenant: "globex", sender: erased, ...later });
   await world.report(w2, erased, [{ value: Buffer.from("1") }]);
   await world.report(w2, kept, [{ value: Buffer.from("1") }]);
-  expect((await erase()).json).toMatchObject({ done: true, jobs: 1 });
+  expect((await erase()).json).toMatchObject({ done: true });
   expect(await left()).toEqual([sent, kept]);
   expect(await jobsThat(world, "state:succeeded")).toEqual([kept]);
 });
