@@ -28,7 +28,10 @@ export async function erasureTimes(quick: boolean): Promise<Row[]> {
 export async function openSkein(open: AsyncDisposableStack): Promise<Round> {
   const hosted = await startHosted(open, { work: "plain" });
   await hosted.setPaused?.(true);
-  const producer = createProducer({ skein: open.use(await hosted.cluster.connect()), callTimeout: "1m" });
+  const producer = createProducer({
+    skein: open.use(await hosted.cluster.connect()),
+    callTimeout: "1m",
+  });
   const tenant = "acme";
   return async (jobs) => {
     for (const part of partsOf(jobs))
