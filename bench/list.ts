@@ -66,6 +66,20 @@ export const parts: readonly Part[] = [
     load: async () => (await import("./parts/rates.ts")).workflowRates,
   },
   {
+    name: "limits",
+    minutes: 5,
+    purpose: "1,000 and 100,000 jobs under a concurrency and a rate",
+    needs: ["BullMQ", "Redis"],
+    load: async () => (await import("./parts/limits-and-batches.ts")).limitedRates,
+  },
+  {
+    name: "batches",
+    minutes: 3,
+    purpose: "1,000 and 100,000 jobs in batches of 100, on PostgreSQL",
+    needs: ["pg-boss", "PostgreSQL"],
+    load: async () => (await import("./parts/limits-and-batches.ts")).batchRates,
+  },
+  {
     name: "follow",
     minutes: 4,
     purpose: "one reader follows 1,000 and 100,000 jobs",

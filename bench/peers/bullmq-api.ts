@@ -34,6 +34,7 @@ interface BullmqQueue<Data> {
   getJob(id: string): Promise<BullmqJob<Data> | undefined>;
   getJobs(states: string[], first: number, last: number): Promise<BullmqJob<Data>[]>;
   setMaxListeners(most: number): this;
+  setGlobalConcurrency(most: number): Promise<unknown>;
   pause(): Promise<void>;
   resume(): Promise<void>;
   getJobCounts(...states: string[]): Promise<Readonly<Record<string, number>>>;
@@ -51,6 +52,7 @@ interface BullmqEvents {
 interface BullmqWorker {
   on(event: "error", listener: (error: unknown) => void): unknown;
   waitUntilReady(): Promise<unknown>;
+  close(): Promise<void>;
 }
 
 type WithConnection = { readonly connection: BullmqStore };

@@ -38,7 +38,7 @@ export async function startAppWorker(
   return { ...servers, pids: () => [...servers.pids(), servers.cluster.worker("w1").pid ?? 0] };
 }
 
-async function startCluster(
+export async function startCluster(
   open: AsyncDisposableStack,
   { work, release, database, masters = 1, env = {} }: Setup,
   workers: ProcessClusterOptions,
