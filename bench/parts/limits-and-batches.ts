@@ -9,7 +9,8 @@ import { inTurns } from "../lib/turns.ts";
 import { loadBullmq } from "../peers/bullmq-api.ts";
 import { openBoss, queue as bossQueue } from "../peers/pg-boss-api.ts";
 import { startCluster } from "../systems/skein.ts";
-import { newSchema, startDatabase, startRedis, type Database } from "../systems/stores.ts";
+import { newSchema, startDatabase, startRedis } from "../systems/stores.ts";
+import type { Database } from "../systems/system.ts";
 
 interface Side {
   /** The jobs must not start before `drain`. */

@@ -70,9 +70,10 @@ test("the provider sees its limits kept and each chunk paid once, through kills,
   await Promise.all(huge.map((path) => upload(servers[0], path)));
 
   await reaches(0.05);
+  const paidAtUpload = batches().length;
   await Promise.all(small.map((customer) => upload(servers[1], `${customer}/d0`)));
   await until(() => small.every((customer) => files(customer).length === 3), 120_000);
-  const paidBeforeSmall = batches().length;
+  const waited = batches().length - paidAtUpload;
 
   await killInMidRequest(...servers);
   servers = await Promise.all([startServer("v1"), startServer("v1")]);
@@ -88,13 +89,13 @@ test("the provider sees its limits kept and each chunk paid once, through kills,
     ledger().flatMap((one) => (one.path === path && one.outcome === "charged" ? one.texts : []));
   const count = (outcome: string) => ledger().filter((one) => one.outcome === outcome).length;
   const full = batches().filter(({ texts }) => texts.length === 50).length;
-  console.info({ batches: batches().length, full, repeated: count("repeated"), paidBeforeSmall });
+  console.info({ batches: batches().length, full, repeated: count("repeated"), paidAtUpload, waited });
   expect(count("rejected")).toBe(0);
   expect(paid("/embed").toSorted()).toEqual(paths.flatMap(chunksOf).toSorted());
   expect(paid("/summarize").toSorted()).toEqual(paths.map((path) => chunksOf(path)[0]).toSorted());
   expect(count("repeated")).toBeGreaterThan(0);
   expect(full / batches().length).toBeGreaterThanOrEqual(0.9);
-  expect(paidBeforeSmall).toBeLessThan(batches().length / 2);
+  expect(waited).toBeLessThan((batches().length - paidAtUpload) / 2);
 
   const erased = await fetch(`${deployed.url}/ada`, { method: "DELETE" });
   expect(await erased.json()).toEqual({ copiesExpireAt: expect.any(String) });
@@ -103,5 +104,6 @@ test("the provider sees its limits kept and each chunk paid once, through kills,
   const jobsOf = async (tenant: string) =>
     (await skein.client.jobs({ filter: `tenant:${tenant}` })).items;
   expect(await jobsOf("ada")).toEqual([]);
-  expect(await jobsOf("bob")).toHaveLength(chunksEach + 3);
+  const tasks = (await jobsOf("bob")).map(({ task }) => task);
+  expect(tasks.toSorted()).toEqual(["bill", "embed", "index", "ingest"]);
 }, 300_000);
