@@ -162,8 +162,8 @@ export const appMutants: readonly Mutant[] = [
   one(
     "undo: it does not wait for the undos of children",
     "src/core/undos/status.ts",
-    "return hasPendingUndo(job);",
-    "return false;",
+    "return hasPendingUndo(job) ||",
+    "return",
     6_500_001,
   ),
   one(

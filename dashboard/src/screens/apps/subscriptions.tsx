@@ -35,12 +35,10 @@ function Subscription({ topic, task, state, since, unfinished }: SubscriptionVie
           {plural(unfinished, "unfinished job")}, subscribed <Ago at={since} />
         </span>
       </div>
-      {state === "active" ? null : (
-        <>
-          <p className="tone-warn">{warnings[state]}</p>
-          <Command text={`skein topic unsubscribe ${topic} ${task}`} />
-        </>
-      )}
+      {state === "active" ? null : <p className="tone-warn">{warnings[state]}</p>}
+      {state === "undeclared" ? (
+        <Command text={`skein topic unsubscribe ${topic} ${task}`} />
+      ) : null}
     </li>
   );
 }

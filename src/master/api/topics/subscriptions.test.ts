@@ -1,6 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { digestOf } from "../../../core/digest.ts";
+import { mayPack } from "../../../core/packing/packable.ts";
+import type { State } from "../../../core/state.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ofSubscriptions } from "../../health/troubles/of-topics.ts";
@@ -41,6 +43,8 @@ describe("a subscription", () => {
     const waiting = { ended: "", spec: { task: "bill", queue: "money", code: { app: "shop" } } };
     expect(jobsIn(world)).toMatchObject([waiting, waiting]);
     expect(await listed()).toMatchObject([{ state: "absent", unfinished: 2 }]);
+    const arePackable = (state: State) => jobsIn(world).map((job) => mayPack(state, job));
+    expect(world.master.loop.peek(arePackable)).toEqual([true, true]);
     const { id = "" } = jobsIn(world).at(-1) ?? {};
     const why = await world.get(`/v1/jobs/${id}/tasks/0/why`);
     expect(why.text).toContain("until you run `skein topic unsubscribe paid bill`");

@@ -90,7 +90,6 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     schedules: worstFew(found.schedules),
     outbox: found.outbox,
     hooks: worstFew(found.hooks),
-    subscriptions: ofSubscriptions(state).slice(0, eachMax),
     results: found.results,
     blocked: found.blocked,
     data: found.data,
@@ -110,6 +109,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     floods: floodProblems(state, master.clock.wall()).slice(0, eachMax),
     retention: found.retention,
     tokens: worstFew(found.tokens),
+    subscriptions: ofSubscriptions(state).slice(0, eachMax),
     held: ofHeldTasks(state),
   };
   return Object.values(all).flat().filter(isShown);
@@ -133,9 +133,9 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...firstParked(state, ofParked(state), eachMax),
     ...ofUndos(state, time).slice(0, eachMax),
     ...ofKeys(state).slice(0, eachMax),
-    ...ofSubscriptions(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
     ...ofFullQueues(state).slice(0, eachMax),
+    ...ofSubscriptions(state).slice(0, eachMax),
     ...ofHeldTasks(state),
   ];
 }
