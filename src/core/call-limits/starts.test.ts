@@ -36,10 +36,10 @@ describe("a concurrency", () => {
     const cluster = new LimitCluster();
     const jobs = ["a", "b", "a", "b"].map((queue) => cluster.add({ queue, ...using(two) }));
     expect(cluster.states(...jobs)).toBe("aarr");
-    const waiting = cluster.job(jobs[3]!);
+    const waiting = cluster.job(jobs[3] ?? 0);
     expect(cluster.why(waiting)).toBe("Limit two has reached its concurrency of 2.");
     expect(outlook(cluster.state, waiting, 0, cluster.time).change).toEqual([]);
-    cluster.finish(jobs[1]!);
+    cluster.finish(jobs[1] ?? 0);
     expect(cluster.states(...jobs)).toBe("aSar");
   });
 
@@ -60,7 +60,7 @@ describe("a concurrency", () => {
       cluster.add({}),
     ];
     expect(cluster.states(...jobs)).toBe("araaraa");
-    expect(cluster.why(cluster.job(jobs[4]!))).toBe(
+    expect(cluster.why(cluster.job(jobs[4] ?? 0))).toBe(
       'Limit host for key "x" has reached its concurrency of 1.',
     );
   });
@@ -75,17 +75,17 @@ describe("a concurrency", () => {
 
   test("is held after a cancel until the attempt has ended", () => {
     const cluster = new LimitCluster();
-    const [first, second] = cluster.addMany(2, using(one));
-    cluster.cancel(cluster.job(first!));
-    expect(cluster.states(first!, second!)).toBe("Xr");
-    cluster.end(cluster.job(first!), endReasons.cancelled.code);
-    expect(cluster.states(second!)).toBe("a");
+    const [first = 0, second = 0] = cluster.addMany(2, using(one));
+    cluster.cancel(cluster.job(first));
+    expect(cluster.states(first, second)).toBe("Xr");
+    cluster.end(cluster.job(first), endReasons.cancelled.code);
+    expect(cluster.states(second)).toBe("a");
   });
 
   test("is released by a failure and by the loss of the worker", () => {
     const cluster = new LimitCluster();
     const jobs = cluster.addMany(3, using(one));
-    cluster.end(cluster.job(jobs[0]!), endReasons.error.code);
+    cluster.end(cluster.job(jobs[0] ?? 0), endReasons.error.code);
     expect(cluster.states(...jobs)).toBe("Far");
     cluster.lose(1);
     expect(cluster.state.ledger.holds.size + cluster.state.ledger.buckets.size).toBe(0);
@@ -132,7 +132,9 @@ describe("a rate", () => {
     expect(starts).toHaveLength(60);
     for (const { time } of starts) {
       const within = starts.filter((other) => other.time >= time && other.time <= time + 1_000);
-      expect(within.reduce((sum, { job }) => sum + costs.get(job)!, 0)).toBeLessThanOrEqual(100);
+      expect(within.reduce((sum, { job }) => sum + (costs.get(job) ?? 0), 0)).toBeLessThanOrEqual(
+        100,
+      );
     }
     cluster.wait(2_000);
     expect(cluster.state.ledger.buckets.size + cluster.state.waiters.lines.size).toBe(0);
@@ -140,16 +142,16 @@ describe("a rate", () => {
 
   test("counts a call until one period after it was sent, however late that is", () => {
     const cluster = new LimitCluster();
-    const [first, second] = cluster.addMany(2, using(perSecond("r", 1)));
+    const [first = 0, second = 0] = cluster.addMany(2, using(perSecond("r", 1)));
     cluster.wait(5_000);
-    expect(cluster.why(cluster.job(second!))).toBe(
+    expect(cluster.why(cluster.job(second))).toBe(
       "Limit r allows 1 per 1 s, and has no room yet for another call.",
     );
-    cluster.record(cluster.job(first!), { type: "limit", name: "", action: "sent" });
+    cluster.record(cluster.job(first), { type: "limit", name: "", action: "sent" });
     cluster.wait(1_000);
-    expect(cluster.states(first!, second!)).toBe("ar");
+    expect(cluster.states(first, second)).toBe("ar");
     cluster.wait(1);
-    expect(cluster.states(first!, second!)).toBe("aa");
+    expect(cluster.states(first, second)).toBe("aa");
   });
 
   test("charges each attempt", () => {
@@ -210,7 +212,7 @@ test("a retry-after pauses the limit for every task, but only for its tenant", (
   );
   cluster.reload();
   expect(cluster.states(job, ...others)).toBe("bra");
-  expect(cluster.why(cluster.job(others[0]!))).toMatch(
+  expect(cluster.why(cluster.job(others[0] ?? 0))).toMatch(
     /^Limit customer for tenant "a" is paused for another 30 s, because job \w+ asked/,
   );
   cluster.wait(30_000);
@@ -301,7 +303,7 @@ test("a backlog behind a limit stays packed, and a turn reads only the jobs that
   expect((add(4_000) - before) / 4_000).toBeLessThan(250);
   const { packing } = cluster.state;
   const unpacked = packing.unpackedBytes;
-  for (let i = 0; i < 20; i++) cluster.finish(cluster.running[0]!);
+  for (let i = 0; i < 20; i++) cluster.finish(cluster.running[0] ?? 0);
   expect(cluster.running).toHaveLength(2);
   expect(packing.unpackedBytes - unpacked).toBeLessThan(20 * 5_000);
 });

@@ -15,12 +15,12 @@ const tokens = (cost: number) => ({ limit: perSecond("tokens", 100), cost });
 /** The first job holds the limit, and the others are suspended behind it. */
 function lineUp(count: number) {
   const cluster = new LimitCluster();
-  const [holder, ...others] = Array.from({ length: count + 1 }, () => {
+  const [holder = 0, ...others] = Array.from({ length: count + 1 }, () => {
     const job = cluster.add({});
     if (cluster.take(job, "call", one) === "limit") cluster.suspend(cluster.job(job));
     return job;
   });
-  return { cluster, holder: holder!, others };
+  return { cluster, holder, others };
 }
 
 test("a step shares a limit with tasks, and a repeated request takes it once", () => {
@@ -39,7 +39,7 @@ test("a step shares a limit with tasks, and a repeated request takes it once", (
 test("suspended steps wake one at a time and in order, also from a snapshot", () => {
   const { cluster, holder, others } = lineUp(3);
   cluster.reload();
-  expect(cluster.why(cluster.job(others[2]!))).toBe(
+  expect(cluster.why(cluster.job(others[2] ?? 0))).toBe(
     'Its step "call" is waiting for limit one. Limit one has reached its concurrency of 1.',
   );
   cluster.finish(holder);
@@ -56,7 +56,7 @@ test("a newcomer cannot take the room of a step that is on its way", () => {
   const { cluster, holder, others } = lineUp(1);
   cluster.release(holder, "call");
   expect(cluster.take(holder, "again", one)).toBe("limit");
-  expect(cluster.take(others[0]!, "call", one)).toBe("granted");
+  expect(cluster.take(others[0] ?? 0, "call", one)).toBe("granted");
 });
 
 test("room is not kept for a woken task that finds no worker", () => {
@@ -69,12 +69,12 @@ test("room is not kept for a woken task that finds no worker", () => {
   expect(cluster.take(busy, "call", one)).toBe("granted");
   cluster.resting = new Set();
   cluster.finish(holder);
-  expect(cluster.take(others[0]!, "call", one)).toBe("limit");
+  expect(cluster.take(others[0] ?? 0, "call", one)).toBe("limit");
 });
 
 test("a cancelled waiter passes its turn on, and a cancelled holder only when it has ended", () => {
   const { cluster, holder, others } = lineUp(2);
-  cluster.cancel(cluster.job(others[0]!));
+  cluster.cancel(cluster.job(others[0] ?? 0));
   cluster.cancel(cluster.job(holder));
   expect(cluster.states(...others)).toBe("Cb");
   cluster.end(cluster.job(holder), endReasons.cancelled.code);

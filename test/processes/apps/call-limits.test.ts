@@ -72,7 +72,7 @@ interface Line {
 const open = new AsyncDisposableStack();
 let cluster: ProcessCluster;
 let hosted: ReturnType<typeof createWorker>;
-let tasks: Record<string, never>;
+let tasks: Record<"direct" | "flow", never>;
 
 const ledgerFile = () => join(cluster.dir, "ledger");
 async function ledger(): Promise<Line[]> {
@@ -126,10 +126,7 @@ test("tasks and steps under --app stay within their limits, and a replay makes n
 test("so do the tasks of a bundle", async () => {
   await using skein = await cluster.connect();
   const same = inputs.slice(0, 6).map(({ cost }) => ({ team: "a", cost }));
-  const jobs = await Promise.all([
-    skein.map(tasks["direct"]!, same),
-    skein.map(tasks["flow"]!, same),
-  ]);
+  const jobs = await Promise.all([skein.map(tasks.direct, same), skein.map(tasks.flow, same)]);
   await Promise.all(jobs.map((job) => job.wait()));
   expectWithinLimits(await ledger());
   expect(await ledger()).toHaveLength(same.length * 4 * 2);
@@ -150,7 +147,7 @@ test("a 429 pauses the limit for the steps of other jobs", async () => {
   await expect.poll(ledger).not.toEqual([]);
   await Promise.all([first, resultOf("told", { team: "b" })]);
   const [, refused, next] = await ledger();
-  expect(next!.at - refused!.at).toBeGreaterThanOrEqual(999);
+  expect(Number(next?.at) - Number(refused?.at)).toBeGreaterThanOrEqual(999);
 });
 
 test("a corrected cost frees the rest, and a cost that cannot fit can be caught", async () => {

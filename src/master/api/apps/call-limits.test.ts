@@ -17,7 +17,7 @@ afterEach(() => world[Symbol.asyncDispose]());
 
 async function enqueue(tenant: string, input: unknown) {
   const { json } = await world.post("/v1/enqueue", { jobs: [{ task: "ask", tenant, input }] });
-  return (json["items"] as { jobId: string; problem?: unknown }[])[0]!;
+  return (json["items"] as [{ jobId: string; problem?: unknown }])[0];
 }
 
 const listed = async () => (await world.get("/v1/limits")).json["items"];
