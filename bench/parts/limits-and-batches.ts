@@ -95,11 +95,12 @@ async function skein(
   database?: Database,
 ): Promise<Side> {
   const setup = { work: "plain", ...(database && { database }) } as const;
-  const { cluster, address, setPaused } = await startCluster(open, setup, { workers: 0 });
+  const servers = await startCluster(open, setup, { workers: 0 });
+  const { cluster, address } = servers;
   const access = { url: address.url, token: await cluster.appToken("bench"), callTimeout: "1m" };
   const worker = open.use(createWorker({ app: "bench", ...access }));
   await worker.handle(task).setConcurrency({ queue: "default" }, places).start();
-  await setPaused?.(true);
+  await servers.setPaused?.(true);
   const { client } = open.use(await cluster.connect());
   const unfinished = async () => (await client.status()).jobs.unfinished;
   let waiting = 0;
@@ -109,10 +110,10 @@ async function skein(
       return worker.jobs.enqueueMany(inputs.map((input) => ({ task: "call", input })));
     },
     async drain() {
-      await setPaused?.(false);
+      await servers.setPaused?.(false);
       await untilDone(waiting, unfinished);
       waiting = 0;
-      await setPaused?.(true);
+      await servers.setPaused?.(true);
     },
   };
 }
