@@ -81,6 +81,10 @@ export const breaks: readonly Break[] = [
       ' "app" |',
     ],
   },
+  {
+    name: "tenant: null",
+    declaration: ["protocol/policy/per-job-options.d.ts", /(?<=readonly tenant\?:)/, " null |"],
+  },
   { name: "discarded", offers: / \.discarded\b/ },
   { name: "isExposed", offers: /^GET \/v1\/attempt\/undo .*\.isExposed / },
 
