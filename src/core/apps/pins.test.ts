@@ -400,6 +400,13 @@ describe("a backlog of pinned jobs", () => {
     expect(packed).toEqual(plain);
   });
 
+  it("does not follow a job without steps to the old version before it is regrouped", () => {
+    const { shop } = backlog(true);
+    const urgent = enqueue(shop, "order", { priority: 1 });
+    const v1 = shop.start("v1", { amounts: { cpu: 4_000 } });
+    expect([...shop.workerOf(v1).active.keys()]).toEqual([urgent.number]);
+  });
+
   it("follows a version that leaves again while it is being regrouped", () => {
     const { shop } = backlog(true);
     shop.lose(shop.start("v1"));
