@@ -77,7 +77,8 @@ async function move(world: World): Promise<void> {
       Array.from({ length: random.between(1, 7) }, () => addChunk(world)),
     ));
   if (percent <= 50) return addDocument(world);
-  if (percent <= 78) return withdraw(world, percent <= 68 ? "cancel" : "delete");
+  if (percent <= 76) return withdraw(world, percent <= 68 ? "cancel" : "delete");
+  if (percent <= 78) return erase(world);
   if (percent <= 82) {
     report.situations.push("restart");
     return cluster.restartMaster();
@@ -145,4 +146,12 @@ async function withdraw(
   if (how === "cancel") return void (await job.cancel());
   await job.delete();
   work.deletedAt = Date.now();
+}
+
+async function erase({ random, cluster, report, all }: World): Promise<void> {
+  const [tenant, undos] = [random.pick(["ann", "bob"]), random.pick(["run", "waive"] as const)];
+  report.say(`erase ${tenant}, and ${undos} its undos`);
+  report.situations.push("erasure");
+  await cluster.jobs.erase({ tenant, undos });
+  for (const work of all) if (work.chunks[0]?.tenant === tenant) work.deletedAt ??= Date.now();
 }
