@@ -80,6 +80,7 @@ function endRun(state: State, batch: InputBatch): void {
   const worker = present(state.workers.get(run.worker), `worker ${run.worker}`);
   queueOf(state, batch).batched++;
   batch.run = null;
+  batch.hasLostInputs = false;
   useKey(state, head, -1);
   releaseHolds(state, ...run.head);
   unbook(state, worker, head, 1);
