@@ -54,7 +54,11 @@ export function noteWords(
       return ofJob(job, kind, `Job ${job.id} was stopped: ${stoppedText(note)}`);
     case "job.rebatched":
       // It is about all of the batch's jobs, so it must survive the deletion of this one.
-      return ofJob({ ...job, id: nobody.job }, kind, `The batch of job ${job.id} ${rebatchedText(note)}`);
+      return ofJob(
+        { ...job, id: nobody.job },
+        kind,
+        `The batch of job ${job.id} ${rebatchedText(note)}`,
+      );
     case "queue.changed":
       return queueWords(note.queue, note.before, note.after);
     case "master.elected":
