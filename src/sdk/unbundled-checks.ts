@@ -67,7 +67,7 @@ const task = withRule(common, (given) => {
   }: Partial<TaskPolicy & { undo: unknown; uses: unknown }> = given;
   const amounts = { gpu: needs?.gpu ?? 0, ...needs?.custom };
   const fault =
-    batchFault({ gang, undo: undo !== undefined, retry, needs: { amounts } }) ??
+    batchFault({ gang: gang === true, undo: undo !== undefined, retry, needs: { amounts } }) ??
     batchUseFault(batch, taskUsesOf(uses));
   if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
 });

@@ -65,7 +65,12 @@ test("the inputs of a batch have one key", async () => {
 
 test("the inputs of a batch must share the keys of its limits", () => {
   const define = (batch: object, use: never) => () =>
-    defineTask({ name: "embed", batch: { size: 2, ...batch }, uses: [use], run: (all) => all });
+    defineTask({
+      name: "embed",
+      batch: { size: 2, ...batch },
+      uses: [use],
+      run: (all: unknown[]) => all,
+    });
   const customer = defineLimit({ name: "customer", concurrency: 1, per: "tenant" });
   const limit = defineLimit({ name: "model", concurrency: 1, per: "key" });
   const byModel = { limit, key: { from: "model" } } as never;
@@ -86,7 +91,7 @@ test("callers pass one input and get one result", async () => {
       return inputs.map(async ({ text, times }) => text.length * times || new Error("empty"));
     },
   });
-  const _uses = async (jobs: Producer<{ count: typeof count }>, ctx: TaskContext) => {
+  const uses = async (jobs: Producer<{ count: typeof count }>, ctx: TaskContext) => {
     const { id } = await jobs.enqueue("count", { text: "a" });
     expectTypeOf(await jobs.job("count", id).result()).toEqualTypeOf<number>();
     expectTypeOf(await ctx.invoke("one", count, { text: "a" })).toEqualTypeOf<number>();
@@ -97,5 +102,13 @@ test("callers pass one input and get one result", async () => {
     // @ts-expect-error The input has no such field.
     defineTask({ name: "other", batch: { size: 10, key: { from: "model" } }, run });
   };
+  expectTypeOf(uses).toBeFunction();
+  const plain = defineTask({
+    name: "plain",
+    batch: { size: 10, key: { from: "model" } },
+    uses: [{ limit: defineLimit({ name: "tokens", rate: "9/1s" }), cost: { from: "n" } }],
+    run: (inputs: { model: string; n: number }[], ctx) => inputs.map(() => ctx.idempotencyKey),
+  });
+  expectTypeOf((await runTask(plain, { model: "s", n: 1 })).result).toEqualTypeOf<string>();
   expect((await runTask(count, { text: "abc" })).result).toBe(6);
 });

@@ -385,7 +385,7 @@ describe("a deleted member", () => {
     expect([cluster.running, cluster.state.jobs.has(1)]).toEqual([["2 3"], false]);
     cluster.deleteJob(jobs[1]);
     cluster.end([jobs[1], jobs[2]], endReasons.error.code, "{}");
-    expect(cluster.warnings).toEqual(["deletion", "deletion"]);
+    expect(cluster.warnings).toEqual(["deletion"]);
   });
 
   test("causes no warning if its batch finishes", () => {
