@@ -36,8 +36,9 @@ export function batchSettingsOf(policy: object): BatchSettings | undefined {
 }
 
 function fieldOf(key: unknown): string {
-  const { from, ...others }: Record<string, unknown> = Object(key);
-  if (typeof from === "string" && from !== "" && Object.keys(others).length === 0) return from;
+  if (typeof key === "object" && key !== null) checkNames("batch.key.", key, ["from"]);
+  const { from }: Record<string, unknown> = Object(key);
+  if (typeof from === "string" && from !== "") return from;
   throw invalid("batch.key must name a field of the input.");
 }
 

@@ -53,12 +53,8 @@ export function noteWords(
     case "job.cancelled":
       return ofJob(job, kind, `Job ${job.id} was stopped: ${stoppedText(note)}`);
     case "job.rebatched":
-      // It is about all of the batch's jobs, so it must survive the deletion of this one.
-      return ofJob(
-        { ...job, id: nobody.job },
-        kind,
-        `The batch of job ${job.id} ${rebatchedText(note)}`,
-      );
+      // It belongs to no job, so that it survives the deletion of any member.
+      return { ...ofJob(job, kind, rebatchedText(job.id, note)), job: nobody.job };
     case "queue.changed":
       return queueWords(note.queue, note.before, note.after);
     case "master.elected":
@@ -108,10 +104,13 @@ function ofJob(
   return { ...nobody, kind, level: "warn", text, job: job.id, queue: job.queue };
 }
 
-function rebatchedText({ why, inputs }: Note & { readonly about: "job.rebatched" }): string {
+function rebatchedText(
+  job: string,
+  { why, inputs }: Note & { readonly about: "job.rebatched" },
+): string {
   const cause =
     why === "deploy" ? "a deploy has changed its task" : "one of its inputs was deleted";
-  return `runs again with another idempotency key, because ${cause}: ${plural(inputs, "input")} may be processed twice`;
+  return `The batch of job ${job} runs again with another idempotency key, because ${cause}: ${plural(inputs, "input")} may be processed twice`;
 }
 
 type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
