@@ -1,4 +1,4 @@
-// Batches beside retries, cancels, undos, ordered keys, deletions and deploys. `.ci/run search` draws fresh seeds.
+// Batches, limits and subscribers beside retries, cancels, undos, ordered keys, deletions and deploys. `.ci/run search` draws fresh seeds.
 
 import { expect, test } from "vitest";
 import { testSeed } from "../../tools/seed.ts";
@@ -17,6 +17,10 @@ test("each input of a batch gets its own result, and is paid for once", async ()
       "undo",
       "ordered key",
       "drain in a batch",
+      "message from a task",
+      "repeated message",
+      "full limit",
+      "limited undo",
     ]),
   );
 });

@@ -1,5 +1,5 @@
-// Plays one seed of batches: chunks and documents arrive while random operations and failures hit them. Then the
-// provider recovers, and its ledger is audited.
+// Plays one seed of batches: chunks, documents and messages arrive while random operations and failures hit them.
+// Then the provider recovers, and the ledgers are audited.
 
 import type { Random } from "../../simulator/random.ts";
 import { Cluster } from "../cluster.ts";
@@ -7,6 +7,7 @@ import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import { drawPlan, tasksOf, type Outside, type Plan } from "./app.ts";
 import { audit, type Work } from "./audit.ts";
+import { Messages } from "./messages.ts";
 import { Provider, type Chunk } from "./provider.ts";
 
 const moves = 25;
@@ -17,6 +18,7 @@ interface World extends Outside {
   readonly plan: Plan;
   readonly cluster: Cluster;
   readonly all: Work[];
+  readonly messages: Messages;
 }
 
 export async function playBatching(random: Random, report: Report): Promise<void> {
@@ -30,11 +32,12 @@ export async function playBatching(random: Random, report: Report): Promise<void
     keys: new Map<string, string>(),
   };
   const limits = [[{ task: "embed" }, plan.places]] as const;
-  const cluster = await Cluster.start(
-    { tasks: (caller) => tasksOf(caller, plan, outside), limits },
+  const messages = new Messages(random.fork("messages"), report, () => cluster);
+  const cluster: Cluster = await Cluster.start(
+    { tasks: (caller) => [...tasksOf(caller, plan, outside), ...messages.tasksOf(caller)], limits },
     report,
   );
-  const world: World = { ...outside, random, plan, cluster, all: [] };
+  const world: World = { ...outside, random, plan, cluster, all: [], messages };
   try {
     if (random.chance(0.5)) await cluster.addHost();
     provider.concurrencyMax = plan.limit || Infinity;
@@ -43,6 +46,7 @@ export async function playBatching(random: Random, report: Report): Promise<void
     for (let i = 0; i < moves; i++) {
       await pause(random.between(1, random.pick([20, 300, 1_200])));
       await move(world);
+      if (i % 2 === 0) await messages.move();
     }
     provider.failing = 0;
     // While two versions are live, an invalid input is retried (U4).
@@ -54,7 +58,7 @@ export async function playBatching(random: Random, report: Report): Promise<void
     do await pause(2_000);
     while ((await unfinished()) > 0 && Date.now() < until);
     if (await unfinished()) report.fault("never ends", await whyUnfinished(cluster));
-    else await audit(world);
+    else await audit(world).then(() => messages.audit());
   } finally {
     await cluster.stop();
   }
@@ -148,10 +152,11 @@ async function withdraw(
   work.deletedAt = Date.now();
 }
 
-async function erase({ random, cluster, report, all }: World): Promise<void> {
+async function erase({ random, cluster, report, all, messages }: World): Promise<void> {
   const [tenant, undos] = [random.pick(["ann", "bob"]), random.pick(["run", "waive"] as const)];
   report.say(`erase ${tenant}, and ${undos} its undos`);
   report.situations.push("erasure");
   await cluster.jobs.erase({ tenant, undos });
+  messages.erased(tenant);
   for (const work of all) if (work.chunks[0]?.tenant === tenant) work.deletedAt ??= Date.now();
 }
