@@ -72,6 +72,12 @@ const task = withRule(common, (given) => {
   if (fault) throw new SkeinError("invalid", fault.message, { hint: fault.hint });
 });
 
+const limitNames = names("name", "per", "concurrency", "rate");
+/** A misspelled option must be reported as such, and not as a missing one. */
+const limit = withRule(limitNames, (given) => {
+  if (Object.keys(given).every((name) => name in limitNames)) declarationOf(given);
+});
+
 const signatures = {
   defineTask: [
     {
@@ -90,7 +96,7 @@ const signatures = {
     },
   ],
   defineCommand: [{ ...command, ...names("fill", "cwd", "stdin"), argv: "list", env: "record" }],
-  defineLimit: [withRule(names("name", "per", "concurrency", "rate"), declarationOf)],
+  defineLimit: [limit],
   defineApp: [names("name", "perSlot", "wrap")],
   typeOnly: [],
 } as const;

@@ -129,7 +129,9 @@ function parameterOf(
   });
   const has = (flags: TypeFlags) => types.some((one) => one.flags & flags);
   const isValue = (type: Type) =>
-    /^(Task|Skein|Ref|OutputsRef|StandardSchemaV1|StoredFile|TypeOnly)$/.test(nameOf(type) ?? "");
+    /^(Task|Limit|Topic|Skein|Ref|OutputsRef|StandardSchemaV1|MessageSchema|StoredFile|TypeOnly)$/.test(
+      nameOf(type) ?? "",
+    );
   if (depth > depthMax || types.some(isValue) || has(TypeFlags.Unknown | TypeFlags.Any))
     return as("data");
   if (types.every((one) => callsOf(one, checker).length > 0)) return as("function");

@@ -35,7 +35,7 @@ function targetsOf(target: unknown): string[] {
 const byHand = [
   /^examples\/[\w-]+\.ts$/,
   /^examples\/data\/(samples|dataset|shuffle|sql)\.ts$/,
-  /^examples\/(agent\/server|ci\/ci|nightly\/nightly|weather\/weather)\.ts$/,
+  /^examples\/(agent\/server|documents\/(provider|server)|ci\/ci|nightly\/nightly|weather\/weather)\.ts$/,
   // Its imports use a path alias.
   /^examples\/shop\/src\//,
   /^bench\/[\w-]+\.ts$/,

@@ -14,7 +14,7 @@ const skippedTypes = [
   // These have the calls of `Client` and `TaskContext`.
   ...["Client", "PastClient", "skein/testing.fakeTaskContext()"],
   // Skein or a framework calls these.
-  ...["Task", "AppOptions", "Transport", "TransportResponse", "MountedDashboard"],
+  ...["Task", "MessageSchema", "AppOptions", "Transport", "TransportResponse", "MountedDashboard"],
   // These expose a master's internals.
   ...["skein/journal", "RunningMaster"],
 ];
@@ -29,6 +29,8 @@ const calls = readPublicCalls(["TaskContext", "SetupContext", "UndoneTask"], ski
   ({ name }) => !conversions.test(name),
 );
 const command = sdk.defineCommand({ name: "echo", argv: ["true"] });
+const topic = sdk.defineTopic({ name: "paid" });
+const limit = sdk.defineLimit({ name: "api", rate: "10/1s" });
 const tested = new Set<string>();
 let cluster: testing.TestCluster;
 
@@ -193,11 +195,13 @@ function requiredOf(fields: readonly Parameter[]): object {
   const required = fields.filter(
     ({ name, isOptional }) => !isOptional && !/^(head|lines|at|input)$/.test(name),
   );
-  return Object.fromEntries(required.map((field) => [field.name, sampleOf(field)]));
+  const given = Object.fromEntries(required.map((field) => [field.name, sampleOf(field)]));
+  // A limit requires one of two options.
+  return fields.some(({ name }) => name === "per") ? { ...given, concurrency: 1 } : given;
 }
 
 function sampleOf({ name, kind, fields }: Parameter): unknown {
-  if (kind === "data") return name === "task" ? command : [];
+  if (kind === "data") return { task: command, topic, limit }[name] ?? [];
   if (name === "kind") return "command";
   if (name === "state") return "failed";
   if (name === "timing") return { every: "1h" };

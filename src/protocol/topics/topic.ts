@@ -42,7 +42,8 @@ export function defineTopic<Sent = unknown, Received = Sent>(
   const [other] = Object.keys(others);
   const invalid = (message: string, hint: string) => new SkeinError("invalid", message, { hint });
   const example = 'Use defineTopic({ name: "order.paid", input: z.object({ id: z.number() }) }).';
-  if (typeof options !== "object") throw invalid("defineTopic() takes an object.", example);
+  if (typeof options !== "object" || arguments.length > 1)
+    throw invalid("defineTopic() takes an object as its only argument.", example);
   if (other !== undefined) throw invalid(`defineTopic() has no option ${other}.`, example);
   if (typeof name !== "string" || !namePattern.test(name)) {
     const hint = "Use up to 128 letters, digits and _ . : @ # -, starting with a letter or digit.";
