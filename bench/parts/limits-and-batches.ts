@@ -53,7 +53,7 @@ export async function batchRates(quick: boolean): Promise<Row[]> {
   });
   return await measure(quick, {
     Skein: await skein(open, task, batchesAtOnce, database),
-    "pg-boss": await boss(database),
+    "pg-boss": await boss(open, database),
   });
 }
 
@@ -146,8 +146,9 @@ async function bullmq(open: AsyncDisposableStack): Promise<Side> {
 }
 
 /** These loops are faster than `work`, which rests after each batch. They record no results. */
-async function boss({ url }: Database): Promise<Side> {
+async function boss(open: AsyncDisposableStack, { url }: Database): Promise<Side> {
   const client = await openBoss({ connectionString: url, schema: newSchema() });
+  open.defer(() => client.stop());
   await client.createQueue(bossQueue);
   const loop = async () => {
     for (;;) {

@@ -10,6 +10,7 @@ export interface BossSettings {
 
 interface Boss {
   start(): Promise<unknown>;
+  stop(): Promise<void>;
   createQueue(queue: string, options?: object): Promise<void>;
   insert(queue: string, jobs: { data: object }[]): Promise<unknown>;
   work(queue: string, options: object, run: (jobs: { data: Input }[]) => unknown): Promise<string>;
