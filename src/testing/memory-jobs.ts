@@ -34,11 +34,7 @@ export interface MemoryJob {
   readonly events: Map<string, string>;
 }
 
-const bulkCalls = new Map<string, "cancelJobs" | "retryJobs" | "deleteJobs">([
-  [producerPaths.cancelJobs, "cancelJobs"],
-  [producerPaths.retryJobs, "retryJobs"],
-  [producerPaths.deleteJobs, "deleteJobs"],
-]);
+const noMatch: BulkView = { matched: 0, done: 0, dryRun: true, upTo: 1, items: [] };
 
 export class MemoryJobs {
   readonly enqueued: JobToEnqueue[] = [];
@@ -73,12 +69,15 @@ export class MemoryJobs {
       .map(decodeURIComponent);
     // The producer has written it.
     const fields = decodeValue(body) as Fields;
-    const bulk = bulkCalls.get(path);
-    if (bulk) return this.#bulk(bulk, fields);
+    if (path === producerPaths.cancelJobs) return this.#bulk("cancelJobs", fields);
+    if (path === producerPaths.deleteJobs) return this.#bulk("deleteJobs", fields);
+    if (path === producerPaths.retryJobs) return this.#retryJobs(fields);
     if (path === producerPaths.eraseTenant) return this.#erase(fields);
     if (subject === "tasks") return this.#ofJob(this.#existing(name, id), method, rest, fields);
     if (subject === "schedules") return this.#schedules.respond(method, name, fields);
     if (subject === "jobs" && method === "DELETE") return this.#delete(name);
+    if (subject === "subscriptions") throw noCluster("list or end subscriptions");
+    if (path === producerPaths.followJobs) throw noCluster("follow jobs");
     if (subject !== "queues" || method !== "PATCH") throw noCluster("list jobs or read a queue");
     this.calls.push({ call: "setQueue", name, settings: fields });
     return {};
@@ -155,13 +154,23 @@ export class MemoryJobs {
     return { tenant, done: true, jobs: 0, schedules: 0, outboxRows: 0, copiesExpireAt };
   }
 
-  /** A cancel or a deletion follows its plan, and a cancel takes children last. A retry ends with a plan that is empty. */
-  #bulk(call: "cancelJobs" | "retryJobs" | "deleteJobs", fields: Fields): BulkView {
+  /** A cancel or a deletion follows its plan, and a cancel takes children last. */
+  #bulk(call: "cancelJobs" | "deleteJobs", fields: Fields): BulkView {
     const [terms, dryRun] = [String(fields["filter"]), fields["dryRun"] === true];
-    const isChange = call === "retryJobs" ? fields["upTo"] !== undefined : !dryRun;
-    if (isChange && !terms.endsWith(" child:true"))
+    if (!dryRun && !terms.endsWith(" child:true"))
       this.calls.push({ call, filter: terms.replace(/ child:false$/, "") });
-    return { matched: 0, done: 0, dryRun, upTo: 1, items: [] };
+    return { ...noMatch, dryRun };
+  }
+
+  /**
+   * A retry with an empty plan sends the same requests as its dry run. So the plan gets an undo that owes nothing, with the
+   * filter as its id. No result shows it, and only a real retry asks about it again.
+   */
+  #retryJobs({ filter, ids }: Fields): BulkView {
+    if (!Array.isArray(ids))
+      return { ...noMatch, items: [{ id: String(filter), ok: true, isUndo: true, undos: [] }] };
+    this.calls.push({ call: "retryJobs", filter: String(ids[0]) });
+    return noMatch;
   }
 }
 

@@ -114,6 +114,16 @@ describe("calls to other jobs", () => {
     ]);
   });
 
+  test("are not listed if they are dry runs", async () => {
+    const [acme, dry] = [jobs.where({ tenant: "acme" }), { dryRun: true }];
+    const { calls, result } = await ran(async () => {
+      await Promise.all([acme.cancel(dry), jobs.erase({ tenant: "acme", ...dry })]);
+      return acme.retry(dry);
+    });
+    expect(calls).toEqual([]);
+    expect(result).toEqual({ done: 0, refused: [], restarted: [], undos: [] });
+  });
+
   test("get the responses of a cluster in which the job waits", async () => {
     const { result, enqueued } = await ran(async () => {
       const job = jobs.job("mail", "7");
