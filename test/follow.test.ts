@@ -221,9 +221,10 @@ describe("a follower", () => {
     const first = await add("first", later);
     await expect.poll(() => reader.list).toEqual(["first delayed"]);
     const count = 600;
-    const most = limits.followedChangesMax;
-    Object.assign(limits, { followedChangesMax: count / 2 });
-    onTestFinished(() => void Object.assign(limits, { followedChangesMax: most }));
+    const { bytes, heapBytes } = world.master.memory.own;
+    const { followedShare } = limits;
+    Object.assign(limits, { followedShare: (1_000 * count) / 2 / Math.min(bytes, heapBytes) });
+    onTestFinished(() => void Object.assign(limits, { followedShare }));
     await world.post(`/v1/jobs/${first}/cancel`);
     const jobs = Array.from({ length: count }, (_, i) => ({
       task: "chat",

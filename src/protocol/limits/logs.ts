@@ -117,11 +117,12 @@ export const logLimits = {
    */
   streamTickMs: 1_500,
   /**
-   * Maximum number of changes that the leader buffers for all followers of tenants together.
+   * Fraction of the leader's memory or heap limit, whichever is less, for the changes that it buffers for all followers of
+   * tenants, at 1,000 bytes each. The changes that are being sent have a second share of this size.
    * @reached The slowest followers of the tenant with the most changes catch up from the archive, as after a reconnect.
    * @user
    */
-  followedChangesMax: 50_000,
+  followedShare: 0.02,
   /**
    * Maximum number of logs that a worker sends to one master at a time. Each reader of a running task's stream
    * needs one.

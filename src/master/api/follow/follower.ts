@@ -29,8 +29,8 @@ export interface Followed {
   readonly after: FollowCursor | undefined;
 }
 
-/** A reader holds at most this many jobs in memory. */
-const jobsAtOnce = 500;
+/** A page of the archive has only a few numbers per job. */
+const pageJobs = 500;
 /** Changes are coalesced for this long after a write. */
 const writeGapMs = 100;
 
@@ -137,10 +137,11 @@ export class Follower implements FeedReader, Disposable {
   async *#pages(from: number, upTo = Infinity): AsyncGenerator<readonly TenantJob[]> {
     const { tenant, app } = this.#wanted;
     for (let beyond: number | undefined = from; beyond !== undefined && beyond < upTo;) {
-      const query = { tenant, app, window: this.#at.window, beyond, limit: jobsAtOnce };
+      const query = { tenant, app, window: this.#at.window, beyond, limit: pageJobs };
       const page: TenantJobs = await this.#feeds.page(query);
       this.#body.signal.throwIfAborted();
-      yield page.jobs;
+      for (const jobs = [...page.jobs]; jobs.length > 0;)
+        yield jobs.splice(0, this.#feeds.changesAtOnce);
       beyond = page.next;
     }
   }
@@ -166,7 +167,8 @@ export class Follower implements FeedReader, Disposable {
   async #sendLogged(): Promise<boolean> {
     const log = this.#log;
     const due = new Map<number, Change>();
-    for (; this.place < log.end && due.size < jobsAtOnce; this.place++) {
+    const { changesAtOnce } = this.#feeds;
+    for (; this.place < log.end && due.size < changesAtOnce; this.place++) {
       const entry = present(log.at(this.place), "a place in the log");
       if (this.#isDue(entry)) due.set(entry.snapshot.number, { ...entry });
     }

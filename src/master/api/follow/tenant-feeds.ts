@@ -31,6 +31,9 @@ export interface FeedReader {
   stop(): void;
 }
 
+const bytesPerChange = 1_000;
+const changesAtOnce = { min: 10, max: 500 };
+
 export class TenantLog {
   readonly readers = new Set<FeedReader>();
   readonly #byNumber = new Map<number, LoggedJob>();
@@ -90,6 +93,17 @@ export class TenantFeeds implements TenantWatcher {
     this.#watched = master.loop.peek(({ kinds }) => kinds.watched);
     master.hub.tenants = this;
     master.sessions.hints.onProgress = (state, job) => this.#onProgress(state, job);
+  }
+
+  get #changesMax(): number {
+    const { bytes, heapBytes } = this.#master.memory.own;
+    return (Math.min(bytes, heapBytes) * limits.followedShare) / bytesPerChange;
+  }
+
+  /** The most changes in one write. A slow reader holds them in memory. */
+  get changesAtOnce(): number {
+    const share = Math.floor(this.#changesMax / this.readers);
+    return Math.max(changesAtOnce.min, Math.min(changesAtOnce.max, share));
   }
 
   /** The log lacks the changes of a batch that is already in flight. */
@@ -186,7 +200,7 @@ export class TenantFeeds implements TenantWatcher {
       this.#entries -= log.dropBefore(needed.reduce((a, b) => Math.min(a, b), log.end));
       for (const reader of log.readers) reader.wake();
     }
-    while (this.#entries > limits.followedChangesMax) {
+    while (this.#entries > this.#changesMax) {
       const longest = this.#logs
         .values()
         .reduce((a, b) => (a.end - a.start > b.end - b.start ? a : b));
