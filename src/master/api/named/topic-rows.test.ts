@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { masterWithRoom } from "../../../core/cluster.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
@@ -28,7 +29,7 @@ afterEach(async () => {
   await world[Symbol.asyncDispose]();
 });
 
-/** Adds rows, and runs a round. `meanwhile` happens after the round has read its rows. */
+/** Adds rows whose ids are also their tenants, and runs a round. `meanwhile` happens after the round has read its rows. */
 async function round(ids: readonly string[], meanwhile?: () => unknown) {
   const { master } = world;
   for (const id of ids) table.set(id, undefined);
@@ -37,7 +38,8 @@ async function round(ids: readonly string[], meanwhile?: () => unknown) {
   const rows = [...table]
     .filter(([, code]) => code === undefined)
     .map(([id], place) => {
-      return { row: id, place, task: "topic/paid", id, input: "1", options: "{}", ageMs: 0 };
+      const options = JSON.stringify({ tenant: id });
+      return { row: id, place, task: "topic/paid", id, input: "1", options, ageMs: 0 };
     });
   await meanwhile?.();
   // These are all that an enqueue reads of the context.
@@ -79,6 +81,15 @@ describe("the rows of a topic", () => {
     await world.pass(60_000);
     expect(await round(["c"])).toEqual([]);
     expect(published()).toEqual(["a", "b", "c"]);
+  });
+
+  test("do not share the refusal of a tenant that is being erased", async () => {
+    await deploy(world, [subscriber("bill", { concurrency: { key: "k", limit: 1, hold: true } })]);
+    world.master.erasures?.stop();
+    const erasure = { tenant: "b", app: null, waivesUndos: false, call: undefined };
+    await propose(world.master, { kind: "beginErasure", ...erasure });
+    expect(await round(["a", "b", "c"])).toEqual(["conflict"]);
+    expect(published()).toEqual(["a", "c"]);
   });
 
   test("do not wait for each other's room otherwise", async () => {

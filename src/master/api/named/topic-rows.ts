@@ -44,7 +44,13 @@ export class TopicRows {
     const closed = addresses.filter((address) => term !== this.#term || !this.#open.has(address));
     if (closed.length > 0) await table.wake(closed);
     this.#term = term;
-    this.#open = new Map(addresses.map((address) => [address, new Sequence(() => true)]));
+    this.#open = new Map(addresses.map((address) => [address, this.#sequenceOf(address)]));
+  }
+
+  /** A conflict concerns one message, such as that of a tenant that is being erased. */
+  #sequenceOf(address: string): Sequence {
+    const isOrdered = this.#ports.loop.peek((state) => hasOrderedKey(state, address));
+    return new Sequence(({ code }) => isOrdered && code !== "conflict");
   }
 
   /** Returns what to enqueue for a row, or why it must wait. */
