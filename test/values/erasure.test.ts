@@ -10,11 +10,15 @@ import { startHosted } from "./hosted.ts";
 let jobs: Producer;
 let cluster: Awaited<ReturnType<typeof startHosted>>;
 const ledger: string[] = [];
+let unlucky = "";
 const release = Promise.withResolvers<void>();
 
 const refund = defineTask({
   name: "refund",
-  run: (_: null, ctx) => void ledger.push(`refund ${ctx.tenant}`),
+  run: (_: null, ctx) => {
+    if (ctx.tenant === unlucky) throw new Error("the bank is closed");
+    ledger.push(`refund ${ctx.tenant}`);
+  },
 });
 const order = defineTask({
   name: "order",
@@ -74,6 +78,16 @@ test("it waits for the undos and for the jobs that they enqueue", async () => {
     copiesExpireAt: expect.any(Date),
   });
   expect([count("refund a"), await jobs.where({ tenant: "a" }).count()]).toEqual([1, 0]);
+});
+
+test("a job that an undo has enqueued and that fails stops it until that job is recovered", async () => {
+  await charged((unlucky = "f"));
+  await expect(jobs.erase({ tenant: "f", undos: "run" })).rejects.toThrow(
+    /\(refund\), which an undo has created, has failed/,
+  );
+  unlucky = "";
+  expect(await jobs.where({ tenant: "f" }).recover()).toMatchObject({ done: 1 });
+  expect([(await jobs.erase({ tenant: "f" })).jobs, count("refund f")]).toEqual([4, 1]);
 });
 
 test("a waived undo does not run", async () => {

@@ -71,7 +71,15 @@ export function checkNames(
     });
   }
   if (undefinedNames.size === 0 || withToken.size === 0) return undefined;
-  // A job can outlast the last version that has its task.
+  // A subscription and a job can outlast the last version that has their task.
+  for (const [topic, { subscriptions }] of state.topics) {
+    for (const [name, { app }] of subscriptions) {
+      if (!undefinedNames.has(name) || !isGuarded(app)) continue;
+      return refuse("forbidden", `Task "${name}" still subscribes to a topic for app ${app}.`, {
+        hint: `Rename the task, or run \`skein topic unsubscribe ${topic} ${name}\`.`,
+      });
+    }
+  }
   for (const { kind, ended } of state.jobs.scan()) {
     const { spec } = kind;
     const owner = appOfJob(spec);

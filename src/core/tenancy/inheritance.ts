@@ -7,7 +7,7 @@ import type { JobSpec } from "../../protocol/model.ts";
 import type { Parent } from "../flows/flow.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { ScheduleSettings } from "../schedules/schedule.ts";
-import type { Job } from "../state.ts";
+import type { Job, JobSettings } from "../state.ts";
 
 /** The task that creates a job or a schedule. Its job may have left the state, or belong to another cluster. */
 export interface Sender {
@@ -15,6 +15,14 @@ export interface Sender {
   readonly job: string;
   /** Undefined if it has none, or if the call has opted out. */
   readonly tenant: string | undefined;
+  /** For a row of the outbox, which may outlast its sender in the state: that job, as the leader has found it. */
+  readonly found?: JobOutline | undefined;
+}
+
+/** What an erasure needs to know about a job. The archive has it too. */
+export interface JobOutline {
+  readonly number: number;
+  readonly spec: JobSettings;
 }
 
 /** For a detached job. A command could not opt out, so its jobs inherit nothing. */

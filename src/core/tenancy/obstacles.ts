@@ -61,11 +61,14 @@ export function checkFailedUndos(state: State, erasure: Erasure): Refusal | unde
   for (const number of erasure.waivesUndos ? [] : state.finished) {
     const job = state.jobs.ifUnpacked(number);
     const failed = job && covers(erasure, job.spec) && failedUndoIn(state, job);
-    if (!failed) continue;
-    const message = `The undo of job ${failed.id} (${failed.spec.task}) has failed.`;
-    return refuse("conflict", message, {
-      hint: `The erasure continues once \`skein job recover ${failed.id}\` has succeeded. To leave that job's effects in place, erase again with \`undos: "waive"\` (--undos waive).`,
-    });
+    if (failed)
+      return refuseFailed(failed, `The undo of job ${failed.id} (${failed.spec.task}) has failed.`);
   }
   return undefined;
+}
+
+export function refuseFailed({ id }: JobName, message: string): Refusal {
+  return refuse("conflict", message, {
+    hint: `The erasure continues once \`skein job recover ${id}\` has succeeded. To give up that work, erase again with \`undos: "waive"\` (--undos waive).`,
+  });
 }

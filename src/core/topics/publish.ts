@@ -28,6 +28,7 @@ import type { State } from "../state.ts";
 import { checkErasures } from "../tenancy/fence.ts";
 import { inheritedTenant } from "../tenancy/inheritance.ts";
 import type { Turn } from "../turn.ts";
+import { checkPublisher } from "./sharing.ts";
 import type { Subscription } from "./topic.ts";
 
 export interface PublishRequest extends NamesBlobs {
@@ -46,6 +47,8 @@ export interface PublishRequest extends NamesBlobs {
 export function publish(turn: Turn, request: PublishRequest): Submitted {
   const { state } = turn;
   const { topic, key, blobs, actor } = request;
+  const foreign = checkPublisher(state, topic, actor?.scope?.app);
+  if (foreign) return foreign;
   const known = key && findKey(state, key);
   if (known) return known.ok ? { ...known, isNew: false } : known;
   const subscriptions = state.topics.get(topic)?.subscriptions;
@@ -58,7 +61,7 @@ export function publish(turn: Turn, request: PublishRequest): Submitted {
     const job = jobOfCaller(state, spec.task, enqueued?.callerId ?? "");
     if (job) return { ok: true, job: job.number, isNew: false };
   }
-  // The subscriber's own registration lets a publisher of any app create its job, so the actor has no scope here.
+  // The jobs of a shared topic belong to other apps, so the actor has no scope here.
   const sender = actor && { ...actor, scope: undefined };
   const all = enqueues.map((one, i) => {
     const own = { ...one, blobs, actor: sender, key: i === 0 ? key : null };
@@ -67,7 +70,7 @@ export function publish(turn: Turn, request: PublishRequest): Submitted {
   for (const one of all) {
     if (state.jobNumbers.has(one.id))
       return refuse("conflict", `The id ${one.id} is already in use.`);
-    const erased = state.erasures.size > 0 && checkErasures(state, withoutKey(one), one.sender);
+    const erased = state.erasures.size > 0 && checkErasures(state, withoutKey(one), one);
     const refusal = erased || roomForJob(turn, one);
     if (refusal) return refusal;
   }
@@ -123,11 +126,12 @@ export function subscriberSpec(state: State, kept: Subscription): Answer<{ spec:
   return specOfDefinition(definition, noOptions, appOwnerName(definition.code.app));
 }
 
-export function noSubscribers(state: State, topic: string): Refusal {
+/** If an app asks, only the topics that it may publish to are suggested. */
+export function noSubscribers(state: State, topic: string, app?: string): Refusal {
   const tooOld = checkLevel(state, levelOf("topicChanged"), "topics");
   if (tooOld) return tooOld;
   const names = [...state.topics].flatMap(([name, { subscriptions }]) =>
-    subscriptions.size > 0 && name !== topic ? name : [],
+    subscriptions.size > 0 && name !== topic && !checkPublisher(state, name, app) ? name : [],
   );
   const closest = nearest(topic, names);
   const known = closest ? ` Did you mean "${closest}"?` : ` Other topics: ${listed(names)}.`;

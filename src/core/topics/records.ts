@@ -1,5 +1,6 @@
 // Applies `topicChanged`, keeps the subscribers' last definitions, and stores topics in snapshots and digests.
 
+import type { Definition } from "../apps/app.ts";
 import type { Effect } from "../effect.ts";
 import { present } from "../invariants.ts";
 import type { State } from "../state.ts";
@@ -19,9 +20,11 @@ export function applyTopicChanged(state: State, entry: TopicChanged, effects: Ef
     });
   state.bytes -= bytesOfTopic(topic);
   for (const name of subscribed) {
-    const { task, app } = present(state.definitions.get(name), `the definition of ${name}`);
+    const defined = present(state.definitions.get(name), `the definition of ${name}`);
     const since = { sinceIndex: state.index, sinceWall: state.wall };
-    topic.subscriptions.set(name, { task, app: app.name, ...since });
+    const subscription = { task: defined.task, app: defined.app.name, ...since };
+    topic.subscriptions.set(name, subscription);
+    follow(subscription, entry.topic, defined);
     note(name, true);
   }
   for (const name of unsubscribed) {
@@ -42,12 +45,17 @@ export function bytesOfTopic({ subscriptions, former }: Topic): number {
 
 /** Called when an app has changed. */
 export function followSubscribers({ topics, definitions }: State): void {
-  for (const { subscriptions } of topics.values()) {
+  for (const [topic, { subscriptions }] of topics) {
     for (const [name, subscription] of subscriptions) {
       const defined = definitions.get(name);
-      if (defined) Object.assign(subscription, { task: defined.task, app: defined.app.name });
+      if (defined) follow(subscription, topic, defined);
     }
   }
+}
+
+function follow(kept: Subscription, topic: string, { task, app }: Definition): void {
+  Object.assign(kept, { task, app: app.name });
+  if (task.subscribe === topic) kept.isShared = task.sharesTopic;
 }
 
 export type StoredTopic = readonly [name: string, subscriptions: string, former: readonly string[]];
@@ -72,7 +80,12 @@ export function restoreTopics({ topics }: State, stored: readonly StoredTopic[])
 export function describeTopics({ topics }: State): unknown[] {
   return Array.from(topics, ([name, { subscriptions, former }]) => [
     name,
-    Array.from(subscriptions, ([task, { app, sinceIndex }]) => [task, app, sinceIndex]),
+    Array.from(subscriptions, ([task, { app, sinceIndex, isShared = false }]) => [
+      task,
+      app,
+      sinceIndex,
+      isShared,
+    ]),
     former,
   ]);
 }

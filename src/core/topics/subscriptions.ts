@@ -9,6 +9,7 @@ import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
+import { checkSubscribers } from "./sharing.ts";
 
 const unchanged = {
   kind: "topicChanged",
@@ -18,12 +19,14 @@ const unchanged = {
   forgotten: [],
 } as const;
 
-/** Refuses the registration of a worker whose new subscriptions cannot be stored. */
+/** Refuses the registration of a worker whose new subscriptions are not allowed, or cannot be stored. */
 export function checkSubscriptions(state: State, manifest: Manifest): Refusal | undefined {
   const added = newSubscriptions(state, manifest);
   if (added.size === 0) return undefined;
-  const tooOld = checkLevel(state, levelOf("topicChanged"), "subscriptions to topics");
-  if (tooOld) return tooOld;
+  const refusal =
+    checkLevel(state, levelOf("topicChanged"), "subscriptions to topics") ??
+    checkSubscribers(state, manifest);
+  if (refusal) return refusal;
   const hint = "Remove unused subscriptions. `skein topic list` shows them.";
   for (const [topic, tasks] of added) {
     const known = state.topics.get(topic)?.subscriptions.size ?? 0;

@@ -13,6 +13,8 @@ export interface Subscription {
   /** The task's last definition, and its app. They stay when the last version with the task is dropped. */
   task: ManifestTask;
   app: string;
+  /** From the last definition that had this topic (C18). */
+  isShared?: true | undefined;
   /** The batch with which it began. */
   readonly sinceIndex: number;
   readonly sinceWall: number;

@@ -131,8 +131,9 @@ export interface WaitingRow extends Pick<OutboxRow, "task" | "id"> {
 
 /** What decides the tenant of a row's job. */
 export interface RowOwner extends Pick<OutboxRow, "row" | "task"> {
-  /** The JSON of these two options. */
+  /** The JSON of these three options. */
   readonly tenant: string | null;
+  readonly sender: string | null;
   readonly senderTenant: string | null;
   /** The JSON of its input, with only the field that its task takes the tenant from. */
   readonly input: string;
@@ -288,6 +289,7 @@ export class OutboxTable {
       const rows = await this.#database.bulk<RowOwner>(sql`
         select replace(row_id::text, '-', '') as row, task, ${keyedInput} as input,
           ${fieldOf(sql`options`, sql`'tenant'`)} as tenant,
+          ${fieldOf(sql`options`, sql`'sender'`)} as sender,
           ${fieldOf(sql`options`, sql`'senderTenant'`)} as "senderTenant"
         from (select * from ${this.#table} where row_id > ${after}::uuid and ${among}
           order by row_id limit ${ownersAtOnce}) page ${withKeyField(tenantFields)}

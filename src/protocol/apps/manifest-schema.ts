@@ -36,6 +36,7 @@ export const manifestTaskSchema = jobSpecSchema
       .optional(),
     hasSchema: z.literal(true).optional(),
     subscribe: name.optional(),
+    sharesTopic: z.literal(true).optional(),
   });
 
 const placeLimits = z

@@ -19,6 +19,8 @@ export interface ManifestTask extends Pick<JobSpec, PolicyField> {
   readonly hasSchema?: true | undefined;
   /** The name of the topic that it subscribes to. */
   readonly subscribe?: string | undefined;
+  /** Its definition of that topic admits other apps. */
+  readonly sharesTopic?: true | undefined;
 }
 
 /** What a caller has set for a named job. The rest comes from the task's definition, field by field. */

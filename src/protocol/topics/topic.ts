@@ -16,14 +16,17 @@ export interface Topic<out Sent = unknown, out Received = Sent> {
   readonly kind: "topic";
   readonly name: string;
   readonly input?: MessageSchema<Sent, Received> | undefined;
+  readonly shared: boolean;
 }
 
 /** The options of `defineTopic`. */
 export interface TopicOptions<Sent = unknown, Received = Sent> {
-  /** Letters, digits and _ . : @ # -. All apps of a cluster share the names of topics. */
+  /** Letters, digits and _ . : @ # -. The name is unique in the cluster. */
   readonly name: string;
   /** A schema, such as a Zod schema, that validates each message. A subscriber without its own `input` gets its output. */
   readonly input?: MessageSchema<Sent, Received> | undefined;
+  /** Lets every app of the cluster publish and subscribe. By default, a topic belongs to the app of its subscribers. */
+  readonly shared?: boolean | undefined;
 }
 
 /**
@@ -38,7 +41,7 @@ export interface TopicOptions<Sent = unknown, Received = Sent> {
 export function defineTopic<Sent = unknown, Received = Sent>(
   options: TopicOptions<Sent, Received>,
 ): Topic<Sent, Received> {
-  const { name, input, ...others }: TopicOptions<Sent, Received> = Object(options);
+  const { name, input, shared = false, ...others }: TopicOptions<Sent, Received> = Object(options);
   const [other] = Object.keys(others);
   const invalid = (message: string, hint: string) => new SkeinError("invalid", message, { hint });
   const example = 'Use defineTopic({ name: "order.paid", input: z.object({ id: z.number() }) }).';
@@ -54,5 +57,6 @@ export function defineTopic<Sent = unknown, Received = Sent>(
       "input must be a Standard Schema, such as one of Zod, Valibot or ArkType.",
       example,
     );
-  return { kind: "topic", name, input };
+  if (typeof shared !== "boolean") throw invalid("shared must be true or false.", example);
+  return { kind: "topic", name, input, shared };
 }

@@ -14,7 +14,7 @@ import {
   checkUndo,
   defined,
   policySpec,
-  topicOf,
+  subscriptionOf,
 } from "../../protocol/policy/policy-spec.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
 import { count, sizeText } from "../../protocol/text.ts";
@@ -108,7 +108,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
     ...fields,
     needs,
     ...defined({ scratch, gang, perSlot, statedDefaults, undo, hasSchema }),
-    ...defined({ subscribe: topicOf(policy) }),
+    ...defined(subscriptionOf(policy)),
   };
 }
 

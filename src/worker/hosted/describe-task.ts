@@ -7,7 +7,7 @@ import { batchSettingsOf } from "../../protocol/policy/batch-settings.ts";
 import {
   defined,
   policySpec,
-  topicOf,
+  subscriptionOf,
   type PolicySpec,
 } from "../../protocol/policy/policy-spec.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
@@ -49,7 +49,7 @@ function describeWith(task: AnyTask, check: typeof checkHostable): ManifestTask 
     name,
     ...spec,
     ...defined({ needs: needsOf(spec), statedDefaults, undo, hasSchema }),
-    ...defined({ subscribe: topicOf(policy), batch: batchSettingsOf(policy) }),
+    ...defined({ ...subscriptionOf(policy), batch: batchSettingsOf(policy) }),
   };
   // The leader parses the manifest with its schema, which fills in the missing fields.
   // The copy can be posted to the thread even if a setting is a proxy, or is changed later.

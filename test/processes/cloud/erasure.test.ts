@@ -1,4 +1,4 @@
-// Erasing a tenant on PostgreSQL, with rows in the outbox and a leader that dies half way (A20).
+// Erasing a tenant on PostgreSQL, with rows in the outbox, a follower, and a leader that dies half way (A20).
 
 import pg from "pg";
 import { defineTask, defineTopic } from "skein";
@@ -32,7 +32,10 @@ test.skipIf(!hasPostgres())(
       hasBegun.resolve();
       await mayEnd.promise;
     };
-    const undo = () => commit(jobs.sql("refund")).then(() => {});
+    const undo = async () => {
+      await commit(jobs.sql("refund"));
+      await commit(jobs.sql("misspelled", null, { id: "owed" }));
+    };
     worker.handle(defineTask({ name: "slow", run, undo }));
     worker.handle(
       defineTask({ name: "refund", run: (_: null, ctx) => void refunds.push(ctx.tenant) }),
@@ -47,6 +50,17 @@ test.skipIf(!hasPostgres())(
 
     await jobs.enqueue("slow", null, { tenant: "7" });
     await hasBegun.promise;
+    const shown = new Map<string, string>();
+    const changes = jobs.follow({ tenant: 7 });
+    const following = (async () => {
+      for await (const change of changes) {
+        if (change.kind === "job") shown.set(change.job.jobId, change.job.state);
+        if (change.kind === "deleted") shown.delete(change.jobId);
+        if (change.kind === "reset") shown.clear();
+      }
+    })();
+    open.defer(async () => void (await Promise.all([changes.return(), following])));
+    await expect.poll(() => [...shown.values()]).toEqual(["running"]);
     const after = ["0123456789abcdef"];
     await commit(jobs.sql("bill", { org: 7, text: "\0" }, { id: "derived", after }));
     await commit(jobs.sql("bill", { org: 7 }, { id: "overridden", tenant: "8", after }));
@@ -67,9 +81,14 @@ test.skipIf(!hasPostgres())(
     await (await cluster.leader()).kill();
     mayEnd.resolve();
     const patient = { timeout: 60_000 };
+    const waitsFor = () => erasing().catch((error: Error) => error.message);
+    await expect.poll(waitsFor, patient).toContain("An undo has written a row");
+    await expect.poll(() => [...shown.values()]).toEqual(["cancelled", "succeeded", "succeeded"]);
+    await db.query("update skein.outbox set task = 'refund', retry = now() where id = 'owed'");
     await expect.poll(() => jobs.where({ tenant: 7 }).count(), patient).toBe(0);
     await expect.poll(ids, patient).toEqual(["foreign", "overridden"]);
-    expect(refunds).toEqual(["7"]);
+    expect(refunds).toEqual(["7", "7"]);
+    await expect.poll(() => shown.size).toBe(0);
     const { copiesExpireAt } = await jobs.erase({ tenant: 7 });
     expect(Math.floor((Number(copiesExpireAt) - Date.now()) / 86_400_000)).toBe(12);
   },

@@ -17,7 +17,7 @@ import { appendFileSync } from "node:fs";
 import { defineTask, defineTopic } from "skein";
 import { createProducer } from "skein/producer";
 
-const paid = defineTopic({ name: "paid" });
+const paid = defineTopic({ name: "paid", shared: true });
 export const index = defineTask({
   name: "index",
   subscribe: paid,
@@ -31,9 +31,18 @@ export const relay = defineTask({
     if (ctx.attempt === 1) process.exit(1);
   },
 });
+export const watch = defineTask({
+  name: "watch",
+  async run(tenant) {
+    for await (const { kind, job } of createProducer().follow({ tenant, app: "bank" })) {
+      if (kind === "synced") await createProducer().job("bill", tenant).cancel();
+      if (job?.state === "cancelled") return job.id;
+    }
+  },
+});
 `;
 
-const paid = defineTopic({ name: "paid" });
+const paid = defineTopic({ name: "paid", shared: true });
 const sent = defineTopic({ name: "sent" });
 const open = new AsyncDisposableStack();
 const billed: number[] = [];
@@ -119,6 +128,12 @@ describe.skipIf(!hasPostgres())("topics (needs PostgreSQL)", () => {
     const jobs = createProducer({ url: cluster.urls.join(), token: cluster.token });
     await jobs.job("relay", (await jobs.enqueue("relay", 5)).id).result();
     await delivered([5]);
+  });
+
+  test("a task under --app follows a tenant's jobs", async () => {
+    await bank.jobs.enqueue("bill", null, { id: "acme", tenant: "acme", delay: "1h" });
+    const jobs = createProducer({ url: cluster.urls.join(), token: cluster.token });
+    expect(await jobs.job("watch", (await jobs.enqueue("watch", "acme")).id).result()).toBe("acme");
   });
 
   test("each message of a stream reaches each subscriber once, although the leader is killed", async () => {

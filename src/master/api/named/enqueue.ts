@@ -12,6 +12,7 @@ import { findKey } from "../../../core/jobs/keys.ts";
 import { phaseOf, workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
 import type { PublishRequest } from "../../../core/topics/publish.ts";
+import { checkPublisher } from "../../../core/topics/sharing.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
@@ -138,6 +139,10 @@ function isCreated(answer: Answer | undefined): answer is EnqueuedView {
 /** This precedes the lookup of the caller's id, whose answer would reveal another app's job. */
 function inScope(context: ApiContext, scope: AppScope, member: Member | SkeinError) {
   if (member instanceof SkeinError) return member;
+  const { topic } = member;
+  const foreign =
+    topic && context.master.loop.peek((state) => checkPublisher(state, topic, scope.app));
+  if (foreign) return toError(foreign);
   const outside = checkNameScope(context, scope, member.task);
   if (outside) return outside;
   const refs = member.own?.after?.map(({ job }) => job) ?? [];
@@ -400,7 +405,7 @@ async function storeInputs(
     const { large } = wanted.member.input;
     if (!large || wanted.answer) continue;
     const spec = wanted.member.topic
-      ? subscriberSpecs(context.master, wanted.member.topic)
+      ? subscriberSpecs(context.master, wanted.member.topic, actor)
       : commonSpecOf(context.master, wanted.member, actor.name);
     wanted.answer =
       spec instanceof SkeinError ? spec : checkStorage(context, wanted.member, actor.pass);
@@ -514,7 +519,9 @@ function prepare(
     open: false,
     key: member.key ?? key ?? null,
     trigger: member.trigger,
-    sender: member.sender ? { job: member.sender, tenant: member.senderTenant } : undefined,
+    sender: member.sender
+      ? { job: member.sender, tenant: member.senderTenant, found: member.senderJob }
+      : undefined,
     parts: [partOf(member, master, spec)],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
@@ -532,7 +539,7 @@ function prepareMessage(
   topic: string,
 ): Prepared<PublishRequest> | SkeinError {
   const { master } = context;
-  const specs = subscriberSpecs(master, topic);
+  const specs = subscriberSpecs(master, topic, sender.actor);
   if (specs instanceof SkeinError) return specs;
   const jobIds = new Set([wanted.jobId]);
   while (jobIds.size < specs.length)

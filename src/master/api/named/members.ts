@@ -5,6 +5,7 @@ import { crc32 } from "node:zlib";
 import { z } from "zod";
 import type { PartInput } from "../../../core/jobs/create.ts";
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
+import type { JobOutline } from "../../../core/tenancy/inheritance.ts";
 import type { OutboxRow } from "../../../journal/postgres/outbox.ts";
 import { checkCallerId } from "../../../protocol/apps/caller-id.ts";
 import { checkKeepFirst } from "../../../protocol/apps/keep-first.ts";
@@ -69,6 +70,8 @@ export interface Member {
   readonly sender?: string | undefined;
   /** That job's tenant, unless the call has opted out of inheriting it. */
   readonly senderTenant?: string | undefined;
+  /** For a row, during an erasure: the sender's job. */
+  readonly senderJob?: JobOutline | undefined;
   /** When that row was inserted. */
   readonly trigger?: { readonly wall: number };
   /** The rows with its ordered key. None is enqueued after one of them has been refused (I9). */

@@ -3,6 +3,7 @@
 // Nothing is stored for a message but its jobs. It counts as published while any of them is retained, including one of a
 // former subscriber (C15). So a message has the lock, the lookups, the conflicts and the resends of an ordinary id.
 
+import type { Actor } from "../../../core/audit.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { noSubscribers, subscriberSpec } from "../../../core/topics/publish.ts";
@@ -53,7 +54,11 @@ export async function findEach<Caller extends CallerRef>(
 }
 
 /** The spec of each subscriber's job, without the message's own options. */
-export function subscriberSpecs({ loop }: Master, topic: string): JobSpec[] | SkeinError {
+export function subscriberSpecs(
+  { loop }: Master,
+  topic: string,
+  { scope }: Actor,
+): JobSpec[] | SkeinError {
   return loop.peek((state) => {
     const specs: JobSpec[] = [];
     for (const subscription of state.topics.get(topic)?.subscriptions.values() ?? []) {
@@ -61,7 +66,7 @@ export function subscriberSpecs({ loop }: Master, topic: string): JobSpec[] | Sk
       if (!made.ok) return toError(made);
       specs.push(made.spec);
     }
-    return specs.length > 0 ? specs : toError(noSubscribers(state, topic));
+    return specs.length > 0 ? specs : toError(noSubscribers(state, topic, scope?.app));
   });
 }
 

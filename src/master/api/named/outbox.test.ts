@@ -1,9 +1,13 @@
 import { expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { dropCallerId } from "../../../core/ids/caller-ids.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
+import { jobsThat, running, succeed, w1 } from "../jobs/flow-world.fixture.ts";
+import { enqueue } from "../tokens/app-role.fixture.ts";
 import { enqueueRows } from "./outbox.ts";
 import { TopicRows } from "./topic-rows.ts";
 
@@ -85,3 +89,25 @@ test.each([false, true])(
     expect(outcomes).toEqual(["aside", "job", "aside", "job", "job"]);
   },
 );
+
+test("an erasure admits the row of an undo that has left the state, and no other of its tenant", async () => {
+  await using world = await ApiWorld.open();
+  const manifest = manifestOf(["book", { name: "pay", undo: true }]);
+  await world.register("w1", { cpu: 16_000, memory: 8_000_000 }, manifest);
+  const done = await enqueue(world, { task: "book", tenant: "acme" });
+  await succeed(world, done);
+  const job = await enqueue(world, { task: "pay", tenant: "acme" });
+  await running(world, job);
+  await world.post(`/v1/jobs/${job}/cancel`);
+  await world.report(w1, job, [{ code: endReasons.cancelled.code }]);
+  const undos = () => jobsThat(world, "task:pay/undo");
+  await expect.poll(undos).toHaveLength(1);
+  const undo = String((await undos())[0]);
+  await succeed(world, undo);
+  for (const one of [done, undo]) world.retire(one);
+  world.master.erasures?.stop();
+  const erasure = { tenant: "acme", app: null, waivesUndos: false, call: undefined };
+  await propose(world.master, { kind: "beginErasure", ...erasure });
+  const rows = [done, undo].map((sender, n) => [`${n}`, { sender, senderTenant: "acme" }] as const);
+  expect(await drain(world, rows)).toEqual(["conflict", "job"]);
+});

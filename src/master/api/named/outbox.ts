@@ -6,6 +6,7 @@ import { OutboxTable, type OutboxRow } from "../../../journal/postgres/outbox.ts
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName } from "../../../protocol/model/cluster.ts";
+import { findSenders } from "../../controllers/erasure/outbox-rows.ts";
 import { CommittedJobs } from "../../controllers/outbox/committed-jobs.ts";
 import { OutboxDrain, type Drained } from "../../controllers/outbox/drain.ts";
 import type { ApiContext } from "../http/handler.ts";
@@ -75,6 +76,10 @@ export async function enqueueRows(
       ? await table.refusedGroups(lastPlace, ids, master.loop.peek(keyFieldsByTask))
       : [];
   const lookupMs = clock.now() - began;
+  const senders = await findSenders(
+    master,
+    read.map(({ member }) => (member instanceof SkeinError ? undefined : member.sender)),
+  );
   const order = master.loop.peek((state) => new RowOrder(state, read, groups));
   const done: string[] = [];
   const refused = new Map<string, SkeinError>();
@@ -86,7 +91,8 @@ export async function enqueueRows(
       const member = inOrder instanceof SkeinError ? inOrder : topics.admit(inOrder);
       if (member instanceof SkeinError) return member;
       const key = master.loop.peek((state) => receiptFor(state, row, place));
-      return { ...member, key, cause: row, trigger: { wall: readWall - ageMs } };
+      const senderJob = senders.get(member.sender);
+      return { ...member, key, senderJob, cause: row, trigger: { wall: readWall - ageMs } };
     });
     const answers = await enqueueMembers(context, { actor: { name: outboxName } }, members, term);
     for (const [place, one] of part.entries()) {

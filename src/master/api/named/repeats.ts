@@ -126,8 +126,8 @@ async function isOfTenant(context: ApiContext, job: KnownJob, member: Member): P
   const defined = context.master.loop.peek(({ definitions }) => definitions.get(task)?.task);
   const source = keysFrom?.tenant ?? defined?.keysFrom?.tenant;
   const asked = member.own?.tenant ?? (source && tenantIn(source, jsonOf(member)));
-  // The job may be from an earlier try of this call, before jobs inherited tenants.
-  if (asked === undefined && !source) return tenant === undefined || tenant === member.senderTenant;
+  // It has inherited its tenant. The job of a message also does if its input lacks the field.
+  if (asked === undefined && tenant !== undefined) return tenant === member.senderTenant;
   if (tenant !== undefined || !source) return asked === tenant;
   const stored = await jsonIn(context, (await lineOf(context, job)) ?? "");
   return asked === tenantIn(source, stored ?? "");

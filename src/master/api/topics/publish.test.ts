@@ -6,7 +6,7 @@ import { MemoryStore } from "../../../journal/memory.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { holder } from "../tokens/holders.fixture.ts";
 import { archiveAll, deploy, jobsIn, publish, subscriber } from "./topics.fixture.ts";
-import { tasksIn, unsubscribe } from "./topics.fixture.ts";
+import { stopWorker, tasksIn, unsubscribe } from "./topics.fixture.ts";
 
 let world: ApiWorld;
 let store: MemoryStore;
@@ -199,6 +199,16 @@ describe("one subscriber's problem", () => {
     expect(await publish(world, { input: { account: 5, org: "acme" } })).toBe("duplicate");
   });
 
+  test("a subscriber whose tenant is missing does not make a task's repeat a conflict", async () => {
+    await deploy(world, [subscriber("bill", byOrg), index]);
+    const message = { input: {}, sender: "0123456789abcdef", senderTenant: "acme" };
+    expect([await publish(world, message), await publish(world, message)]).toEqual([
+      "created",
+      "duplicate",
+    ]);
+    expect(await publish(world, { ...message, senderTenant: "b" })).toMatch(/another tenant/);
+  });
+
   test("a message that costs more than a subscriber's limit allows fails only that job", async () => {
     const limit = { name: "model", rate: { count: 10, perMs: 1_000 } };
     await deploy(world, [subscriber("bill", { uses: [{ limit, cost: { from: "n" } }] }), index]);
@@ -221,18 +231,64 @@ describe("one subscriber's problem", () => {
   });
 });
 
-test("an app publishes to the subscribers of other apps, and gets no access to their jobs", async () => {
-  await deploy(world, [bill], "bank");
-  await deploy(world, [index]);
-  const shop = await holder(world, "app", "shop");
-  expect(await publish(world, {}, shop)).toBe("created");
-  expect(jobsIn(world).map(({ spec }) => spec.by)).toEqual([":app:bank", ":app:shop"]);
-  expect((await world.get(jobPath("bill"), shop)).status).toBe(403);
-  expect((await world.get(jobPath("index"), shop)).status).toBe(200);
-  expect((await world.get("/v1/subscriptions", shop)).json["items"]).toMatchObject([
-    { task: "index" },
-  ]);
-  await deploy(world, ["bill"], "bank");
-  expect((await unsubscribe(world, "bill", shop)).status).toBe(403);
-  expect((await unsubscribe(world, "bill", await holder(world, "app", "bank"))).status).toBe(200);
+describe("a topic of another app", () => {
+  const shared = (name: string) => subscriber(name, { sharesTopic: true });
+
+  test("takes no message from an app's token, which learns neither its ids nor its name", async () => {
+    await deploy(world, [bill], "bank");
+    await publish(world);
+    const shop = await holder(world, "app", "shop");
+    for (const id of ["7", "8"])
+      expect(await publish(world, { id }, shop)).toBe("forbidden: Topic paid belongs to app bank.");
+    expect(await publish(world, { topic: "payd" }, shop)).toBe(
+      'no_subscribers: No task subscribes to topic "payd".',
+    );
+    expect(await publish(world, { id: 9 }, await holder(world, "app", "bank"))).toBe("created");
+    expect(tasksIn(world)).toEqual(["bill", "bill"]);
+  });
+
+  test("takes a subscriber only if both apps define it as shared", async () => {
+    const refusal = "Topic paid belongs to app bank.";
+    await deploy(world, [bill], "bank");
+    await expect(deploy(world, [shared("index")])).rejects.toThrow(refusal);
+    await deploy(world, [shared("bill")], "bank");
+    await expect(deploy(world, [index])).rejects.toThrow("app shop does not define it as shared");
+    await deploy(world, [shared("index")]);
+    await publish(world);
+    expect(tasksIn(world)).toEqual(["bill", "index"]);
+  });
+
+  test("is not inherited with the name of a subscriber that is absent", async () => {
+    await holder(world, "app", "bank");
+    await stopWorker(world, await deploy(world, [bill], "bank"));
+    expect((await world.call("DELETE", "/v1/apps/bank")).status).toBe(200);
+    await expect(deploy(world, ["bill"])).rejects.toThrow('Task "bill" still subscribes');
+    await unsubscribe(world, "bill");
+    await deploy(world, ["bill"]);
+  });
+
+  test("that is shared takes an app's messages, and gives it no access to their jobs", async () => {
+    await deploy(world, [shared("bill")], "bank");
+    await deploy(world, [shared("index")]);
+    const shop = await holder(world, "app", "shop");
+    expect(await publish(world, {}, shop)).toBe("created");
+    expect(jobsIn(world).map(({ spec }) => spec.by)).toEqual([":app:bank", ":app:shop"]);
+    expect((await world.get(jobPath("bill"), shop)).status).toBe(403);
+    expect((await world.get(jobPath("index"), shop)).status).toBe(200);
+    expect((await world.get("/v1/subscriptions", shop)).json["items"]).toMatchObject([
+      { task: "index" },
+    ]);
+    await deploy(world, ["bill"], "bank");
+    expect((await unsubscribe(world, "bill", shop)).status).toBe(403);
+    expect((await unsubscribe(world, "bill", await holder(world, "app", "bank"))).status).toBe(200);
+  });
+
+  test("stays shared while its subscription is undeclared, and until a deploy makes it private", async () => {
+    const shop = await holder(world, "app", "shop");
+    await deploy(world, [shared("bill")], "bank");
+    await deploy(world, ["bill"], "bank");
+    expect(await publish(world, {}, shop)).toBe("created");
+    await deploy(world, [bill], "bank");
+    expect(await publish(world, { id: 8 }, shop)).toMatch(/^forbidden/);
+  });
 });

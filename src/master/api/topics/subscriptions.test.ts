@@ -92,7 +92,7 @@ describe("a subscription", () => {
   test("beyond the limit of a topic refuses its worker", async () => {
     const all = Array.from({ length: limits.subscribersMax }, (_, n) => subscriber(`t${n}`));
     await deploy(world, all);
-    await expect(deploy(world, [bill], "bank")).rejects.toThrow("at most 100 subscribers");
+    await expect(deploy(world, [bill])).rejects.toThrow("at most 100 subscribers");
     expect(await publish(world)).toBe("created");
     expect(tasksIn(world)).toHaveLength(limits.subscribersMax);
   });

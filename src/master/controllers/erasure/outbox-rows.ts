@@ -1,24 +1,52 @@
 // Finds the rows of the outbox that would become jobs of a tenant, including the refused ones.
 
 import type { State } from "../../../core/state.ts";
-import type { ErasureTarget } from "../../../core/tenancy/erasure.ts";
+import type { Erasure, ErasureTarget } from "../../../core/tenancy/erasure.ts";
+import { isUndoWork } from "../../../core/tenancy/fence.ts";
+import type { JobOutline } from "../../../core/tenancy/inheritance.ts";
 import { databaseOf } from "../../../journal/postgres/database.ts";
 import { OutboxTable, type RowOwner } from "../../../journal/postgres/outbox.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { JsonNumber, parseExact } from "../../../protocol/data/exact-json.ts";
+import { jobIdPattern } from "../../../protocol/ids.ts";
 import { addressOf, topicAt } from "../../../protocol/model/topics.ts";
+import { decodeJob } from "../../storage/archive/job-json.ts";
 import type { Master } from "../../wiring/parts.ts";
 
-type Parts = Pick<Master, "journal" | "loop">;
+type Parts = Pick<Master, "archive" | "journal" | "loop">;
 
-/** Returns their number. */
-export async function removeRows(master: Parts, target: ErasureTarget, only?: "refused") {
-  let removed = 0;
-  for await (const { table, rows } of rowsOf(master, target, only)) {
-    await table.remove(rows);
-    removed += rows.length;
+/** Counts the rows that it has removed, and those that must become jobs first, because an undo has written them. */
+export async function removeRows(master: Parts, erasure: Erasure, only?: "refused") {
+  let [removed, owed] = [0, 0];
+  for await (const { table, rows } of rowsOf(master, erasure, only)) {
+    const senders = await findSenders(
+      master,
+      rows.map(({ sender }) => textOf(sender)),
+    );
+    const isOwed = ({ sender }: RowOwner) => {
+      const job = senders.get(textOf(sender));
+      return job && master.loop.peek((state) => isUndoWork(state, erasure, job));
+    };
+    const doomed = rows.filter((one) => !isOwed(one));
+    await table.remove(doomed.map(({ row }) => row));
+    removed += doomed.length;
+    owed += rows.length - doomed.length;
   }
-  return removed;
+  return { removed, owed };
+}
+
+/** Finds the jobs with these ids, if an erasure needs to know whether they are the work of its undos. */
+export async function findSenders({ archive, loop }: Parts, ids: readonly (string | undefined)[]) {
+  const found = new Map<string | undefined, JobOutline>();
+  const isNeeded = loop.peek(({ erasures }) =>
+    erasures.values().some(({ ended, waivesUndos }) => !ended && !waivesUndos),
+  );
+  const find = async (id: string | undefined) => {
+    const [row] = id !== undefined && jobIdPattern.test(id) ? await archive.job(id) : [];
+    if (row) found.set(id, { number: row.number, spec: decodeJob(row.json).spec });
+  };
+  if (isNeeded) await Promise.all(Array.from(new Set(ids), find));
+  return found;
 }
 
 export async function countRows(master: Parts, target: ErasureTarget): Promise<number> {
@@ -40,7 +68,7 @@ async function* rowsOf({ journal, loop }: Parts, target: ErasureTarget, only?: "
   );
   for await (const page of table.owners(fields, only)) {
     const own = loop.peek((state) => page.filter((one) => belongsTo(state, target, one)));
-    yield { table, rows: [...new Set(own.map(({ row }) => row))] };
+    yield { table, rows: [...new Map(own.map((one) => [one.row, one])).values()] };
   }
 }
 

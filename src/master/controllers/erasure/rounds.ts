@@ -3,6 +3,7 @@
 
 import { deletedAtOnce, type JobName } from "../../../core/deletion/delete.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
+import type { Refusal } from "../../../core/refusal.ts";
 import { isOutstanding, unfinishedIn } from "../../../core/settling/settled.ts";
 import type { ScannedJob, State } from "../../../core/state.ts";
 import type { ErasureStep } from "../../../core/tenancy/erase.ts";
@@ -10,6 +11,7 @@ import { covers, type Erasure, type ErasureTarget } from "../../../core/tenancy/
 import {
   checkFailedUndos,
   checkNeeded,
+  refuseFailed,
   withForeignBelow,
 } from "../../../core/tenancy/obstacles.ts";
 import { isPacked } from "../../../core/packing/scanned.ts";
@@ -35,22 +37,24 @@ export async function erasureRound(master: Master, key: string): Promise<Obstacl
     return (await propose(master, { kind: "erase", of: key, term, step }, bytes)).changed;
   };
   const eraseRows = async (only?: "refused") => {
-    const rows = await removeRows(master, erasure, only);
-    if (rows > 0) await take({ kind: "countRows", rows });
+    const { removed, owed } = await removeRows(master, erasure, only);
+    if (removed > 0) await take({ kind: "countRows", rows: removed });
+    return owed;
   };
   while ((await take({ kind: "removeSchedules" })) > 0);
-  // The others may come from an undo, and must first become jobs.
+  // These would be reported and retried for as long as the erasure waits.
   if (outbox?.facts.refused) await eraseRows("refused");
   if ((await cancelAll(master, erasure, take)) > 0) return undefined;
-  const unfinished = await findUnfinished(master, erasure);
-  if (unfinished) return unfinished;
+  const newest = outbox && (await newestOf(archive, erasure));
+  const obstacle = (await findUnfinished(master, erasure)) ?? (await findFailed(archive, erasure));
+  if (obstacle) return obstacle;
   if (outbox) {
-    // A round that is under way may have read the table before an undo's last commit.
-    for (let rounds = erasure.waivesUndos ? 0 : 2; rounds > 0; rounds--) await outbox.nextRound();
-    await eraseRows();
-    // And it must not enqueue a row that it has read after the erasure has ended.
+    const owed = await eraseRows();
+    // A round that is under way must not enqueue a row that it has read after the erasure has ended.
     await outbox.nextRound();
-    if (await findUnfinished(master, erasure)) return undefined;
+    // A new job may have ended already, but have left a row.
+    if ((await newestOf(archive, erasure)) !== newest) return undefined;
+    if (owed > 0) return owedRow;
   }
   if ((await deleteAll(archive, erasure, take)) > 0) return undefined;
   const [left] = (await archive.jobs({ terms: termsOf(erasure), order: "oldest", limit: 1 })).items;
@@ -58,6 +62,16 @@ export async function erasureRound(master: Master, key: string): Promise<Obstacl
   requireWholeArchive(archive, erasure);
   await take({ kind: "end" });
   return undefined;
+}
+
+const owedRow: Obstacle = {
+  text: "An undo has written a row to the outbox that has not become a job.",
+  hint: 'Repair or delete that row, or erase again with `undos: "waive"` (--undos waive).',
+};
+
+async function newestOf(archive: Archive, target: ErasureTarget): Promise<number | undefined> {
+  const { items } = await archive.jobs({ terms: termsOf(target), order: "newest", limit: 1 });
+  return items[0]?.number;
 }
 
 /** @throws SkeinError `archive_gone` */
@@ -133,7 +147,7 @@ async function findUnfinished(master: Master, erasure: Erasure): Promise<Obstacl
   const { items } = await master.archive.jobs(query);
   return readState(master, (state) => {
     const failed = checkFailedUndos(state, erasure);
-    if (failed) return { text: failed.message, hint: failed.hint, error: toError(failed) };
+    if (failed) return needsPerson(failed);
     const [first] = items;
     if (first) return waitFor(state.jobs.peek(first.number) ?? first);
     for (const number of outstandingOf(state, erasure)) {
@@ -145,6 +159,24 @@ async function findUnfinished(master: Master, erasure: Erasure): Promise<Obstacl
     }
     return undefined;
   });
+}
+
+/** A refund that an undo has enqueued is owed like the undo itself, and its deletion would hide that. */
+async function findFailed(archive: Archive, erasure: Erasure): Promise<Obstacle | undefined> {
+  // Once the deletions have begun, a failed job may have lost its retry.
+  if (erasure.waivesUndos || erasure.erased.jobs > 0) return undefined;
+  const neither = ["child", "replaced"].map((field) => ({ ...fieldIs(field, "true"), not: true }));
+  const terms = [...termsOf(erasure), ...neither];
+  const [job] = (await archive.jobs({ terms, states: ["failed"], order: "newest", limit: 1 }))
+    .items;
+  if (!job || job.number <= erasure.upTo) return undefined;
+  return needsPerson(
+    refuseFailed(job, `Job ${job.id} (${job.task}), which an undo has created, has failed.`),
+  );
+}
+
+function needsPerson(refusal: Refusal): Obstacle {
+  return { text: refusal.message, hint: refusal.hint, error: toError(refusal) };
 }
 
 function waitFor(job: ScannedJob | JobRow): Obstacle {
