@@ -35,7 +35,7 @@ import { followsAsUnkeyed } from "../settling/successors.ts";
 import { hasUnlimitedAttempts, policyOf } from "../apps/policy.ts";
 import { fallbackText, unofferedText } from "./apps.ts";
 import { isSuspended } from "../steps/steps.ts";
-import { waitTexts, type WaitWords } from "./steps.ts";
+import { stepLimitTexts, waitTexts, type WaitWords } from "./steps.ts";
 import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
 import { orderedKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
@@ -202,6 +202,8 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
         ? `It is running on worker ${id}.`
         : `It was sent to worker ${id} and is queued there.`;
   const there = reason("assigned", where, [id]);
+  const limited = silent ? [] : stepLimitTexts(state, job, task);
+  if (limited.length > 0) return [...limited.map((text) => reason("limit", text)), there];
   const why = chosen(state, job, task);
   return why && !silent && !job.gang ? [there, why] : [there];
 }
@@ -373,12 +375,10 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
   const isNext = !reasons.some(
     ({ rule }) => rule === "gang" || rule === "limit" || rule === "batch",
   );
-  const refusals = byWorkers(state, job, task, time, said).filter(
-    ({ rule }) => isNext || rule !== "order",
-  );
+  const all = byWorkers(state, job, task, time, said);
+  const refusals = all.filter(({ rule }) => isNext || rule !== "order");
   // The limit of a queue or key passes, so it is not what matters if no worker could ever run the task.
-  const isUnrecoverable =
-    !queue.paused && !job.gang && refusals.every(({ rule }) => rankOf(rule) === 2);
+  const isUnrecoverable = !queue.paused && !job.gang && all.every(({ rule }) => rankOf(rule) === 2);
   return isUnrecoverable ? [...refusals, ...reasons] : [...reasons, ...refusals];
 }
 

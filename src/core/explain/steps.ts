@@ -14,6 +14,14 @@ export interface WaitWords {
   readonly timeText?: ((wall: number) => string) | undefined;
 }
 
+/** The first steps of a running attempt that wait for a limit. */
+export function stepLimitTexts(state: State, job: Job, task: number): string[] {
+  const limited = (stepsOf(job, task)?.waits ?? []).filter(({ limit }) => limit);
+  return limited
+    .slice(0, shownMax)
+    .map(({ name, limit }) => stepLimitText(state, name, limit?.charges ?? []));
+}
+
 /** One sentence for each of the first open waits. Events come first, because somebody can end such a wait. */
 export function waitTexts(state: State, job: Job, task: number, { timeText }: WaitWords): string[] {
   const waits = (stepsOf(job, task)?.waits ?? []).toSorted(

@@ -71,3 +71,28 @@ test("an operator ends a pause, and the waiting job starts", async () => {
   expect(await listed()).toMatchObject([{}, { running: 2, waiting: 0, pausedUntil: null }]);
   expect((await world.call("DELETE", "/v1/limits/other/pauses")).status).toBe(404);
 });
+
+test("the workers of another app are not blamed for a job that waits for a limit", async () => {
+  await world.register("other", { cpu: 1_000 }, manifestOf(["index"], "v1", "search"));
+  await enqueue("a", { tokens: 1 });
+  const { jobId } = await enqueue("a", { tokens: 1 });
+  expect((await world.get(`/v1/jobs/${jobId}/tasks/0/why`)).json["verdict"]).toBe(
+    'Limit customer for tenant "a" has reached its concurrency of 1.',
+  );
+});
+
+test("an attempt whose step waits for a limit says so before it is suspended", async () => {
+  await world.register("other", { cpu: 1_000 }, manifestOf(["index"], "v1", "search"));
+  await enqueue("a", { tokens: 1 });
+  const { json } = await world.post("/v1/enqueue", { jobs: [{ task: "index", tenant: "a" }] });
+  const [{ jobId }] = json["items"] as [{ jobId: string }];
+  const job = world.master.loop.peek(
+    ({ jobs }) => [...jobs.values()].find(({ id }) => id === jobId)?.number ?? 0,
+  );
+  const take = { type: "limit", name: "s", action: "take", uses: [{ limit: customer }] } as const;
+  const attempt = { job, task: 0, attempt: 1, request: 1 };
+  await propose(world.master, { kind: "recordSteps", ...attempt, asks: [take], payloads: [] });
+  expect((await world.get(`/v1/jobs/${jobId}/tasks/0/why`)).json["verdict"]).toBe(
+    'Its step "s" is waiting for limit customer. Limit customer for tenant "a" has reached its concurrency of 1.',
+  );
+});
