@@ -200,9 +200,9 @@ describe("a rate", () => {
 test("a retry-after pauses the limit for every task, but only for its tenant", () => {
   const cluster = new LimitCluster();
   const job = cluster.add({ tenant: "a", ...using(customer) });
-  const fields = { afterMs: 30_000, pause: { limit: "customer", per: "tenant" } };
+  const said = { fields: { afterMs: 30_000 }, pause: { limit: "customer", per: "tenant" } };
   const value = new TextEncoder().encode(
-    JSON.stringify({ name: "RetryAfter", message: "", fields }),
+    JSON.stringify({ name: "RetryAfter", message: "", ...said }),
   );
   const end = { task: 0, attempt: 1, code: endReasons.retryLater.code, micros: 1, logBytes: 0 };
   const blocks = [{ job, bytes: encodeOutcomes([{ ...end, value }]) }];

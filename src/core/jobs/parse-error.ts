@@ -2,7 +2,9 @@
 
 export function parseError(
   bytes: Uint8Array,
-): Partial<Record<"name" | "message" | "hint" | "tail" | "fields" | "stepRetry", unknown>> {
+): Partial<
+  Record<"name" | "message" | "hint" | "tail" | "fields" | "stepRetry" | "pause", unknown>
+> {
   try {
     return { ...(JSON.parse(utf8Text(bytes) ?? "") as object) }; // spreading anything is safe
   } catch {

@@ -21,7 +21,7 @@ export interface RetryAfterOptions {
 /** A task's bundle has its own copy of this file, so `instanceof` would not do. */
 const mark = Symbol.for("skein.retryAfter");
 
-/** Its own fields reach the leader as `error.fields`. */
+/** Its own fields reach the leader as `error.fields` and `error.pause`. */
 export class RetryAfter extends Error {
   /** Undefined if the time could not be read. The task then waits for its usual backoff. */
   readonly afterMs: number | undefined;

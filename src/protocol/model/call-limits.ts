@@ -1,20 +1,13 @@
 // Limits on calls, as manifests, specs and the requests of steps have them (S19).
 
-import type { LimitDeclaration, TaskUse } from "../model.ts";
+import type { LimitDeclaration, PausedLimit, TaskUse } from "../model.ts";
 
-export type { LimitDeclaration, TaskUse };
+export type { LimitDeclaration, PausedLimit, TaskUse };
 
 /** What a step asks of a limit. The cost defaults to 1, and only a limit per key has a key. */
 export interface StepUse {
   readonly limit: LimitDeclaration;
   readonly cost?: number | undefined;
-  readonly key?: string | undefined;
-}
-
-/** The limit that a `ctx.retryAfter` pauses. */
-export interface PausedLimit {
-  readonly limit: string;
-  readonly per?: LimitDeclaration["per"];
   readonly key?: string | undefined;
 }
 

@@ -3,6 +3,7 @@
 
 import { orElse } from "../../../lib/untrusted.ts";
 import { redactField } from "../../../protocol/data/redact.ts";
+import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { processMask } from "./process-secrets.ts";
@@ -19,9 +20,10 @@ const elsewhere: ReadonlySet<string> = new Set([
 /** The fields leave most of `errorBytesMax` to the message and the stack, which are cut to fit. */
 const bytesMax = 2_048;
 
-/** Never throws. */
-export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
-  return orElse(() => ownFields(thrown), {});
+/** A pause is an instruction to the leader, so it is neither dropped nor masked like a field. Never throws. */
+export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut" | "pause"> {
+  const pause = isRetryAfter(thrown) ? thrown.pause : undefined;
+  return { ...orElse(() => ownFields(thrown), {}), ...(pause && { pause }) };
 }
 
 function ownFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
