@@ -15,6 +15,7 @@ import {
 } from "../invocation/options.ts";
 
 interface EraseFlags extends ClusterOptions {
+  readonly app?: string;
   readonly undos?: "run" | "waive";
   readonly dryRun?: boolean;
   readonly timeout?: string;
@@ -30,6 +31,7 @@ export function defineTenant(tenant: Command, cli: Cli): void {
     "skein tenant erase acme --undos run",
   ])
     .argument("<tenant>", "the tenant's exact name")
+    .option("--app <name>", "erase only what belongs to this app")
     .option(
       "--undos <choice>",
       "if an undo is owed: run, waive (default: refuse)",
@@ -44,11 +46,11 @@ export function defineTenant(tenant: Command, cli: Cli): void {
 async function run(tenant: string, flags: EraseFlags, cli: Cli): Promise<void> {
   const { eraseTenant } = await import("../../client/named/erase.ts");
   const client = await cli.client(flags);
-  const { undos, dryRun, timeout } = flags;
+  const { app, undos, dryRun, timeout } = flags;
   let said = "";
   const erased = await eraseTenant(
     (request) => client.request(request, { signal: cli.io.signal }),
-    { tenant, undos, dryRun, timeout },
+    { tenant, app, undos, dryRun, timeout },
     (text) => text !== said && cli.say(`Waiting. ${visibleText((said = text))}`),
   );
   if (flags.json) return cli.json(erased);

@@ -11,6 +11,8 @@ import type { NamedCallOptions } from "./types.ts";
 /** The options of `erase`. */
 export interface EraseOptions extends NamedCallOptions {
   readonly tenant: string | number;
+  /** Erases only this app's share. An app's token can do no more, so it must say this if the cluster has several apps. */
+  readonly app?: string | undefined;
   /**
    * By default, the call throws `conflict` if an undo is owed, or would be after a cancellation. "run" cancels the jobs
    * and waits for their undos. "waive" leaves their effects in place.
@@ -25,7 +27,7 @@ export interface EraseOptions extends NamedCallOptions {
 /** The result of `erase`. */
 export interface Erased {
   readonly tenant: string;
-  /** Set if the caller's rights cover only this app. The tenant's jobs in other apps remain. */
+  /** Set if the erasure covers only this app. The tenant's jobs in other apps remain. */
   readonly app?: string;
   /** The number of jobs, including children, undos and retries. */
   readonly jobs: number;
@@ -50,6 +52,7 @@ export async function eraseTenant(
 ): Promise<Erased> {
   const {
     tenant: given,
+    app,
     undos,
     dryRun,
     timeout,
@@ -60,7 +63,7 @@ export async function eraseTenant(
     throw invalid("erase needs a tenant.", 'For example: erase({ tenant: "acme" }).');
   const tenant = String(given);
   const subject = `tenant ${JSON.stringify(tenant)}`;
-  const body = JSON.stringify({ tenant, undos, dryRun });
+  const body = JSON.stringify({ tenant, app, undos, dryRun });
   // With one key, a late repeat cannot erase the jobs that the tenant has got since.
   const request = { method: "POST", body, key: newKey() };
   const end =

@@ -1,6 +1,7 @@
 // The route that erases a tenant.
 
 import { z } from "zod";
+import { name } from "../fields.ts";
 import { plainShape } from "../job-spec.ts";
 import { lazyObject } from "../lazy-object.ts";
 import type { Route } from "../route.ts";
@@ -9,7 +10,7 @@ import { waiterQuery } from "./waiter-query.ts";
 
 const erasureSchema = lazyObject(() => ({
   tenant: z.string(),
-  /** Set if the caller's rights cover only this app. The tenant's jobs in other apps remain. */
+  /** Set if the erasure covers only this app. The tenant's jobs in other apps remain. */
   app: z.string().optional(),
   done: z.boolean().meta({
     description: "If it is false, the status is 202. Repeat the request until it is true.",
@@ -40,6 +41,10 @@ export const tenantRoutes = {
     query: waiterQuery.omit({ waiting: true }).extend({ wait: waitQuery.default(20_000) }),
     body: z.strictObject({
       tenant: plainShape.tenant.unwrap(),
+      app: name.optional().meta({
+        description:
+          "Erases only what belongs to this app. A caller who may erase nothing else must name it if the cluster has several.",
+      }),
       undos: z.enum(["run", "waive"]).optional().meta({
         description:
           "Without it, the request is refused if an undo is owed, or would be after a cancellation.",

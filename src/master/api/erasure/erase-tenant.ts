@@ -82,11 +82,12 @@ function callOf(call: Call<"eraseTenant">): string | undefined {
 }
 
 /** @throws SkeinError `forbidden`, `conflict`, `not_yet` */
-function targetOf(state: State, { bearer, body, query }: Call<"eraseTenant">): ErasureTarget {
+function targetOf(state: State, call: Call<"eraseTenant">): ErasureTarget {
+  const { bearer, body, query } = call;
   const { tenant } = body;
   const tooOld = checkErasureLevel(state);
   if (tooOld) throw toError(tooOld);
-  const target = { tenant, app: appOf(state, bearer) };
+  const target = { tenant, app: appOf(state, call) };
   const caller = waiterOf(state, bearer, query)?.job;
   if (caller && isErasedBy(state, target, caller)) {
     const message = `Job ${caller.id} cannot erase tenant ${JSON.stringify(tenant)}, because it would itself be cancelled and erased.`;
@@ -97,8 +98,31 @@ function targetOf(state: State, { bearer, body, query }: Call<"eraseTenant">): E
   return target;
 }
 
+/** A caller must not take the erasure of one app's share for that of the whole tenant. */
+function appOf(state: State, call: Call<"eraseTenant">): string | null {
+  const { tenant, app } = call.body;
+  const own = ownAppOf(state, call.bearer);
+  // The apps may change while a call repeats its request.
+  const calls = state.erasures.get(erasureKey({ tenant, app: own ?? app ?? null }))?.calls;
+  if (calls?.includes(callOf(call) ?? "")) return own ?? app ?? null;
+  if (own === null) {
+    if (app === undefined || state.apps.has(app)) return app ?? null;
+    const hint = "`skein app list` shows the apps.";
+    throw new SkeinError("not_found", `Nothing was erased. There is no app ${app}.`, { hint });
+  }
+  if (app === own || (app === undefined && state.apps.keys().every((one) => one === own)))
+    return own;
+  throw new SkeinError(
+    "forbidden",
+    `Nothing was erased. This caller may erase only in app ${own}, and the tenant may have jobs in other apps.`,
+    {
+      hint: `To erase it in all apps, use an operator's token or \`skein tenant erase\`. To erase only this app's share, pass app: ${JSON.stringify(own)} (--app).`,
+    },
+  );
+}
+
 /** The task of an app can delete each of that app's jobs anyway. */
-function appOf(state: State, bearer: Bearer): string | null {
+function ownAppOf(state: State, bearer: Bearer): string | null {
   if (bearer.scope) return bearer.scope.app;
   if (isAmong(bearer, may.operate)) return null;
   const job = state.jobs.get(bearer.pass?.job ?? 0);

@@ -275,9 +275,21 @@ test("an app's token erases only in its app, and other roles nothing", async () 
     command,
   ])
     expect((await erase({}, who)).status).toBe(403);
-  const { json } = await erase({}, await holder(world, "app", "shop"));
+  const shop = await holder(world, "app", "shop");
+  for (const app of [undefined, "bank"])
+    expect((await erase({ app }, shop)).json["detail"]).toContain("may erase only in app shop");
+  expect(await jobsThat(world, "tenant:acme")).toHaveLength(3);
+  const { json } = await erase({ app: "shop" }, shop);
   expect(json).toMatchObject({ done: true, app: "shop", jobs: 1, schedules: 0 });
   expect(await jobsThat(world, "tenant:acme")).toEqual(others.toReversed());
+});
+
+test("an operator can erase one app's share of a tenant", async () => {
+  await world.register("w2", { cpu: 1_000 }, manifestOf(["pay"], "v1", "bank"));
+  const [kept] = [await ofAcme(later), await ofAcme({ task: "pay", ...later })];
+  expect((await erase({ app: "bnak" })).json["code"]).toBe("not_found");
+  expect((await erase({ app: "bank" })).json).toMatchObject({ done: true, app: "bank", jobs: 1 });
+  expect(await left()).toEqual([kept]);
 });
 
 test.each([{ tenant: "" }, { tenant: undefined }, { undos: "skip" }])(
