@@ -50,14 +50,20 @@ function limitTable(items: readonly LimitView[], cli: Cli): string {
     const left = lasting(Math.max(0, Date.parse(pausedUntil) - cli.now()));
     return cli.out.yellow(per === "cluster" ? left : `${plural(pauses, per)}, up to ${left}`);
   };
+  // The figures beside it are sums, which would otherwise seem to exceed it.
+  const allowed = (text: string | null, { per }: LimitView) =>
+    text === null ? "-" : per === "cluster" ? text : `${text} each`;
   return table<LimitView>(
     [
       { title: "NAME", cell: ({ name }) => name, shrinks: true },
       { title: "PER", cell: ({ per }) => per },
       { title: "RUNNING", cell: ({ running }) => count(running), align: "right" },
-      { title: "MAX", cell: ({ concurrency: max }) => (max ? count(max) : "-"), align: "right" },
+      {
+        title: "MAX",
+        cell: (one) => allowed(one.concurrency ? count(one.concurrency) : null, one),
+      },
       { title: "USED", cell: ({ rate, used }) => (rate ? count(used) : "-"), align: "right" },
-      { title: "RATE", cell: ({ rate }) => rate ?? "-" },
+      { title: "RATE", cell: (one) => allowed(one.rate, one) },
       { title: "WAITING", cell: ({ waiting }) => count(waiting), align: "right" },
       { title: "PAUSED", cell: pauseText },
     ],
