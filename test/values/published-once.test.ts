@@ -146,3 +146,8 @@ test("runTask lists each message once", async () => {
   ]);
   expect(enqueued).toEqual([]);
 });
+
+test("an enqueue of a topic points to publish", async () => {
+  const enqueue = async () => jobs.enqueue(said as never, "x");
+  await expect(enqueue()).rejects.toMatchObject({ hint: expect.stringContaining("publish()") });
+});

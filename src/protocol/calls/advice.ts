@@ -98,6 +98,7 @@ export function adviceForValue(value: unknown, shape: AnyNames | "record" | "lis
 
 /** For an argument that is surplus, or that has options in place of a scalar. */
 export function adviceForArgument(value: unknown, place: Place): string {
+  if (Object(value).kind === "topic") return "This is a topic, so pass it to publish().";
   const isSignal = typeOf(value) === "AbortSignal";
   const options = isLiteral(value) ? Object.keys(value) : isSignal ? ["signal"] : [];
   const moves = options.slice(0, 5).flatMap((name) => moveAdvice(name, place) ?? []);
