@@ -37,6 +37,7 @@ export const taskUsesSchema = usesSchema(
     limit,
     cost: z.union([cost, fromInput]).optional(),
     key: z.union([concurrencyKey, fromInput]).optional(),
+    perInput: z.literal(true).optional(),
   }),
 );
 

@@ -330,6 +330,13 @@ describe("a batch under limits", () => {
     expect([cluster.running, held(cluster)]).toEqual([["4 5 6"], [[1, 2, 15]]]);
   });
 
+  test("pays a fixed cost for each input if the use says so", () => {
+    const cluster = new BatchCluster();
+    cluster.start({ uses: [{ limit: perSecond("mails", 100), cost: 2, perInput: true }] }, 5);
+    costing(cluster, 1, 1, 1);
+    expect([cluster.running, held(cluster)]).toEqual([["1 2 3"], [[6]]]);
+  });
+
   test("waits for room for a full batch", () => {
     const cluster = new BatchCluster();
     cluster.start({ uses: [tokens(100)] }, 5);

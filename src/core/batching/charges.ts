@@ -61,8 +61,8 @@ function sumOf(state: State, tasks: Iterable<Candidate<ScannedJob>>): readonly C
 function added(state: State, job: ScannedJob, sum: readonly Charge[], own: readonly Charge[]) {
   const uses = usesOf(state, job.kind.spec) ?? [];
   return sum.map((charge, at) => {
-    const { cost } = uses.find(({ limit }) => limit.name === charge.limit) ?? {};
-    if (typeof cost !== "object") return charge;
+    const { cost, perInput } = uses.find(({ limit }) => limit.name === charge.limit) ?? {};
+    if (typeof cost !== "object" && !perInput) return charge;
     return {
       ...charge,
       cost: Math.min(charge.cost + (own[at]?.cost ?? 0), Number.MAX_SAFE_INTEGER),

@@ -57,10 +57,11 @@ export function stepUsesOf(given: unknown): StepUse[] {
 
 /** @throws SkeinError `invalid` */
 export function taskUsesOf(given: unknown): TaskUse[] {
-  return usesOf(given, ({ limit, cost, key }) => ({
+  return usesOf(given, ({ limit, cost, key, perInput }) => ({
     limit,
     ...(cost !== undefined && { cost: sourceOf(cost) ?? fittingCostOf(limit, cost, true) }),
     ...(key !== undefined && { key: sourceOf(key) ?? keyOf(limit, key) }),
+    ...(perInput && { perInput }),
   }));
 }
 
@@ -82,6 +83,7 @@ interface GivenUse {
   readonly limit: LimitDeclaration;
   readonly cost: unknown;
   readonly key: unknown;
+  readonly perInput: boolean;
 }
 
 function usesOf<Use>(given: unknown, read: (use: GivenUse) => Use): Use[] {
@@ -98,14 +100,28 @@ function usesOf<Use>(given: unknown, read: (use: GivenUse) => Use): Use[] {
 
 function useOf(given: unknown): GivenUse {
   const members: Record<string, unknown> = Object(given);
-  const { limit: own, cost, key, ...others } = "limit" in members ? members : { limit: given };
+  const {
+    limit: own,
+    cost,
+    key,
+    perInput = false,
+    ...others
+  } = "limit" in members ? members : { limit: given };
   const limit = limitOf(own);
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    throw invalid(`A use of limit ${limit.name} has no option ${unknown}.`, "Use cost or key.");
+    throw invalid(
+      `A use of limit ${limit.name} has no option ${unknown}.`,
+      "Use cost, key or perInput.",
+    );
+  if (typeof perInput !== "boolean")
+    throw invalid(
+      `perInput of limit ${limit.name} must be true or false.`,
+      "Set the cost in cost.",
+    );
   // A field that a response lacks must not pass for the default of 1.
   if ("cost" in members && cost === undefined) fittingCostOf(limit, cost, false);
-  if (cost !== undefined) checkHasRate(limit);
+  if (cost !== undefined || perInput) checkHasRate(limit);
   if (limit.per === "key" && key === undefined) {
     const hint = `Pass it, as in { limit, key: "example.com" }.`;
     throw invalid(`Limit ${limit.name} applies per key, but no key is given.`, hint);
@@ -114,7 +130,7 @@ function useOf(given: unknown): GivenUse {
     const hint = 'Remove the key, or define the limit with per: "key".';
     throw invalid(`A key is given, but limit ${limit.name} does not apply per key.`, hint);
   }
-  return { limit, cost, key };
+  return { limit, cost, key, perInput };
 }
 
 function limitOf(given: unknown): LimitDeclaration {
