@@ -76,6 +76,6 @@ export interface BatchTaskOptions<Input, Outcome, Setup, Sent = Input> extends O
   readonly batch: BatchOptions<NoInfer<Sent>>;
   /** Runs once per process, before the first batch. Its result becomes `ctx.setup`. */
   readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
-  /** The task's code. It receives the inputs of a batch and returns their outcomes. */
-  readonly run: (inputs: Input[], ctx: BatchContext<Setup>) => BatchOutcomes<Outcome>;
+  /** The task's code. It receives the inputs of a batch, of which there is at least one, and returns their outcomes. */
+  readonly run: (inputs: [Input, ...Input[]], ctx: BatchContext<Setup>) => BatchOutcomes<Outcome>;
 }

@@ -63,8 +63,13 @@ const task = withRule(common, (given) => {
     retry,
     gang,
     undo,
+    concurrency,
     uses = [],
   }: Partial<TaskPolicy & { undo: unknown; uses: unknown }> = given;
+  if (concurrency?.hold) {
+    const message = "A task with batch cannot have an ordered key, whose jobs run one at a time.";
+    throw new SkeinError("invalid", message, { hint: "Remove hold or batch." });
+  }
   const amounts = { gpu: needs?.gpu ?? 0, ...needs?.custom };
   const fault =
     batchFault({ gang: gang === true, undo: undo !== undefined, retry, needs: { amounts } }) ??

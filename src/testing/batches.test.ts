@@ -55,6 +55,32 @@ test("what a cluster refuses is refused", async () => {
   await expect(keyless).rejects.toThrow("this input has no such field");
 });
 
+test("an error in the result of Promise.allSettled fails its input", async () => {
+  const settled = await Promise.allSettled([Promise.reject(new Error("bounced"))]);
+  await expect(invoked([1], () => settled)).rejects.toThrow("bounced");
+  const verdict = { status: "rejected", reason: "spam" };
+  expect(await invoked([1], () => [verdict])).toEqual([verdict]);
+});
+
+test("an ordered key, which would make batches of one, is refused", () => {
+  const concurrency = { key: "account", hold: true };
+  const define = () =>
+    defineTask({ name: "book", batch: { size: 2 }, concurrency, run: (all: number[]) => all });
+  expect(define).toThrow("cannot have an ordered key");
+});
+
+test("the first input of a batch exists for the compiler", () => {
+  const input = z.object({ model: z.string() });
+  const run = (model: string) => [model];
+  const task = defineTask({
+    name: "a",
+    input,
+    batch: { size: 1 },
+    run: (all) => run(all[0].model),
+  });
+  return expect(runTask(task, { model: "m" })).resolves.toMatchObject({ result: "m" });
+});
+
 test("the inputs of a batch have one key", async () => {
   const inputs = ["s", "l", "s"].map((model) => ({ model }));
   const sizes = await invoked(inputs, (all) => all.map(() => all.length), {

@@ -1,7 +1,7 @@
 // What the function of a batch task must return, and what it may not call. Slots and `runTask` share both.
 
 import { types } from "node:util";
-import { isInstance } from "../../../lib/untrusted.ts";
+import { fieldOf, isInstance } from "../../../lib/untrusted.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { plural } from "../../../protocol/text.ts";
 
@@ -23,11 +23,16 @@ export async function outcomesOf(
       },
     );
   }
-  return outcomes.map((one) =>
-    one.status === "fulfilled" && isError(one.value)
-      ? { status: "rejected", reason: one.value }
-      : one,
-  );
+  return outcomes.map((one) => {
+    const error = one.status === "fulfilled" && errorIn(one.value);
+    return error ? { status: "rejected", reason: error } : one;
+  });
+}
+
+/** `Promise.allSettled` wraps an error, which must not pass for a result. */
+function errorIn(outcome: unknown): unknown {
+  const isWrapped = fieldOf(outcome, "status") === "rejected";
+  return [outcome, isWrapped && fieldOf(outcome, "reason")].find(isError);
 }
 
 function isError(value: unknown): boolean {
