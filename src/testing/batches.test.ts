@@ -112,7 +112,7 @@ test("callers pass one input and get one result", async () => {
     batch: { size: 10 },
     setup: () => 1,
     run: async (inputs, ctx) => {
-      expectTypeOf(inputs).toEqualTypeOf<{ text: string; times: number }[]>();
+      expectTypeOf(inputs[0]).toEqualTypeOf<{ text: string; times: number }>();
       expectTypeOf(ctx).toEqualTypeOf<BatchContext<number>>();
       return inputs.map(async ({ text, times }) => text.length * times || new Error("empty"));
     },

@@ -1,5 +1,6 @@
 // Ties the producers and `ctx.skein` to one attempt of `runTask`, as a slot does, so that a repeated try enqueues no second job.
 
+import type { BatchSettings } from "../protocol/model.ts";
 import type { TaskContext } from "../sdk/index.ts";
 import { ChildNames, submitAs } from "../worker/slots/calls/child-names.ts";
 import { Receipts } from "../worker/slots/calls/receipts.ts";
@@ -27,7 +28,9 @@ export class MemoryProducers {
   constructor(
     records: MemorySteps,
     { stepKey, job, tenant }: Pick<TaskContext, "stepKey" | "job" | "tenant">,
+    batch?: BatchSettings,
   ) {
+    const inherited = tenant === undefined ? tenant : { sender: job, senderTenant: tenant };
     const receipts = (this.receipts = new Receipts((request) => records.exchange(request)));
     this.port = {
       exchange: (request) => receipts.exchange(request),
@@ -46,7 +49,8 @@ export class MemoryProducers {
       isRepeat: records.records.length > 0,
       receipts,
       seedsJobs: true,
-      sender: tenant === undefined ? tenant : { sender: job, senderTenant: tenant },
+      isBatch: batch !== undefined,
+      sender: batch?.mixTenants ? { sender: job, mixesTenants: true } : inherited,
       step: () => originOfCode(this.#bursts),
       ...this.#effects,
       delayEnd: (change) => change,

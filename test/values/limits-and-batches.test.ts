@@ -1,8 +1,10 @@
 // Limits and batches between a real worker and a real leader, which must agree on what passes between them (S19, R10).
 
-import { expect, test } from "vitest";
-import type { Producer } from "../../src/producer/index.ts";
-import { defineLimit, defineTask, type TaskContext } from "../../src/sdk/index.ts";
+import { describe, expect, test } from "vitest";
+import { createProducer, type Producer } from "../../src/producer/index.ts";
+import { defineLimit, defineTask, defineTopic } from "../../src/sdk/index.ts";
+import type { BatchContext, TaskContext } from "../../src/sdk/index.ts";
+import { runTask } from "../../src/testing/index.ts";
 import { startHosted } from "./hosted.ts";
 
 const domain = defineLimit({ name: "domain", rate: "100/1s", per: "key" });
@@ -60,4 +62,65 @@ test("a worker with two limits of one name does not start", async () => {
     return defineTask({ name: `call${concurrency}`, uses: [limit], run() {} });
   });
   await expect(startHosted(tasks)).rejects.toThrow("different limits that are both named api");
+});
+
+test("a batch pays a limit for each input", async () => {
+  const mails = defineLimit({ name: "mails", rate: "100/1h" });
+  const send = defineTask({
+    name: "send",
+    batch: { size: 3, wait: "1h" },
+    uses: [{ limit: mails, perInput: true }],
+    run: (all: number[]) => all,
+  });
+  await using cluster = await startHosted([send]);
+  const jobs = cluster.worker.jobs as Producer;
+  for (const n of [1, 2, 3]) await jobs.enqueue("send", n, { id: `${n}` });
+  await jobs.job("send", "3").result();
+  expect((await cluster.skein.client.limits()).items).toMatchObject([{ used: 3 }]);
+});
+
+describe("what a batch creates", () => {
+  const sent = defineTopic<string>({ name: "sent" });
+  const track = defineTask({ name: "track", subscribe: sent, run: (_, ctx) => ctx.tenant });
+  let jobs = createProducer() as Producer;
+
+  const mixed = (run: (inputs: string[], ctx: BatchContext) => Promise<unknown[]>, size = 1) =>
+    defineTask({
+      name: "send",
+      batch: { size, wait: "300ms", mixTenants: true },
+      retry: { attempts: 2, backoff: 0 },
+      run,
+    });
+
+  test("is created once, and for its input's tenant, although that input joins another batch", async () => {
+    const send = mixed(async (inputs, { members }) => {
+      for (const [i, { idempotencyKey: id, tenant = null }] of members.entries())
+        await jobs.publish(sent, inputs[i] ?? "", { id, tenant });
+      return members.map(({ id, isLastAttempt }) => id === "b" || isLastAttempt || new Error("no"));
+    }, 2);
+    await using cluster = await startHosted([send, track]);
+    jobs = cluster.worker.jobs as Producer;
+    await jobs.enqueueMany(["a", "b"].map((id) => ({ task: "send", id, input: id, tenant: id })));
+    for (const tenant of ["a", "b"]) {
+      await jobs.job("send", tenant).result();
+      expect(await jobs.where({ tenant }).count()).toBe(2);
+    }
+  });
+
+  test.each([
+    ["needs an id", () => jobs.enqueue("track", "x", { tenant: null })],
+    ["needs an id", () => jobs.publish(sent, "x", { tenant: null })],
+    ["has no tenant", () => jobs.publish(sent, "x", { id: "1" })],
+    ["has no tenant", () => jobs.enqueueMany([{ task: "track", input: "x", id: "1" }])],
+    ["has no tenant", () => jobs.schedule("daily", { every: "1d" }, "track", "x")],
+  ])("is refused without a retry if it %s: %#", async (why, create) => {
+    let runs = 0;
+    const send = mixed(async () => [runs++, await create()].slice(1));
+    await using cluster = await startHosted([send, track]);
+    jobs = cluster.worker.jobs as Producer;
+    await jobs.enqueue("send", "x", { id: "1", tenant: "a" });
+    await expect(jobs.job("send", "1").result()).rejects.toThrow(why);
+    await expect(runTask(send, "x", { context: { tenant: "a" } })).rejects.toThrow(why);
+    expect(runs).toBe(2);
+  });
 });

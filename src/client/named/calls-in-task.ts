@@ -1,6 +1,7 @@
 // Lets a slot take over the calls that a producer makes in a task, so that a repeated try creates no second job (I24).
 
 import { channels } from "../../protocol/calls/channels.ts";
+import { invalid } from "../../protocol/errors.ts";
 import type { NamedCalls } from "./named-calls.ts";
 
 /** The slot and the producer may be of different versions, so only add optional members. */
@@ -17,14 +18,23 @@ export interface CallingTask {
 export interface SenderFields {
   readonly sender: string;
   readonly senderTenant?: string | undefined;
+  /** The caller is a batch of several tenants, so there is none to inherit. This is never sent. */
+  readonly mixesTenants?: boolean | undefined;
 }
 
-/** A `tenant` of null opts out of inheritance, and any other makes it pointless. */
+/** A `tenant` of null opts out of inheritance, and any other makes it pointless. @throws SkeinError `invalid` */
 export function senderFields(
   { tenant }: { readonly tenant?: unknown } = {},
   fields = callingTask()?.sender,
 ): SenderFields | undefined {
-  return fields && tenant !== undefined ? { sender: fields.sender } : fields;
+  if (tenant !== undefined) return fields && { sender: fields.sender };
+  if (!fields?.mixesTenants) return fields;
+  // An erasure would miss a job that silently had no tenant.
+  const error = invalid(
+    "A batch with mixTenants has no tenant for its jobs to inherit.",
+    "Pass tenant: ctx.members[i].tenant ?? null, or null for shared work.",
+  );
+  throw Object.assign(error, { final: true });
 }
 
 interface TaskRequest {

@@ -24,7 +24,7 @@ export const count = defineTask({
   uses: [{ limit: tokens, cost: { from: "estimate" } }],
   async run(inputs, ctx) {
     ctx.setCost(tokens, 1);
-    await createProducer().enqueue("embed", inputs.map(({ text }) => text.slice(0, 2)).join());
+    await createProducer().enqueue("embed", inputs.map(({ text }) => text.slice(0, 2)).join(), { id: ctx.idempotencyKey });
     if (!ctx.members[0].isLastAttempt) throw new Error("once more");
     return inputs.map(({ text }) => text.length);
   },

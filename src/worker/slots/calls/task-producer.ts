@@ -31,6 +31,8 @@ import { declared, type EffectPorts, type Track, trackCall, trackStream } from "
 export interface ProducingAttempt extends EffectPorts {
   /** Whether an earlier attempt, or the job that this one retries, may have left receipts. */
   readonly isRepeat: boolean;
+  /** Whether the attempt runs a batch, whose keys change when an input leaves it or joins another. */
+  readonly isBatch?: boolean | undefined;
   readonly receipts: Receipts;
   /** Whether the masters accept a seed for a job's step keys. */
   readonly seedsJobs: boolean;
@@ -156,6 +158,7 @@ export class TaskProducer {
     signal: AbortSignal | undefined,
   ): Promise<Enqueued[]> {
     const jobs = Array.from(checkList(list), capture);
+    if (this.#attempt.isBatch && jobs.some(({ id }) => id === undefined)) throw unnamedInBatch();
     const scope = this.#scope();
     const ofScope = this.#keysOf(scope);
     const digests = jobs.map((job, i) => {
@@ -344,6 +347,15 @@ function keepingFirst(send: Send): Send {
       if (!isConflict(error)) throw error;
       return send(jobs.map((job) => ({ ...job, keepFirst: true })));
     });
+}
+
+/** Nothing else tells which input an enqueue is for. The error is final, because a retry would repeat the call. */
+function unnamedInBatch(): SkeinError {
+  const message =
+    "A job or a message of a batch needs an id, or it would be created again when its input joins another batch.";
+  const hint =
+    "Pass id: ctx.members[i].idempotencyKey if it is for one input, or id: ctx.idempotencyKey if it is for the whole batch.";
+  return Object.assign(new SkeinError("invalid", message, { hint }), { final: true });
 }
 
 /** The error may come from another copy of Skein. */

@@ -51,8 +51,8 @@ export function joinBatches(
     });
     const [head, ...others] = own;
     if (!head) continue;
-    head.batch = { seed, members, hasLostInputs, others };
-    // `ctx.tenant` and the tenant of its enqueues come from there.
+    head.batch = { seed, members, hasLostInputs, mixesTenants, others };
+    // `ctx.tenant` comes from there.
     if (mixesTenants) Object.assign(head, { job: { ...head.job, tenant: "" } });
     for (const other of others) joined.add(other);
   }

@@ -67,8 +67,9 @@ function callsOfWrap(host: ProducerHost): CallingTask | undefined {
   return { sender, once: (calls) => sentBy(sender, calls), track: (call) => call };
 }
 
-function senderOf({ job: { job, tenant, featureLevel = 0 } }: RunnerAttempt) {
+function senderOf({ job: { job, tenant, featureLevel = 0 }, batch }: RunnerAttempt) {
   if (featureLevel < seedLevel) return undefined;
+  if (batch?.mixesTenants) return { sender: job, mixesTenants: true };
   return tenant ? { sender: job, senderTenant: tenant } : { sender: job };
 }
 
@@ -80,8 +81,9 @@ export function producerOf(host: AttemptHost, attempt: RunnerAttempt): TaskProdu
   const isOver = () => skein.hasReturned || !host.isRunning(attempt);
   const seedsJobs = (attempt.job.featureLevel ?? 0) >= seedLevel;
   return (attempt.producer = new TaskProducer({
-    // A batch has no records, so only their derived ids protect its enqueues.
+    // A batch has no records, so only their ids protect its enqueues.
     isRepeat: !attempt.batch && mayHaveRecords(attempt),
+    isBatch: attempt.batch !== undefined,
     receipts: skein.receipts,
     seedsJobs,
     sender: senderOf(attempt),
