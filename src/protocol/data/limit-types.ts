@@ -27,5 +27,8 @@ export interface Limit<Per extends LimitScope = LimitScope> {
 /** An item of `uses`: a limit, optionally with a cost against its rate. A limit per key also needs the key. */
 export type LimitUse<Cost = number, Key = string | number> =
   | Limit<"tenant" | undefined>
+  | LimitWithOptions<Cost, Key>;
+
+export type LimitWithOptions<Cost, Key> =
   | { readonly limit: Limit<"tenant" | undefined>; readonly cost?: Cost; readonly key?: undefined }
   | { readonly limit: Limit<"key">; readonly key: Key; readonly cost?: Cost };
