@@ -1,8 +1,10 @@
-// Pins a job with steps or children to the newest version that has run it, and a child to that of its parent (U11).
+// Pins a job with steps, children or an interrupted batch to the newest version that has run it, and a child to that of its parent (U11).
 // Only `apply` may call the functions that change the state.
 
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import { batchSizeFor } from "../../protocol/model/batching.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
+import { memberOf } from "../batching/members.ts";
 import { regroup } from "../classes.ts";
 import { workerOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
@@ -10,7 +12,8 @@ import { pinsToVersions } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type StepsAdded } from "../steps/steps.ts";
 import { sumVersionRank } from "../sums.ts";
-import { areDeployedTogether, rankOn, versionOf, versionsWith } from "./ranks.ts";
+import { isLive } from "./app.ts";
+import { areDeployedTogether, oldestLiveRank, rankOn, versionOf, versionsWith } from "./ranks.ts";
 
 /**
  * Pins the job by new records, and returns them as the archive stores them. Each carries its version's rank, so a
@@ -34,7 +37,8 @@ export function pinByRecords(state: State, job: Job, entry: StepsAdded): readonl
 export function pinByAttempt(state: State, job: Job, task: number, reason: number): void {
   // A refusal has recorded all that it ran, and a pin would keep the job from the version that can finish it.
   if (reason === endReasons.parked.code) return;
-  if (mayPin(state, job) && mayHaveRunSteps(state, job, task, reason))
+  if (!mayPin(state, job)) return;
+  if (mayHaveRunSteps(state, job, task, reason) || isBatchTooNew(state, job, task))
     pin(state, job, rankOfAttempt(state, job, task));
 }
 
@@ -62,6 +66,20 @@ function mayHaveRunSteps(state: State, job: Job, task: number, reason: number): 
   // A first step that is cut off leaves no record, so only other jobs can show that the task has steps.
   const name = job.spec.task;
   return versionsWith(state, name).some(({ version }) => version.tasksWithSteps?.includes(name));
+}
+
+/** Whether an older worker would dissolve the task's batch, whose inputs a provider might then charge for again (R12). */
+function isBatchTooNew(state: State, job: Job, task: number): boolean {
+  const size = memberOf(state, job, task)?.batch.members.length;
+  if (size === undefined) return false;
+  const [own, { spec }] = [rankOfAttempt(state, job, task), job];
+  if (oldestLiveRank(state.definitions, spec.task) >= own) return false;
+  return versionsWith(state, spec.task).some(
+    ({ version, rank }) =>
+      rank < own &&
+      isLive(version) &&
+      batchSizeFor(version.byName.get(spec.task)?.batch, spec.batch) < size,
+  );
 }
 
 function noteUseOfSteps(state: State, { spec, tasks }: Job, task: number): void {

@@ -105,11 +105,7 @@ export function ownVersionText(state: State, job: Job): string {
 
 /** Says why the job is pinned, as in "has steps from version v2". */
 export function pinText(state: State, job: Job): string {
-  const cause =
-    job.versionRank === job.spec.parentRank
-      ? "a parent"
-      : job.flow && !job.steps
-        ? "children"
-        : "steps";
+  const own = job.steps ? "steps" : job.flow ? "children" : job.spec.batch ? "a batch" : "steps";
+  const cause = job.versionRank === job.spec.parentRank ? "a parent" : own;
   return `has ${cause} from ${ownVersionText(state, job)}`;
 }

@@ -1,7 +1,8 @@
 // Starts an input batch around the task for which placement has found room. The members are chosen only now, so that
 // a batch is full whenever there is a backlog, and has the tenants whose turn it is (R9).
 
-import { taskState, type BatchSettings } from "../../protocol/model.ts";
+import { taskState } from "../../protocol/model.ts";
+import { batchSizeFor } from "../../protocol/model/batching.ts";
 import { versionOf } from "../apps/ranks.ts";
 import type { Charge } from "../call-limits/ledger.ts";
 import { costFaultOf } from "../call-limits/starts.ts";
@@ -9,7 +10,7 @@ import { takeLimits } from "../call-limits/take.ts";
 import { attemptOf, isEnded, stateOf } from "../columns.ts";
 import { isHeld } from "../flows/held.ts";
 import { jobNumbered, present } from "../invariants.ts";
-import type { Job, State, Worker } from "../state.ts";
+import type { Job, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { chargesOfRestart, openBill } from "./charges.ts";
 import { gather } from "./gather.ts";
@@ -34,7 +35,10 @@ export function assignBatch(
 ): number {
   const { state } = turn;
   const { job, task, worker } = head;
-  const size = sizeOn(state, worker, job);
+  const size = batchSizeFor(
+    versionOf(state, worker)?.byName.get(job.spec.task)?.batch,
+    job.spec.batch,
+  );
   const line = present(lineOf(state, job), "the line of a ready job");
   const earlier = memberOf(state, job, task)?.batch;
   const repeated = earlier && awaited && chargesOfRestart(state, earlier);
@@ -61,19 +65,6 @@ export function assignBatch(
   line.cost = undefined;
   renewWait(state, line);
   return members.length;
-}
-
-/** The most inputs like the job's that the worker's function takes at once (R12). */
-function sizeOn(state: State, worker: Worker, { spec }: Job): number {
-  const offered = versionOf(state, worker)?.byName.get(spec.task)?.batch;
-  if (!offered) return 0;
-  return spec.batch && isGroupedFor(offered, spec.batch) ? offered.size : 1;
-}
-
-/** Whether jobs that were grouped by the `used` settings agree on all that the `offered` ones promise. */
-function isGroupedFor(offered: BatchSettings, used: BatchSettings): boolean {
-  if (used.mixTenants && !offered.mixTenants) return false;
-  return offered.keyFrom === undefined || offered.keyFrom === used.keyFrom;
 }
 
 /** Returns the members that get an attempt in a restart. Their timers may not all have fired yet. */

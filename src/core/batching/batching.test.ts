@@ -424,6 +424,25 @@ describe("a deploy", () => {
     expect(cluster.running).toEqual(["1 2 3", "4 5 6 7 8"]);
   });
 
+  test.each([
+    ["raises the size", { batch: { size: 2, waitMs: 1_000 } }],
+    ["adds the option", { batch: undefined }],
+  ])("that %s keeps an interrupted batch from the old workers", (_, task) => {
+    const cluster = new BatchCluster();
+    cluster.resting = new Set([cluster.start(task, 9)]);
+    cluster.wait(1);
+    cluster.start({}, 1, "v2");
+    const jobs = cluster.add(3);
+    const { seeds } = cluster;
+    cluster.end(jobs, endReasons.error.code, "{}");
+    const others = cluster.add(3);
+    cluster.resting = new Set();
+    cluster.wait(1_000);
+    expect([cluster.warnings, cluster.all(jobs)]).toEqual([[], "rrr"]);
+    cluster.end(others);
+    expect([cluster.running, cluster.seeds]).toEqual([["1 2 3"], seeds]);
+  });
+
   test("of a batch task is refused at the previous release's level", () => {
     const cluster = new BatchCluster();
     cluster.state.featureLevel = 11;

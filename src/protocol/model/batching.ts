@@ -31,6 +31,16 @@ export function isErrorOfInput(error: Uint8Array): boolean {
   return ofInputPrefix.every((byte, at) => error[at] === byte);
 }
 
+/** The most inputs that a function with the `offered` settings takes at once, of jobs that were grouped by the `used` ones (R12). */
+export function batchSizeFor(
+  offered: BatchSettings | undefined,
+  used: BatchSettings | undefined,
+): number {
+  if (!offered) return 0;
+  if (!used || (used.mixTenants && !offered.mixTenants)) return 1;
+  return offered.keyFrom === undefined || offered.keyFrom === used.keyFrom ? offered.size : 1;
+}
+
 interface Batchable {
   readonly gang?: boolean | undefined;
   readonly undo?: boolean | undefined;
