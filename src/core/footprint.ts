@@ -47,6 +47,9 @@ const bytesPerErasure = 800;
 /** A bucket, a lane or a line of limits on calls, and a job or a step in a lane. */
 const bytesPerLimitRecord = 900;
 const bytesPerWaiter = 70;
+/** A running call or a span of past calls in a bucket. */
+const bytesPerBucketItem = 100;
+const bytesPerStoredField = 120;
 const bytesPerTimer = 24;
 const bytesPerTimerObject = 76;
 /** A job that is loaded with its inputs in a buffer no longer shares its columns. */
@@ -158,6 +161,7 @@ function bytesOfLimits({ ledger, waiters }: State): number {
     ledger.limits.size + ledger.buckets.size + waiters.lanes.size + waiters.lines.size;
   return (
     (records + calls) * bytesPerLimitRecord +
+    ledger.items * bytesPerBucketItem +
     (waiters.jobs.size + waiters.steps.size) * bytesPerWaiter
   );
 }
@@ -177,6 +181,18 @@ export function countJob({ footprint }: Counted, job: Job, sign: 1 | -1): void {
   footprint.extra += sign * job.labels.length;
   countTasks({ footprint }, job, sign * job.tasks.count);
   for (const part of job.parts) countInputs({ footprint }, part, sign);
+  if (!job.storedFields) return;
+  for (const [key, json] of Object.entries(job.storedFields))
+    countStoredField({ footprint }, key, json, sign);
+}
+
+export function countStoredField(
+  { footprint }: Counted,
+  key: string,
+  json: string | null,
+  sign: 1 | -1,
+): void {
+  footprint.extra += sign * (bytesPerStoredField + key.length + 2 * (json?.length ?? 0));
 }
 
 /** Counts a tenant that has ready jobs. It stays in memory while they are packed. */

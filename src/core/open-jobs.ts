@@ -37,6 +37,7 @@ export function closeJob(state: State, own: TaskClass, job: ScannedJob): void {
   removeJob(line, job.number, job.ticket);
   if (line.admitted && !isHidden) removeJob(line.admitted, job.number, job.ticket);
   show(state, key, line);
+  if (state.waiters.behindKeys.size > 0) rouseKey(state, key);
   if (line.size > 0) return;
   const lines = state.keyLines.get(key) ?? [];
   if (lines.length > 1) state.keyLines.set(key, lines.toSpliced(lines.indexOf(line), 1));

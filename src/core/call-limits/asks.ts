@@ -3,9 +3,10 @@
 import { limits } from "../../protocol/limits.ts";
 import type { LimitAsk, PausedLimit } from "../../protocol/model/call-limits.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
+import { versionOf } from "../apps/ranks.ts";
 import { workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import type { Job } from "../state.ts";
+import type { Job, Worker } from "../state.ts";
 import { backoffMs } from "../steps/backoffs.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -49,6 +50,7 @@ function takeForStep(
   if (open && JSON.stringify(open.charges) === JSON.stringify(charges)) return [];
   const ended: StepRecord[] = open ? [{ type: "over", name, value: "limit" }] : [];
   const isInvited = endInvitations(state, job.number, task, name);
+  releaseUndeclared(turn, { job, task, worker }, charges);
   const fault = faultOfStep(state, { job, task, name }, charges);
   if (fault) return [...ended, { type: "refused", name, value: JSON.stringify(fault) }];
   const mustWait = (one: Charge) =>
@@ -57,6 +59,34 @@ function takeForStep(
     return [...ended, { type: "limit", name, value: JSON.stringify({ charges, isBack }) }];
   emit(turn, { kind: "limitsTaken", v: 1, job: job.number, task, name, charges });
   return [...ended, { type: "granted", name, value: "" }];
+}
+
+/**
+ * An attempt takes the limits of its task's newest version. If that has moved one from a step to the task, an older worker's
+ * step must not be refused for it, so the attempt gives it back.
+ */
+function releaseUndeclared(
+  turn: Turn,
+  { job, task, worker }: { readonly job: Job; readonly task: number; readonly worker: Worker },
+  ofStep: readonly Charge[],
+): void {
+  const held = turn.state.ledger.holds.get(taskKey(job.number, task))?.get("")?.charges;
+  const own =
+    held &&
+    job.spec.code.kind === "app" &&
+    versionOf(turn.state, worker)?.byName.get(job.spec.task);
+  if (!own) return;
+  const kept = held.filter(
+    ({ limit }) =>
+      !ofStep.some((one) => one.limit === limit) ||
+      own.uses?.some((use) => use.limit.name === limit),
+  );
+  if (kept.length === held.length) return;
+  const holder = { v: 1, job: job.number, task, name: "" } as const;
+  for (const { limit } of held)
+    emit(turn, { kind: "holdChanged", ...holder, change: { limit, cost: 0 } });
+  emit(turn, { kind: "holdChanged", ...holder, change: "release" });
+  if (kept.length > 0) emit(turn, { kind: "limitsTaken", ...holder, charges: kept });
 }
 
 /** A pause only grows, because the answers to concurrent calls come in any order. */

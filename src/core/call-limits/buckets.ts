@@ -3,7 +3,7 @@
 
 import type { LimitDeclaration } from "../../protocol/model/call-limits.ts";
 import { sumOfText } from "../sums.ts";
-import type { Bucket } from "./ledger.ts";
+import type { Bucket, Ledger } from "./ledger.ts";
 
 type Rate = NonNullable<LimitDeclaration["rate"]>;
 
@@ -91,7 +91,13 @@ function expiryOf({ perMs }: Rate, at: number): number {
   return at + perMs + 1;
 }
 
-export function hashOfBucket(id: string, bucket: Bucket): number {
+/** Adds a bucket to the ledger's totals, or removes it. */
+export function countBucket(ledger: Ledger, id: string, bucket: Bucket, sign: 1 | -1): void {
+  ledger.sum = (ledger.sum + sign * hashOfBucket(id, bucket)) | 0;
+  ledger.items += sign * (bucket.active + bucket.spent.length);
+}
+
+function hashOfBucket(id: string, bucket: Bucket): number {
   const { active, unsent, spent, ahead, pausedUntil } = bucket;
   let hash = sumOfText(id);
   for (const number of [active, unsent, spent.length, spent.at(-1)?.[1] ?? 0, ahead, pausedUntil])

@@ -47,14 +47,18 @@ export function readerOfTask(
   return readerOf(line, fields, (hash, name) => job.storedFields?.[`${hash} ${name}`]);
 }
 
-/** The narrowest come first. That is the order in which a call waits for them, and reserves them. */
 export function chargesOf(uses: readonly StepUse[], tenant = ""): Charge[] {
   const charges = uses.map(({ limit: { name, per }, cost = 1, key = "" }): Charge => {
     if (!per) return { limit: name, key: "", cost };
     return { limit: name, per, key: per === "tenant" ? tenant : key, cost };
   });
+  return charges.sort(byScope);
+}
+
+/** The narrowest come first. That is the order in which a call waits for its limits, and reserves them. */
+export function byScope(a: Charge, b: Charge): number {
   const rankOf = ({ per }: Charge) => (per === "key" ? 0 : per === "tenant" ? 1 : 2);
-  return charges.sort((a, b) => rankOf(a) - rankOf(b) || (a.limit < b.limit ? -1 : 1));
+  return rankOf(a) - rankOf(b) || (a.limit < b.limit ? -1 : 1);
 }
 
 /** Resolves a task's use for a new input. */

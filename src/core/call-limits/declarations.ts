@@ -10,7 +10,7 @@ import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { JobSettings, State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import type { Source } from "./ledger.ts";
+import type { Declared, Source } from "./ledger.ts";
 
 export function checkLimitsLevel(state: State): Refusal | undefined {
   return checkLevel(state, levelOf("limitDeclared"), "limits on calls");
@@ -68,27 +68,35 @@ const noSource: Source = { app: "", version: "", time: 0, worker: 0, workerTime:
 /** The declaration that would hold after this one was offered. */
 export function winnerOf(state: State, limit: LimitDeclaration, source: Source): LimitDeclaration {
   const known = state.ledger.limits.get(limit.name);
-  if (!known) return limit;
-  if (isSameLimit(known.limit, limit)) return known.limit;
-  const [own, other] = [rankOf(state, source), rankOf(state, known.source)];
-  const at = own.findIndex((one, i) => one !== other[i]);
-  return (own[at] ?? 0) >= (other[at] ?? 0) ? limit : known.limit;
+  return !known || outranks(state, { limit, source }, known) ? limit : known.limit;
 }
 
-/** A hosted app's version does not cover its code, so within one version the younger process wins. */
-function rankOf({ apps, workers, away }: State, source: Source): number[] {
-  if (source.app === "") return [1, source.time, 0];
+/** A newer app replaces even an equal declaration, which would otherwise yield to older workers once its own have left. */
+function outranks(state: State, offered: Declared, known: Declared): boolean {
+  if (offered.source.app === "" && isSameLimit(offered.limit, known.limit)) return false;
+  const [own, other] = [rankOf(state, offered), rankOf(state, known)];
+  const at = own.findIndex((one, i) => one !== other[i]);
+  return (own[at] ?? 0) > (other[at] ?? 0);
+}
+
+/**
+ * A hosted app's version does not cover its code, so within one version the younger process wins. A tie goes to the
+ * stricter limit, or the two would replace each other with every call.
+ */
+function rankOf({ apps, workers, away }: State, { limit, source }: Declared): number[] {
+  const { concurrency = Infinity, rate } = limit;
+  const strictness = [-concurrency, rate ? -rate.count / rate.perMs : -Infinity];
+  if (source.app === "") return [1, source.time, 0, ...strictness];
   const version = apps.get(source.app)?.versions.get(source.version);
   const runs = workers.get(source.worker)?.registeredTime === source.workerTime;
   const workerTime = runs && !away.has(source.worker) ? source.workerTime : -1;
-  return [version && isLive(version) ? 2 : 0, source.time, workerTime];
+  return [version && isLive(version) ? 2 : 0, source.time, workerTime, ...strictness];
 }
 
 export function declare(turn: Turn, limit: LimitDeclaration, source: Source): void {
   const { state } = turn;
   const known = state.ledger.limits.get(limit.name);
-  const winner = winnerOf(state, limit, source);
-  if (winner === known?.limit) return;
+  if (known && !outranks(state, { limit, source }, known)) return;
   const isFull = !known && state.ledger.limits.size >= limits.declaredLimitsMax;
   const forgets = isFull ? unusedLimit(state) : "";
   emit(turn, { kind: "limitDeclared", v: 1, limit, source, forgets });

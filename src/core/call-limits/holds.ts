@@ -1,43 +1,51 @@
 // Applies the entries of the ledger. A hold belongs to an attempt and ends with it at the latest, so none can leak (S19).
 
+import { countStoredField } from "../footprint.ts";
+import { isSameLimit } from "../../protocol/model/call-limits.ts";
 import { jobNumbered, present, unreachable } from "../invariants.ts";
 import type { State } from "../state.ts";
 import { addTimer } from "../timers.ts";
-import { createBucket, hashOfBucket, idleAt, pace, refund, spend } from "./buckets.ts";
-import { bucketChanged, setReserved } from "./lanes.ts";
+import { countBucket, createBucket, idleAt, pace, refund, spend } from "./buckets.ts";
+import { bucketChanged } from "./lanes.ts";
 import { bucketId, taskKey } from "./ledger.ts";
-import type { Bucket, Charge, Hold, HoldChanged, LimitEntry, LimitsTaken } from "./ledger.ts";
+import type { Bucket, Charge, Hold, HoldChanged } from "./ledger.ts";
+import type { InputFieldsRead, LimitEntry, LimitsTaken } from "./ledger.ts";
 
 export function applyLimitEntry(state: State, entry: LimitEntry): void {
   const { ledger, waiters } = state;
   switch (entry.kind) {
-    case "limitDeclared":
-      ledger.limits.delete(entry.forgets);
-      if (ledger.limits.has(entry.limit.name))
+    case "limitDeclared": {
+      const { limit, source, forgets } = entry;
+      const known = ledger.limits.get(limit.name);
+      if (known && !isSameLimit(known.limit, limit))
         for (const line of waiters.lines.values()) waiters.dueLines.add(line);
-      return void ledger.limits.set(entry.limit.name, { limit: entry.limit, source: entry.source });
+      ledger.limits.delete(forgets);
+      return void ledger.limits.set(limit.name, { limit, source });
+    }
     case "limitsTaken":
       return take(state, entry);
     case "holdChanged":
       return changeHold(state, entry);
     case "limitPaused":
-      // A pause may last for hours, and nothing may stay reserved for that long.
-      for (const lane of waiters.reserving) setReserved(state, lane, []);
       return change(state, entry, (bucket) => {
         [bucket.pausedUntil, bucket.pausedBy] = [entry.until, entry.by];
       });
-    case "bucketForgotten": {
-      const bucket = present(ledger.buckets.get(entry.id), "a bucket");
-      ledger.sum = (ledger.sum - hashOfBucket(entry.id, bucket)) | 0;
+    case "bucketForgotten":
+      countBucket(ledger, entry.id, present(ledger.buckets.get(entry.id), "a bucket"), -1);
       return void ledger.buckets.delete(entry.id);
-    }
-    case "inputFieldsRead": {
-      const known = (jobNumbered(state, entry.job).storedFields ??= {});
-      for (const { hash, name, json } of entry.fields) known[`${hash} ${name}`] = json;
-      return;
-    }
+    case "inputFieldsRead":
+      return keepFields(state, entry);
     default:
       return unreachable(entry);
+  }
+}
+
+function keepFields(state: State, { job, fields }: InputFieldsRead): void {
+  const known = (jobNumbered(state, job).storedFields ??= {});
+  for (const { hash, name, json } of fields) {
+    const key = `${hash} ${name}`;
+    if (!(key in known)) countStoredField(state, key, json, 1);
+    known[key] = json;
   }
 }
 
@@ -106,14 +114,14 @@ function change(state: State, of: Pick<Charge, "limit" | "key">, act: (bucket: B
   const { ledger } = state;
   const id = bucketId(of);
   const known = ledger.buckets.get(id);
-  if (known) ledger.sum = (ledger.sum - hashOfBucket(id, known)) | 0;
+  if (known) countBucket(ledger, id, known, -1);
   const bucket = known ?? createBucket(of.limit);
   act(bucket);
   bucketChanged(state, id);
   if (bucket.active === 0 && idleAt(rateOf(state, of), bucket) <= state.time)
     return void ledger.buckets.delete(id);
   ledger.buckets.set(id, bucket);
-  ledger.sum = (ledger.sum + hashOfBucket(id, bucket)) | 0;
+  countBucket(ledger, id, bucket, 1);
   watchBucket(state, id, bucket);
 }
 

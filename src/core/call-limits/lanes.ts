@@ -54,7 +54,8 @@ export function lineOf({ waiters }: State, id: string): Line {
   if (line) return line;
   // oxfmt-ignore
   line = {
-    id, places: undefined, size: 0, serving: 0, turns: undefined, reservedCalls: 0, reservedCost: 0, timerAt: Infinity,
+    id, places: undefined, size: 0, serving: 0, turns: undefined, reserving: undefined,
+    reservedCalls: 0, reservedCost: 0, timerAt: Infinity,
   };
   waiters.lines.set(id, line);
   return line;
@@ -93,7 +94,7 @@ export function laneIdOf(
   isKeyed: boolean,
 ): string {
   const buckets = charges.map((one) => (isKeyed || one.per !== "key" ? bucketId(one) : one.limit));
-  const key = isKeyed && classKey !== "" && spec.concurrency?.key;
+  const key = isKeyed && spec.concurrency?.key;
   return JSON.stringify([classKey || [spec.task, spec.priority], spec.tenant, buckets, key]);
 }
 
@@ -130,18 +131,22 @@ export function dropJob(state: State, { number, ticket }: ScannedJob): boolean {
   return true;
 }
 
+/** With `keyedBy`, the step joins a keyed lane for these charges. */
 export function addStep(
   state: State,
   { job, task }: { readonly job: ScannedJob; readonly task: number },
   { ticket, charges }: LimitWait,
-  isKeyed = false,
+  keyedBy?: readonly Charge[],
 ): void {
-  const lane = laneFor(state, "", job, charges, isKeyed);
+  const lane = laneFor(state, "", job, keyedBy ?? charges, keyedBy !== undefined);
   insertJob(lane.members, job.number, ticket);
   state.waiters.steps.set(ticket, lane);
   if (task > 0) state.waiters.taskOfStep.set(ticket, task);
   for (const { limit } of charges) count(state.waiters.stepCounts, limit, 1);
-  if (lane.place && firstTicket(lane) === ticket) lineChanged(state, lane.place.line);
+  if (firstTicket(lane) !== ticket) return;
+  if (lane.place) lineChanged(state, lane.place.line);
+  // This step's attempt may hold the key that the lane waits for.
+  else rouse(state, [lane]);
 }
 
 export function dropStep(state: State, job: number, { ticket, charges }: LimitWait): void {
@@ -179,8 +184,7 @@ export function setReserved(state: State, lane: Lane, charges: readonly Charge[]
   reserve(state, charges, 1);
   reserve(state, lane.reserved, -1);
   lane.reserved = charges;
-  if (charges.length > 0) state.waiters.reserving.add(lane);
-  else state.waiters.reserving.delete(lane);
+  lane.place?.line.reserving?.delete(lane);
 }
 
 // ── places ───────────────────────────────────────────────────────────────────────────────
@@ -189,9 +193,11 @@ export function enterLine(state: State, lane: Lane, charge: Charge): void {
   unplace(state, lane);
   const line = lineOf(state, bucketId(charge));
   const turns = (line.turns ??= new Map<string, number>());
-  const turn = Math.max(line.serving, turns.get(lane.tenant) ?? 0) + Math.max(1, charge.cost);
+  const after = Math.max(line.serving, turns.get(lane.tenant) ?? 0);
+  const turn = after + Math.max(1, charge.cost);
   turns.set(lane.tenant, turn);
-  lane.place = { lane, line, turn, arrival: state.waiters.arrivals++ };
+  lane.place = { lane, line, after, turn, arrival: state.waiters.arrivals++ };
+  if (lane.reserved.length > 0) (line.reserving ??= new Set()).add(lane);
   (line.places ??= new Heap([], isBefore)).push(lane.place);
   line.size++;
   state.waiters.dueLines.add(line);
@@ -229,6 +235,12 @@ export function rouse(state: State, lanes: Iterable<Lane>): void {
   }
 }
 
+export function restBehindKey(state: State, lane: Lane, key: string): void {
+  const behind = state.waiters.behindKeys.get(key) ?? new Set<Lane>();
+  state.waiters.behindKeys.set(key, behind);
+  rest(state, lane, behind);
+}
+
 /** Called when a concurrency key may have more room. */
 export function rouseKey(state: State, key: string): void {
   const lanes = state.waiters.behindKeys.get(key);
@@ -243,8 +255,15 @@ function unplace(state: State, lane: Lane): void {
   lane.restsIn?.delete(lane);
   lane.place = lane.restsIn = undefined;
   if (!place) return;
-  place.line.size--;
-  lineChanged(state, place.line);
+  const { line, after, turn } = place;
+  // A tenant is not charged for a turn that it has not had.
+  if (line.turns?.get(lane.tenant) === turn) {
+    if (after > line.serving) line.turns.set(lane.tenant, after);
+    else line.turns.delete(lane.tenant);
+  }
+  line.reserving?.delete(lane);
+  line.size--;
+  lineChanged(state, line);
 }
 
 // ── invitations ──────────────────────────────────────────────────────────────────────────

@@ -15,8 +15,9 @@ export interface Ledger {
   readonly holds: Map<string, Map<string, Hold>>;
   /** The number of waits that steps have begun. It orders them. */
   waitsBegun: number;
-  /** Derived: the sum of the buckets' hashes. */
+  /** Derived: the sum of the buckets' hashes, and the number of their calls and spans. */
   sum: number;
+  items: number;
 }
 
 export interface Declared {
@@ -91,7 +92,14 @@ export function taskKey(job: number, task: number): string {
 }
 
 export function createLedger(): Ledger {
-  return { limits: new Map(), buckets: new Map(), holds: new Map(), waitsBegun: 0, sum: 0 };
+  return {
+    limits: new Map(),
+    buckets: new Map(),
+    holds: new Map(),
+    waitsBegun: 0,
+    sum: 0,
+    items: 0,
+  };
 }
 
 // ── entries ──────────────────────────────────────────────────────────────────────────────
@@ -169,8 +177,6 @@ export interface Waiters<Jobs> {
   /** The lanes that are in no line, and the lines whose first lane may be able to move. */
   readonly dueLanes: Set<Lane<Jobs>>;
   readonly dueLines: Set<Line<Jobs>>;
-  /** The lanes that have reserved some of their limits. */
-  readonly reserving: Set<Lane<Jobs>>;
   /** The lanes that wait for a concurrency key, and the invited jobs under each key. */
   readonly behindKeys: Map<string, Set<Lane<Jobs>>>;
   readonly invitedUnder: Map<string, number>;
@@ -213,6 +219,8 @@ export interface Line<Jobs> {
   /** The turn that was served last, and the last turn of each tenant beyond it. */
   serving: number;
   turns: Map<string, number> | undefined;
+  /** Its lanes that have reserved other limits, oldest first. */
+  reserving: Set<Lane<Jobs>> | undefined;
   reservedCalls: number;
   reservedCost: number;
   timerAt: number;
@@ -221,6 +229,8 @@ export interface Line<Jobs> {
 export interface Place<Jobs> {
   readonly lane: Lane<Jobs>;
   readonly line: Line<Jobs>;
+  /** The tenant's previous turn, and this one. */
+  readonly after: number;
   readonly turn: number;
   readonly arrival: number;
 }
@@ -245,7 +255,6 @@ export function createWaiters<Jobs>(): Waiters<Jobs> {
     lines: new Map(),
     dueLanes: new Set(),
     dueLines: new Set(),
-    reserving: new Set(),
     behindKeys: new Map(),
     invitedUnder: new Map(),
     stalled: new Map(),

@@ -1,9 +1,10 @@
 // Decides whose turn it is under limits (S20). The first member of a line's first lane is invited once all its limits have
 // room: a job returns to placement, and a step's wait ends. Room stays reserved until it arrives, but is taken only then.
 //
-// - A lane that lacks another limit moves to that line and keeps nothing, so a full tenant never blocks a shared limit.
+// - A lane that lacks another limit at its turn moves to that line and keeps nothing, so a full tenant never blocks a shared limit.
 // - Two busy limits might never have room at once. So a lane that has moved twice reserves the limits before the one that
-//   it waits for. All lanes use the same order, which rules out a deadlock.
+//   it waits for. All lanes use the same order, which rules out a deadlock. In a long wait, only one lane keeps its reservation.
+// - A suspended step also waits for the limits that its task takes when it resumes, so no room is kept for one that cannot come.
 // - An invitation expires. If its job has found no worker, the class gets no more until one of its jobs has started.
 
 import { limits } from "../../protocol/limits.ts";
@@ -24,10 +25,11 @@ import { addRecords } from "../steps/record.ts";
 import { isSuspended, stepsOf, type OpenWait } from "../steps/steps.ts";
 import { addTimer } from "../timers.ts";
 import type { Turn } from "../turn.ts";
+import { byScope, usesOf } from "./charges.ts";
 import { declare, sourceOfDefinition } from "./declarations.ts";
 import * as lanes from "./lanes.ts";
 import type { Lane, Line } from "./lanes.ts";
-import { bucketId, splitBucketId, type Charge } from "./ledger.ts";
+import { bucketId, splitBucketId, taskKey, type Charge } from "./ledger.ts";
 import { costFaultOf, failIfTooCostly } from "./starts.ts";
 import { declaredCharges } from "./take.ts";
 
@@ -40,6 +42,8 @@ interface Head {
   readonly task: number;
   readonly charges: readonly Charge[];
   readonly wait?: OpenWait | undefined;
+  /** Those of the charges that a new attempt takes. For a step, it is set only while its task is suspended. */
+  readonly ofStart?: readonly Charge[];
 }
 
 export function hasDueWaiters({ waiters }: State): boolean {
@@ -76,31 +80,35 @@ function move(turn: Turn, lane: Lane, from: Line | undefined): void {
   const { state, time } = turn;
   const head = headOf(turn, lane);
   if (divert(turn, lane, head)) return;
-  const { charges } = head;
-  const ids = charges.map(bucketId);
+  const { charges, wait } = head;
+  const own = from && charges.find((charge) => bucketId(charge) === from.id);
+  const ownAt = own ? lanes.roomAt(state, own) : 0;
+  if (from && ownAt > time) return keepWaiting(turn, from, ownAt);
   const kept = lane.reserved.map(bucketId);
-  const own = charges[ids.indexOf(from?.id ?? "")];
-  // It would only come back, so another line is no reason to leave this one before its turn.
-  const isEarly = own !== undefined && lanes.roomAt(state, own) > time;
-  const isBlocked = (charge: Charge, at: number) => {
-    if (kept[at] === ids[at]) return lanes.allowedAt(state, charge) > time;
-    if (isEarly || charge === own) return lanes.roomAt(state, charge) > time;
-    return lanes.isBlocked(state, charge, time);
-  };
-  const at = charges.findIndex(isBlocked);
+  const at = charges.findIndex((charge) => {
+    if (kept.includes(bucketId(charge))) return lanes.allowedAt(state, charge) > time;
+    return charge !== own && lanes.isBlocked(state, charge, time);
+  });
   const blocker = charges[at];
-  if (blocker?.per === "key" && !lane.isKeyed) return passToKeyedLane(state, head);
+  // The steps behind it may have other keys, or may be running and hold the very limit that its task lacks.
+  const blocksOnlyHead =
+    blocker?.per === "key" || (blocker && wait?.limit?.charges.includes(blocker) === false);
+  if (blocksOnlyHead && !lane.isKeyed) return passToKeyedLane(state, head);
   if (!blocker && from) return invite(turn, lane, head);
-  if (blocker && from && blocker === own)
-    return lanes.serveAgainAt(state, from, lanes.roomAt(state, blocker));
   if (from) lanes.noteTurn(lane);
   if (from && ++lane.moves >= movesBeforeReserving)
-    lanes.setReserved(state, lane, charges.slice(0, isPaused(turn, ids[at]) ? 0 : at));
+    lanes.setReserved(state, lane, charges.slice(0, at));
   lanes.enterLine(state, lane, present(blocker ?? charges.at(-1), "a charge"));
 }
 
-function isPaused({ state, time }: Turn, id = ""): boolean {
-  return (state.ledger.buckets.get(id)?.pausedUntil ?? 0) > time;
+/** A pause or a used-up rate may last for hours, in which the line's reservations would keep other limits idle. */
+function keepWaiting({ state, time }: Turn, line: Line, until: number): void {
+  lanes.serveAgainAt(state, line, until);
+  const isPaused = (state.ledger.buckets.get(line.id)?.pausedUntil ?? 0) > time;
+  const isLong = until < Infinity && until - time > limits.limitInvitationMs;
+  if (!line.reserving || !(isPaused || isLong)) return;
+  for (const lane of [...line.reserving].slice(isPaused ? 0 : 1))
+    lanes.setReserved(state, lane, []);
 }
 
 function headOf(turn: Turn, lane: Lane): Head {
@@ -110,12 +118,17 @@ function headOf(turn: Turn, lane: Lane): Head {
     const ticket = lanes.firstTicket(lane);
     const task = taskOfStep.get(ticket) ?? 0;
     const wait = stepsOf(job, task)?.waits.find(({ limit }) => limit?.ticket === ticket);
-    return { job, task, charges: present(wait?.limit, "a step's wait").charges, wait };
+    const { charges } = present(wait?.limit, "a step's wait");
+    if (!isSuspended(job, task)) return { job, task, charges, wait };
+    const start = usesOf(turn.state, job.kind.spec) ? declaredCharges(turn, job, task) : [];
+    const ofStart = start.filter(({ limit }) => !charges.some((one) => one.limit === limit));
+    return { job, task, charges: [...charges, ...ofStart].sort(byScope), wait, ofStart };
   }
   let task = taskOfJob.get(job.number) ?? 0;
   if (!isPacked(job) && stateOf(job.tasks, task) !== taskState.ready)
     task = peekFirstReady(job.tasks);
-  return { job, task, charges: declaredCharges(turn, job, task) };
+  const charges = declaredCharges(turn, job, task);
+  return { job, task, charges, ofStart: charges };
 }
 
 /** Handles a member that waits for something other than room. Returns false if this one does not. */
@@ -131,12 +144,7 @@ function divert(turn: Turn, lane: Lane, head: Head): boolean {
   else if (stalled) lanes.rest(state, lane, stalled.lanes);
   else if (wait || hasRoomUnderKey(state, job)) return false;
   else if (!lane.isKeyed) passToKeyedLane(state, head);
-  else {
-    const { key } = present(job.spec.concurrency, "a concurrency key");
-    const behind = state.waiters.behindKeys.get(key) ?? new Set<Lane>();
-    state.waiters.behindKeys.set(key, behind);
-    lanes.rest(state, lane, behind);
-  }
+  else lanes.restBehindKey(state, lane, keyOf(job));
   return true;
 }
 
@@ -155,10 +163,14 @@ function hasRoomUnderKey(state: State, job: ScannedJob): boolean {
   return room > (state.waiters.invitedUnder.get(concurrency.key) ?? 0);
 }
 
+function keyOf({ spec }: ScannedJob): string {
+  return present(spec.concurrency, "a concurrency key").key;
+}
+
 function passToKeyedLane(state: State, { job, task, charges, wait }: Head): void {
   if (wait?.limit) {
     lanes.dropStep(state, job.number, wait.limit);
-    lanes.addStep(state, { job, task }, wait.limit, true);
+    lanes.addStep(state, { job, task }, wait.limit, charges);
   } else {
     lanes.dropJob(state, job);
     lanes.addJob(state, task, keyOfClass(job), job, charges, true);
@@ -175,15 +187,43 @@ function dismiss(turn: Turn, { job, task, wait }: Head): void {
 
 function invite(turn: Turn, lane: Lane, head: Head): void {
   const { state, time } = turn;
-  const { job, task, charges, wait } = head;
-  const who = wait
-    ? { task, name: wait.name, key: undefined }
-    : { task: -1, name: "", key: job.spec.concurrency?.key };
-  const until = time + limits.limitInvitationMs;
+  const { job, task, wait, ofStart } = head;
+  if (wait && !canCome(state, head)) return wakeBehindKey(turn, lane, head);
+  const usual = { job: job.number, since: time, until: time + limits.limitInvitationMs };
+  const key = job.spec.concurrency?.key;
   lanes.noteTurn(lane);
-  lanes.addInvitation(state, { ...who, job: job.number, charges, since: time, until });
-  checkAgainAt(state, until);
+  if (wait?.limit) {
+    const {
+      name,
+      limit: { charges },
+    } = wait;
+    lanes.addInvitation(state, { ...usual, task, name, key: undefined, charges });
+  }
+  if (ofStart && (ofStart.length > 0 || key !== undefined))
+    lanes.addInvitation(state, { ...usual, task: -1, name: "", key, charges: ofStart });
+  checkAgainAt(state, usual.until);
   dismiss(turn, head);
+}
+
+/** Whether the step's task is running, or need not wait for its concurrency key. */
+function canCome(state: State, { job, task }: Head): boolean {
+  const { concurrency } = job.spec;
+  if (!concurrency || isRunning(job, task)) return true;
+  if (state.waiters.invited.has(taskKey(job.number, -1))) return true;
+  const ready = state.keyLines.get(concurrency.key)?.find(({ own }) => own.key === keyOfClass(job));
+  return hasRoomUnderKey(state, job) && keyLimitRoom(state, job) > (ready?.size ?? 0);
+}
+
+function isRunning(job: ScannedJob, task: number): boolean {
+  return !isPacked(job) && stateOf(job.tasks, task) === taskState.assigned;
+}
+
+/** The task lines up for its concurrency key without any room, and its step is first in its lane when it asks again. */
+function wakeBehindKey(turn: Turn, lane: Lane, head: Head): void {
+  if (!lane.isKeyed) return passToKeyedLane(turn.state, head);
+  const key = keyOf(head.job);
+  dismiss(turn, head);
+  if (lane.members.size > 0) lanes.restBehindKey(turn.state, lane, key);
 }
 
 function expireInvitations({ state, time }: Turn): void {
@@ -192,8 +232,7 @@ function expireInvitations({ state, time }: Turn): void {
     if (invitation.until > time) return checkAgainAt(state, invitation.until);
     const { job: number, task, name, since } = invitation;
     const job = state.jobs.peek(number);
-    const isReplaying =
-      job && task >= 0 && !isPacked(job) && stateOf(job.tasks, task) === taskState.assigned;
+    const isReplaying = job && task >= 0 && isRunning(job, task);
     if (isReplaying && time - since < limits.limitInvitationMaxMs) {
       invitation.until = time + limits.limitInvitationMs;
       invitations.delete(invitation);

@@ -10,6 +10,7 @@ import { outlook } from "../explain/outlook.ts";
 import { attempts, needs } from "../flows/flows.fixture.ts";
 import { bytesOfState } from "../footprint.ts";
 import { LimitCluster, perSecond, using } from "./call-limits.fixture.ts";
+import { applyLimitEntry } from "./holds.ts";
 import { assertState } from "../../../test/simulator/check-state.ts";
 
 LimitCluster.check = assertState;
@@ -186,6 +187,22 @@ describe("a rate", () => {
     expect(cluster.running).toEqual([both]);
   });
 
+  test("that is used up keeps at most one call's share of another limit idle", () => {
+    const cluster = new LimitCluster();
+    const [api, quota] = [
+      { name: "api", concurrency: 3 },
+      { name: "quota", rate: { count: 1, perMs: 3_600_000 } },
+    ];
+    cluster.finish(cluster.add(using(quota)));
+    for (const tenant of "abcdef") cluster.add({ tenant, ...using(api, quota) });
+    const busy = cluster.addMany(3, using(api));
+    cluster.wait(3_700_000);
+    cluster.finish(...busy);
+    cluster.finish(...cluster.running);
+    cluster.wait(1);
+    expect(cluster.states(...cluster.addMany(2, using(api)))).toBe("aa");
+  });
+
   test("is shared equally by cost between a tenant with a backlog and a later one", () => {
     const cluster = new LimitCluster();
     const big = cluster.addMany(50, { tenant: "big", ...using(tokens) }, { tokens: 20 });
@@ -195,6 +212,47 @@ describe("a rate", () => {
     expect(Math.abs(countOf(big) * 20 - countOf(small) * 5)).toBeLessThanOrEqual(40);
     expect(countOf(small)).toBeGreaterThan(25);
   });
+});
+
+test("a tenant loses no turn for a job that is cancelled while it waits, and is then forgotten", () => {
+  const cluster = new LimitCluster();
+  const [holder = 0] = cluster.addMany(5, { tenant: "a", ...using(one) });
+  for (const tenant of "bbbbbcd")
+    cluster.cancel(cluster.job(cluster.add({ tenant, ...using(one) })));
+  expect([...cluster.state.waiters.lines.values()].map(({ turns }) => turns?.size)).toEqual([1]);
+  const next = cluster.add({ tenant: "b", ...using(one) });
+  cluster.finish(holder);
+  cluster.finish(...cluster.running);
+  expect(cluster.running).toEqual([next]);
+});
+
+test("of two declarations that are equally new, the stricter holds", () => {
+  const cluster = new LimitCluster();
+  const byHost = (key: string, concurrency: number) =>
+    cluster.addMany(3, using({ limit: { ...host, concurrency }, key }));
+  const jobs = [...byHost("x", 1), ...byHost("y", 2)];
+  expect(cluster.states(...jobs)).toBe("arrarr");
+});
+
+test("the calls that a rate remembers, and the costs of stored inputs, count as memory", () => {
+  const cluster = new LimitCluster();
+  const use = { limit: { name: "slow", rate: { count: 1_000, perMs: 100_000 } } };
+  const job = cluster.add({});
+  const before = bytesOfState(cluster.state);
+  const call = (n: number) => {
+    cluster.take(job, `${n}`, use);
+    cluster.release(job, `${n}`);
+    cluster.wait(1_000);
+  };
+  for (let n = 0; n < 90; n++) call(n);
+  const used = bytesOfState(cluster.state);
+  expect(used - before).toBeGreaterThan(90 * 64);
+  const fields = Array.from({ length: 100 }, (_, n) => ({ hash: `${n}`, name: "n", json: "1" }));
+  applyLimitEntry(cluster.state, { kind: "inputFieldsRead", v: 1, job, fields });
+  const all = bytesOfState(cluster.state);
+  expect(all - used).toBeGreaterThan(100 * 64);
+  cluster.reload();
+  expect(bytesOfState(cluster.state) / all).toBeGreaterThan(0.95);
 });
 
 test("a retry-after pauses the limit for every task, but only for its tenant", () => {

@@ -1,8 +1,9 @@
 // The limits of steps (S19, S20).
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { LimitCluster, perSecond, using } from "./call-limits.fixture.ts";
 import { assertState } from "../../../test/simulator/check-state.ts";
@@ -126,5 +127,98 @@ test("a step gets no limit while the cluster is at level 11", () => {
   expect(cluster.record(cluster.job(job), ask)).toMatchObject({
     ok: false,
     message: expect.stringContaining("limits on calls"),
+  });
+});
+
+describe("a suspended step whose task cannot resume keeps the limit from no other tenant", () => {
+  const customer = { name: "customer", concurrency: 1, per: "tenant" } as const;
+
+  test.for([
+    ["its concurrency key", { concurrency: { key: "a", limit: 1 } }],
+    ["its own limit", using(customer)],
+  ] as const)("because of %s", ([, spec]) => {
+    const cluster = new LimitCluster();
+    const holder = cluster.add({ tenant: "b" });
+    cluster.take(holder, "call", one);
+    const waiting = Array.from({ length: 3 }, () => {
+      const job = cluster.add({ tenant: "a", ...spec });
+      cluster.take(job, "call", one);
+      cluster.suspend(cluster.job(job));
+      return job;
+    });
+    const busy = cluster.add({ tenant: "a", ...spec });
+    cluster.release(holder, "call");
+    expect(cluster.take(holder, "again", one)).toBe("granted");
+    expect(cluster.states(...waiting.slice(1))).toBe("bb");
+    cluster.finish(holder, busy);
+    for (const job of waiting) {
+      expect(cluster.running).toEqual([job]);
+      expect(cluster.take(job, "call", one)).toBe("granted");
+      cluster.finish(job);
+    }
+    const { lanes, lines, invitations } = cluster.state.waiters;
+    expect(lanes.size + lines.size + invitations.size).toBe(0);
+  });
+});
+
+test("steps that wait behind a concurrency key continue if the jobs before them are cancelled", () => {
+  const { cluster, holder } = lineUp(0);
+  const keyed = { concurrency: { key: "k", limit: 1 } };
+  const waiting = Array.from({ length: 4 }, () => {
+    const job = cluster.add(keyed);
+    cluster.take(job, "call", one);
+    cluster.suspend(cluster.job(job));
+    return job;
+  });
+  cluster.resting = new Set([1]);
+  cluster.add(keyed);
+  cluster.release(holder, "call");
+  for (const job of waiting.slice(0, 3)) cluster.cancel(cluster.job(job));
+  expect(cluster.states(...waiting)).toBe("CCCr");
+});
+
+test("two tasks whose steps need each other's limits both finish", () => {
+  const cluster = new LimitCluster();
+  const other = { limit: { name: "other", concurrency: 1 } };
+  const [first, second] = [cluster.add(using(one)), cluster.add(using(other))];
+  cluster.take(first, "call", other);
+  cluster.take(second, "call", one);
+  for (const job of [first, second]) cluster.suspend(cluster.job(job));
+  expect(cluster.running).toHaveLength(1);
+  for (let job; (job = cluster.running[0]); cluster.finish(job))
+    expect(cluster.take(job, "call", job === first ? other : one)).toBe("granted");
+  expect(cluster.states(first, second)).toBe("SS");
+});
+
+describe("during a deploy", () => {
+  function deploy(cluster: LimitCluster, version: string, task: object = {}, id = version) {
+    cluster.wait(10);
+    const manifest = manifestOf([{ name: "t", ...task }], version);
+    return appWorker(cluster, id, manifest, { protocol: 7, amounts: { cpu: 1_000 } });
+  }
+
+  test("an old worker's step gets a limit that the new version has moved to the task", () => {
+    const cluster = new LimitCluster(0);
+    const use = { limit: { ...perSecond("api", 1), concurrency: 1 } };
+    deploy(cluster, "v1");
+    cluster.resting = new Set([deploy(cluster, "v2", using(use))]);
+    const { number } = enqueue(cluster, "t");
+    expect(cluster.take(number, "call", use)).toBe("granted");
+    expect([...cluster.state.ledger.buckets.values()]).toMatchObject([{ active: 1, unsent: 1 }]);
+  });
+
+  test("an old worker cannot bring back its limit when the version that has changed it leaves", () => {
+    const cluster = new LimitCluster(0);
+    const call = (version: string, concurrency: number) => {
+      const worker = deploy(cluster, version);
+      const { number } = enqueue(cluster, "t");
+      cluster.take(number, "call", { limit: { name: "api", concurrency } });
+      return { worker, number };
+    };
+    const [oldest, middle] = [call("v1", 9), call("v2", 2), call("v3", 2)];
+    cluster.lose(middle.worker);
+    cluster.wait(3_600_000);
+    cluster.take(oldest.number, "next", { limit: { name: "api", concurrency: 9 } });
+    expect(cluster.state.ledger.limits.get("api")?.limit.concurrency).toBe(2);
   });
 });

@@ -6,7 +6,7 @@ import type { State } from "../state.ts";
 import { allSteps } from "../steps/steps.ts";
 import type { LimitTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
-import { hashOfBucket, idleAt } from "./buckets.ts";
+import { countBucket, idleAt } from "./buckets.ts";
 import { rateOf, watchBucket } from "./holds.ts";
 import { addStep } from "./lanes.ts";
 import type { Bucket, Declared, Hold, Ledger } from "./ledger.ts";
@@ -16,7 +16,7 @@ function isUsed({ limits, buckets }: Ledger): boolean {
 }
 
 export function encodeLedger(ledger: Ledger) {
-  const { sum: _sum, buckets, ...rest } = ledger;
+  const { sum: _sum, items: _items, buckets, ...rest } = ledger;
   const stored = Array.from(buckets, ([id, { isWatched: _isWatched, ...kept }]) => [id, kept]);
   return isUsed(ledger) && { ledger: { ...rest, buckets: stored } };
 }
@@ -33,7 +33,7 @@ export function restoreLedger(state: State, stored: unknown): void {
   for (const [id, one] of pairs<string, Bucket>(buckets)) {
     const spent = one.spent.map(([at, cost]): [number, number] => [at, cost]);
     ledger.buckets.set(id, { ...one, spent, isWatched: false });
-    ledger.sum = (ledger.sum + hashOfBucket(id, one)) | 0;
+    countBucket(ledger, id, one, 1);
   }
   for (const [key, all] of pairs<string, unknown>(holds)) {
     const copies = pairs<string, Hold>(all).map(([name, hold]) => [name, { ...hold }] as const);
