@@ -1,6 +1,8 @@
 // The `ctx.skein` of `runTask`. It passes on what a task enqueues and changes, through whichever producer.
 
 import { namedCalls, type NamedCalls, namedCallsOf } from "../client/named/named-calls.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { producerPaths } from "../client/paths.ts";
 import { namedSignatures } from "../client/named/signatures.ts";
 import { checkMethods } from "../protocol/calls/check-call.ts";
 import { removed, removedMembers } from "../protocol/removed-names.ts";
@@ -66,9 +68,24 @@ export function asInSlot<T>(skein: Skein, producer: TaskProducer, act: () => T):
       },
     });
   }
-  const [sink, connection] = [producer.once(unclosable(namedCallsOf(skein))), unclosable(skein)];
+  const plain = sparingTenant(unclosable(namedCallsOf(skein)), producer.sender?.senderTenant);
+  const [sink, connection] = [producer.once(plain), unclosable(skein)];
   const calls = { sink, isOffline: inMemory.has(skein), connect: async () => connection };
   return running.run({ loading: false, isApp: true, hasLimits: true, ...calls }, act);
+}
+
+/** A cluster refuses an erasure that would cancel its caller. */
+function sparingTenant(calls: NamedCalls, tenant: string | undefined): NamedCalls {
+  const send: NamedCalls[typeof sendNamed] = async (request, ...rest) => {
+    const isErasure = request.path.startsWith(producerPaths.eraseTenant);
+    if (!isErasure || JSON.parse(request.body ?? "{}").tenant !== tenant)
+      return calls[sendNamed](request, ...rest);
+    const message = `The task cannot erase tenant ${JSON.stringify(tenant)}, because it would itself be cancelled and erased.`;
+    throw new SkeinError("conflict", message, { hint: "Erase from a job that has no tenant." });
+  };
+  return new Proxy(calls, {
+    get: (_, name) => (name === sendNamed ? send : Reflect.get(calls, name)),
+  });
 }
 
 /** As in a slot, closing does nothing. The connection may be the test's own. */

@@ -161,6 +161,7 @@ test("runTask takes the tenant from the input or the context, and passes it on",
       await producer.enqueue("who", 2, { tenant: null });
       await producer.schedule("digest", every, "who");
       await producer.erase({ tenant: "globex", undos: "run" });
+      await expect(producer.erase({ tenant: "acme" })).rejects.toMatchObject({ code: "conflict" });
       return [
         await ctx.invoke("a", who, null),
         await ctx.invoke("b", who, null, { tenant: null }),
