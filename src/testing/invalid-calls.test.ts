@@ -67,7 +67,7 @@ test("a producer honors the signal of a request, which is inherited", async () =
 });
 
 test.each([
-  [{ batch: { size: 10 } }, "To work in batches, enqueue a list"],
+  [{ batchSize: 10 }, "batch: { size: 100 }"],
   [{ concurrency: { limit: 5 } }, '{ key: "reports", limit: 5 }'],
   [{ input: { id: z.number() } }, "Pass the schema itself"],
   [{ input: z.number().parse }, "Pass the schema itself"],

@@ -38,7 +38,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
 const alternatives: readonly (readonly [options: RegExp, advice: string])[] = [
   [
     /^batch(Size|Events)?$/,
-    "A job has one input. To work in batches, enqueue a list as the input. Or store the items yourself, and enqueue a job that reads them, with unique, delay and delayMax.",
+    "To take many inputs in one call, give the definition of the task batch: { size: 100 }.",
   ],
 ];
 
