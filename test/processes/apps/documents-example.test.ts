@@ -89,7 +89,13 @@ test("the provider sees its limits kept and each chunk paid once, through kills,
     ledger().flatMap((one) => (one.path === path && one.outcome === "charged" ? one.texts : []));
   const count = (outcome: string) => ledger().filter((one) => one.outcome === outcome).length;
   const full = batches().filter(({ texts }) => texts.length === 50).length;
-  console.info({ batches: batches().length, full, repeated: count("repeated"), paidAtUpload, waited });
+  console.info({
+    batches: batches().length,
+    full,
+    repeated: count("repeated"),
+    paidAtUpload,
+    waited,
+  });
   expect(count("rejected")).toBe(0);
   expect(paid("/embed").toSorted()).toEqual(paths.flatMap(chunksOf).toSorted());
   expect(paid("/summarize").toSorted()).toEqual(paths.map((path) => chunksOf(path)[0]).toSorted());
