@@ -93,6 +93,24 @@ describe("tenants", () => {
     expect(cluster.started).toBe("ababab");
   });
 
+  test.each([
+    ["a few jobs do not wait", 2, "ababaa"],
+    ["a backlog waits", 100, "aaaaaa"],
+  ])(
+    "when one class is far ahead, %s in it for the backlog of another class",
+    (_, tasks, started) => {
+      const cluster = new Tenants();
+      cluster.add("a", 100);
+      cluster.worker("narrow", { cpu: 999 });
+      cluster.add("a", 52, small);
+      cluster.end(50);
+      cluster.running.shift();
+      cluster.add("b", 1, small, tasks);
+      cluster.worker("w");
+      expect(cluster.end(6)).toBe(started);
+    },
+  );
+
   test("take turns under the rate of their queue", () => {
     const cluster = new Tenants();
     cluster.setQueue({ rate: { count: 1, perMs: 1_000 } });

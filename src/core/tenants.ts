@@ -11,8 +11,12 @@ import { taskState } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { countTenant } from "./footprint.ts";
 import { peekFront, setTickets, sortedNumbersIn } from "./job-line.ts";
+import { favorsSmallTenants } from "./masters/old-rules.ts";
 import { pairs, type Loose } from "./plain.ts";
 import type { Job, Queue, State, TaskClass, Tenant, Tickets } from "./state.ts";
+
+/** A tenant with about this many ready tasks is small. The fold depends on it, so it must never change. */
+const smallTenantTasks = 32;
 
 /**
  * Called before a job enters its lines with `ready` tasks. It gets a ticket after its tenant's last. A job that
@@ -25,8 +29,9 @@ export function takeTicket(state: State, job: Job, ready: number, isBack: boolea
   const known = queue.tickets?.get(priority);
   if (!known && tenant === undefined) return;
   const tickets = known ?? beginTickets(state, queue, priority);
-  const served = beingServed(state, queue, tickets, job);
   const own = join(state, tickets, job);
+  const isSmall = own.jobs + ready <= smallTenantTasks && favorsSmallTenants(state);
+  const served = beingServed(state, queue, tickets, job, isSmall);
   job.ticket = Math.max(1, isBack ? served : Math.max(own.last, served) + 1);
   own.last = Math.max(own.last, job.ticket + ready - 1);
   state.touched.jobs.add(job.number);
@@ -103,8 +108,17 @@ function join(state: State, { tenants }: Tickets, { spec: { tenant = "" } }: Job
 /**
  * The ticket from which a newcomer counts. `serving` follows the fastest line, and may be far ahead of the jobs
  * that wait for the same key or the same workers as this one. It must not end up behind all of those.
+ *
+ * Other classes may wait for the same workers too. Only a small tenant counts from them, because if they do not, it overtakes
+ * its own class with as many tasks as they lag behind.
  */
-function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job): number {
+function beingServed(
+  state: State,
+  queue: Queue,
+  { serving }: Tickets,
+  job: Job,
+  isSmall: boolean,
+): number {
   const { concurrency, priority } = job.spec;
   let least = Infinity;
   for (const line of (concurrency && state.keyLines.get(concurrency.key)) ?? []) {
@@ -114,7 +128,7 @@ function beingServed(state: State, queue: Queue, { serving }: Tickets, job: Job)
       least = Math.min(least, first?.ticket ?? Infinity);
   }
   if (least === Infinity) least = oldestTicket(state.classes.get(job.apartKey ?? job.classKey));
-  if (least < Infinity) return Math.min(serving, least);
+  if (least < Infinity && !isSmall) return Math.min(serving, least);
   for (const own of state.classesOf.get(queue) ?? []) {
     // A class that nothing fits would keep its ticket forever.
     if (own.priority === priority && state.time - own.headSince < limits.reserveAfterMs)

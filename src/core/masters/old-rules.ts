@@ -124,3 +124,6 @@ export const joinsUniqueScopes = from(12);
 
 /** The strictest limit and rate among the tasks of a concurrency key hold. Before, its newest job set them. */
 export const keepsStrictestLimit = from(12);
+
+/** A tenant with few ready tasks takes its turns from the slowest class of its queue. Before, its own class decided. */
+export const favorsSmallTenants = from(12);
