@@ -214,8 +214,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyFlow(state, entry, effects);
     case "inputBatchStarted":
     case "inputAnswered":
-    case "inputBatchDissolved":
-      return applyBatching(state, entry, effects);
+      return applyBatching(state, entry);
     case "roundStarted":
     case "memberEnded":
     case "roundEnded":

@@ -49,7 +49,6 @@ export type Note =
       readonly about: "job.rebatched";
       readonly job: JobNumber;
       readonly inputs: number;
-      readonly why: "deploy" | "deletion";
     }
   | {
       readonly about: "queue.changed";

@@ -1,5 +1,4 @@
-// The part of the golden journal about input batches. The worker of a batch is lost, the batch is dissolved, and its
-// inputs start in another one.
+// The part of the golden journal about input batches. The worker of a batch is lost, and the batch restarts.
 
 import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
 import { namedSpec } from "../../src/core/apps/named-spec.ts";
@@ -21,15 +20,14 @@ export function tellOfBatches(state: State, keep: (turn: Turn) => void): void {
     const worker = state.nextWorker;
     decide(turn, { kind: "register", info, manifest, otherAnswers: false, started: [] });
     if (attempt === 1) enqueue(turn);
-    else emit(turn, { kind: "inputBatchDissolved", v: 1, batch: 1 });
     const members = [0, 1].map((task) => [job, task] as const);
     emit(turn, {
       kind: "inputBatchStarted",
       v: 1,
-      batch: attempt,
+      batch: 1,
       worker,
       head: [job, 0],
-      members,
+      ...(attempt === 1 && { members }),
     });
     emit(turn, { kind: "assigned", v: 1, job, first: 0, count: 2, attempt, worker });
     if (attempt === 2) emit(turn, { kind: "inputAnswered", v: 1, job, task: 1 });

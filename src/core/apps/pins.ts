@@ -68,7 +68,7 @@ function mayHaveRunSteps(state: State, job: Job, task: number, reason: number): 
   return versionsWith(state, name).some(({ version }) => version.tasksWithSteps?.includes(name));
 }
 
-/** Whether an older worker would dissolve the task's batch, whose inputs a provider might then charge for again (R12). */
+/** Whether an older worker could not take the task's batch, whose inputs would then fail (R12). */
 function isBatchTooNew(state: State, job: Job, task: number): boolean {
   const size = memberOf(state, job, task)?.batch.members.length;
   if (size === undefined) return false;

@@ -86,7 +86,7 @@ class BatchCluster extends HostedCluster {
 
   get warnings(): string[] {
     return this.effects.flatMap((effect) =>
-      effect.kind === "note" && effect.note.about === "job.rebatched" ? effect.note.why : [],
+      effect.kind === "note" && effect.note.about === "job.rebatched" ? "deletion" : [],
     );
   }
 
@@ -370,15 +370,16 @@ describe("a batch under limits", () => {
     expect([cluster.running, held(cluster)]).toEqual([["1 2 3"], [[6]]]);
   });
 
-  test("is dissolved with a warning if a deploy lowers the rate below its cost", () => {
+  test("fails its inputs if a deploy lowers the rate below its cost", () => {
     const cluster = new BatchCluster();
     cluster.start({ uses: [tokens(100)] });
     costing(cluster, 30, 30, 30);
-    cluster.end(jobsOf(cluster, 1, 2, 3), endReasons.error.code, "{}");
+    const jobs = jobsOf(cluster, 1, 2, 3);
+    cluster.end(jobs, endReasons.error.code, "{}");
     cluster.wait(1);
     cluster.start({ uses: [tokens(70)] }, 1, "v2");
     cluster.wait(5_000);
-    expect([cluster.warnings, held(cluster)]).toEqual([["deploy"], [[60]]]);
+    expect([cluster.all(jobs), held(cluster)]).toEqual(["FFF", []]);
   });
 });
 
@@ -405,15 +406,15 @@ describe("a deleted member", () => {
 
 describe("a deploy", () => {
   test.each([
-    ["lowers the size", { batch: { size: 2, waitMs: 0 } }, ["1 2", "3"]],
-    ["adds a key", { batch: { ...three, waitMs: 0, keyFrom: "model" } }, ["1", "2", "3"]],
-    ["removes the option", { batch: undefined }, []],
-  ])("that %s dissolves an interrupted batch, with a warning", (_, task, batches) => {
+    ["lowers the size", { batch: { size: 2, waitMs: 0 } }],
+    ["adds a key", { batch: { ...three, waitMs: 0, keyFrom: "model" } }],
+    ["removes the option", { batch: undefined }],
+  ])("that %s fails the inputs of an interrupted batch, and does not split it", (_, task) => {
     const { cluster, worker, jobs } = running();
     cluster.lose(worker);
     cluster.start(task, 9, "v2");
-    expect([cluster.warnings, cluster.running]).toEqual([["deploy"], batches]);
-    expect(cluster.all(jobs)).toBe("aaa");
+    expect([cluster.running, cluster.state.batching.open.size]).toEqual([[], 0]);
+    expect(cluster.all(jobs)).toBe("FFF");
   });
 
   test("that raises the size applies to the jobs that wait", () => {

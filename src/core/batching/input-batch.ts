@@ -88,11 +88,4 @@ export interface InputAnswered {
   readonly task: number;
 }
 
-/** A deploy has changed the task's `batch` so that this one cannot restart. Its members join other batches. */
-export interface InputBatchDissolved {
-  readonly kind: "inputBatchDissolved";
-  readonly v: 1;
-  readonly batch: number;
-}
-
-export type BatchingEntry = InputBatchStarted | InputAnswered | InputBatchDissolved;
+export type BatchingEntry = InputBatchStarted | InputAnswered;

@@ -17,15 +17,10 @@ import { resumeAt, touch, useKey } from "../tasks.ts";
 import type { BatchingEntry, InputBatch, InputBatchStarted, Member } from "./input-batch.ts";
 import { addMember, forgetMember, memberOf, queueOf, setStatus } from "./members.ts";
 
-export function applyBatching(state: State, entry: BatchingEntry, effects: Effect[]): void {
+export function applyBatching(state: State, entry: BatchingEntry): void {
   if (entry.kind === "inputBatchStarted") return start(state, entry);
-  if (entry.kind === "inputAnswered") {
-    const member = memberOf(state, { number: entry.job }, entry.task);
-    return setStatus(state, present(member, "an answered member"), "answered");
-  }
-  const batch = present(state.batching.open.get(entry.batch), `input batch ${entry.batch}`);
-  noteNewKey(state, batch, "deploy", effects);
-  close(state, batch);
+  const member = memberOf(state, { number: entry.job }, entry.task);
+  setStatus(state, present(member, "an answered member"), "answered");
 }
 
 function start(state: State, entry: InputBatchStarted): void {
@@ -95,18 +90,9 @@ function dropDeleted(state: State, batch: InputBatch, effects: Effect[]): void {
   for (const member of deleted) leave(state, member);
   if (batch.pending === 0 || batch.hasLostInputs) return;
   batch.hasLostInputs = true;
-  noteNewKey(state, batch, "deletion", effects);
-}
-
-function noteNewKey(
-  state: State,
-  batch: InputBatch,
-  why: "deploy" | "deletion",
-  effects: Effect[],
-) {
   const member = batch.members.find(({ status }) => status === "pending") ?? batch.members[0];
   const job = jobNumbered(state, present(member, "a member").job);
-  const facts = { job: job.number, inputs: batch.pending, why };
+  const facts = { job: job.number, inputs: batch.pending };
   effects.push({ kind: "note", note: { about: "job.rebatched", ...facts } });
 }
 

@@ -42,6 +42,7 @@ import type { AttemptWaits } from "./attempt-waits.ts";
 import { Borrowing } from "./borrow.ts";
 import { isolateSuspects } from "./isolate.ts";
 import { assignRun, nextTask, pastIsolated, type Run } from "./runs.ts";
+import { failIfUnrepeatable } from "../batching/assign.ts";
 import { usesOf } from "../call-limits/charges.ts";
 import { hasDueWaiters, resumeClasses, serveWaiters } from "../call-limits/serve.ts";
 import { admit } from "../call-limits/starts.ts";
@@ -256,8 +257,9 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     for (const task of tasks) {
       const run = chooseRun(turn, { job, task, own }, most, step);
       if (!run) continue;
-      // The line has changed if the job was set aside, so the search begins again.
-      if (usesOf(state, job.spec) && !admit(turn, own, run, room))
+      const hasFailed = job.spec.batch && failIfUnrepeatable(turn, run);
+      // The line has changed if the job has failed or was set aside, so the search begins again.
+      if (hasFailed || (usesOf(state, job.spec) && !admit(turn, own, run, room)))
         return placeSome(turn, queue, own, step);
       const { apartKey } = job;
       const count = assignRun(turn, run);

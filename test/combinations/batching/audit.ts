@@ -80,19 +80,13 @@ async function auditResult({ cluster, provider, report }: Played, work: Work): P
     report.fault("work missing", `${work.id} has failed without a request`);
 }
 
-/** A second charge needs a deletion or a smaller size that has changed the first request, and a warning. */
-async function auditCharges({ cluster, provider, report, all, plan }: Played): Promise<void> {
+/** A second charge needs a deletion that has changed the first request, and a warning. */
+async function auditCharges({ cluster, provider, report, all }: Played): Promise<void> {
   const { items: warnings } = await cluster.client.eventList({ filter: "kind:job.rebatched" });
   for (const [name, calls] of provider.charges) {
     for (const call of calls.slice(0, -1)) {
       const hasDeleted = all.some((work) => work.deletedAt !== undefined && has(call, work));
-      // The provider has not seen the members that failed their schema.
-      const unseen = all.filter(({ chunks, at }) => chunks[0]?.name === "" && at <= call.at).length;
-      const isTooLarge =
-        cluster.version > 1 &&
-        plan.sizes[1] < plan.sizes[0] &&
-        call.chunks.length + unseen > plan.sizes[1];
-      if (warnings.length > 0 && (hasDeleted || isTooLarge)) report.situations.push("rebatched");
+      if (warnings.length > 0 && hasDeleted) report.situations.push("rebatched");
       else report.fault("billed twice", `${name}, first with the key ${call.key.slice(0, 6)}`);
     }
   }

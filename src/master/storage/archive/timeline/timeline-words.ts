@@ -106,11 +106,9 @@ function ofJob(
 
 function rebatchedText(
   job: string,
-  { why, inputs }: Note & { readonly about: "job.rebatched" },
+  { inputs }: Note & { readonly about: "job.rebatched" },
 ): string {
-  const cause =
-    why === "deploy" ? "a deploy has changed its task" : "one of its inputs was deleted";
-  return `The batch of job ${job} runs again with another idempotency key, because ${cause}: ${plural(inputs, "input")} may be processed twice`;
+  return `The batch of job ${job} runs again with another idempotency key, because one of its inputs was deleted: ${plural(inputs, "input")} may be processed twice`;
 }
 
 type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
