@@ -1,12 +1,12 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { JobSpec } from "../../protocol/model.ts";
 import { fieldNames, jobFields } from "../../protocol/model/job-fields.ts";
-import { Cluster, plainSpec } from "../cluster.fixture.ts";
+import { Cluster, lines, plainSpec } from "../cluster.fixture.ts";
 import type { Entry } from "../entry.ts";
-import { openTurn } from "../machine.ts";
+import { decide, openTurn, type Request } from "../machine.ts";
 import { emit } from "../turn.ts";
 import { featureLevels, lowestLevelCap } from "./feature-level.ts";
-import { canRead, entryLevels, specLevel, specVersion } from "./level-table.ts";
+import { canRead, entryLevel, entryLevels, specLevel, specVersion } from "./level-table.ts";
 
 function clusterAt(level: number): Cluster {
   const cluster = new Cluster();
@@ -66,12 +66,51 @@ test("some version of kindAdded can hold each field of a kind", () => {
   expect(tooNew).toEqual([]);
 });
 
-test("no field of a job needs the newest level, for which neither submits nor schedules check", () => {
-  const isNewest = ({ level }: (typeof jobFields)[keyof typeof jobFields]) =>
-    typeof level === "number" && level > lowestLevelCap;
-  const remedy =
-    "Refuse it with checkLevel in both, cover it in entryLevel, and replace this test.";
-  expect(Object.values(jobFields).filter(isNewest), remedy).toEqual([]);
+describe("the fields of the newest level", () => {
+  const samples = {
+    uses: [{ limit: { name: "openai", concurrency: 1 } }],
+    batch: { size: 10, waitMs: 100 },
+    batchKey: "k",
+  } satisfies Partial<JobSpec>;
+  const fields = Object.entries(samples).map(([name, value]) => [name, { [name]: value }] as const);
+
+  function setSchedule(cluster: Cluster, spec: JobSpec) {
+    const timing = { kind: "every", everyMs: 60_000 } as const;
+    const rules = { missed: "last", overlap: "allow", fingerprint: "f" } as const;
+    const settings = { timing, ...rules, spec, input: lines(1) };
+    const calendar = { after: () => 0, latest: () => 0, text: String };
+    const who = { by: spec.by, anyOwner: true, key: null };
+    return cluster.ask({ kind: "setSchedule", name: "s", settings, calendar, ...who });
+  }
+
+  test("all have a sample here", () => {
+    const newest = fieldNames().filter((name) => {
+      const { level } = jobFields[name];
+      return typeof level === "number" && level > lowestLevelCap;
+    });
+    expect(newest).toEqual(Object.keys(samples));
+  });
+
+  test.each(fields)("%s is refused in a submit and a schedule at the level before", (_, spec) => {
+    const cluster = clusterAt(lowestLevelCap);
+    const answers = [cluster.trySubmit({ spec }), setSchedule(cluster, { ...plainSpec, ...spec })];
+    expect(answers).toMatchObject([{ code: "not_yet" }, { code: "not_yet" }]);
+  });
+
+  test.each(fields)("%s gives its level to the entries that carry it", (name, spec) => {
+    const carriers: Entry[] = [];
+    const cluster = clusterAt(featureLevels[1]);
+    const ask = <R extends Request>(request: R) => {
+      const turn = openTurn(cluster.state, 1, cluster.time, cluster.state.wall);
+      const answer = decide(turn, request);
+      carriers.push(...turn.entries.filter((one) => JSON.stringify(one).includes(`"${name}":`)));
+      return answer;
+    };
+    cluster.ask = ask;
+    cluster.trySubmit({ spec });
+    setSchedule(cluster, { ...plainSpec, ...spec });
+    expect(carriers.map(entryLevel)).toEqual([featureLevels[1], featureLevels[1]]);
+  });
 });
 
 test("this build reads only the kinds and versions of the table", () => {
