@@ -4,7 +4,13 @@
 import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
 import { plural, sizeText } from "../protocol/text.ts";
-import { bytesPerLeanJob, bytesPerObject, bytesPerPayload, bytesPerRun } from "./columns.ts";
+import {
+  bytesPerJob,
+  bytesPerLeanJob,
+  bytesPerObject,
+  bytesPerPayload,
+  bytesPerRun,
+} from "./columns.ts";
 import {
   bytesOfState,
   bytesPerTask,
@@ -85,13 +91,26 @@ export function isFirstStart({ tasks, spec }: Job): boolean {
  * A suspended job stays an object if it has children or stored values (see packing/packable.ts). A backlog is admitted
  * at the size of its rows, so it must not start faster than such jobs end. The reserve of other queues stays free.
  */
-export function holdsFlowStarts({ state, memory }: Sized): boolean {
-  if (state.jobs.packedCount === 0) return false;
-  const use = memoryUse(state, memory);
-  if (shareOf(use) <= limits.followUpShare) return false;
+export function holdsFlowStarts(sized: Sized): boolean {
+  return flowStartsLeft(sized) <= 0;
+}
+
+/** What a flow takes once it has started, and again for a child. */
+const bytesPerStartedJob = bytesPerJob + bytesPerRun;
+
+/** How many more jobs may be assigned before `holdsFlowStarts`. Those on workers have yet to create their children. */
+export function flowStartsLeft({ state, memory }: Sized): number {
+  if (state.jobs.packedCount === 0) return Infinity;
+  const { bytes, bytesMax } = memoryUse(state, memory);
+  // This runs in every turn, and there may be thousands of queues.
+  if (bytes < bytesMax / 2) return Infinity;
   let objects = -state.packing.suspended;
   for (const { dormant } of state.queues.values()) objects += dormant;
-  return objects * bytesPerWaitingJob >= use.bytesMax / 20;
+  if (objects * bytesPerWaitingJob < bytesMax / 20) return Infinity;
+  let assigned = 0;
+  for (const { active, ahead } of state.workers.values()) assigned += active.size + ahead.length;
+  const room = limits.followUpShare * bytesMax - bytes - assigned * bytesPerStartedJob;
+  return Math.ceil(room / (2 * bytesPerStartedJob));
 }
 
 /** Whether `holdsFlowStarts` applies to the job. It spares those for which a suspended job may be waiting. */

@@ -17,7 +17,7 @@ import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { firstOf, frontOf, numbersIn } from "../job-line.ts";
-import { holdsFlowStarts, holdsStarts, isFirstStart, isHeldFlow } from "../memory-limits.ts";
+import { flowStartsLeft, holdsStarts, isFirstStart, isHeldFlow } from "../memory-limits.ts";
 import { isPacked } from "../packing/scanned.ts";
 import { isThrottled, rateRoom } from "../rates/rates.ts";
 import type { Queue, ScannedJob, State, TaskClass } from "../state.ts";
@@ -143,7 +143,7 @@ function fill(
   let siftAt = stuckClassesMax;
   let left = options.tasksMax;
   let runs = 0;
-  const [isHolding, holdsFlows] = [holdsStarts(turn), holdsFlowStarts(turn)];
+  const [isHolding, flowStarts] = [holdsStarts(turn), flowStartsLeft(turn)];
   while (left > 0 && room.looks > 0) {
     if (stuck.length >= siftAt || room.hasRegrouped) {
       // After many stuck classes, the others probably need what is full too. Dropping them in one pass is far cheaper.
@@ -166,6 +166,7 @@ function fill(
       continue;
     }
     const fair = fairCount(totals, line, first, lines.first);
+    const holdsFlows = runs >= flowStarts;
     const placed = first.gang
       ? placeGang(turn, room, own, options.hostOf)
       : placeSome(turn, line.queue, own, { room, stuck, most: left, fair, isHolding, holdsFlows });
