@@ -3,6 +3,7 @@
 import { checkMethods } from "../../../protocol/calls/check-call.ts";
 import { removedMembers } from "../../../protocol/removed-names.ts";
 import { contextSignatures, logSignatures } from "../../../protocol/policy/context-signatures.ts";
+import { correctionOf } from "../../../protocol/data/limit-uses.ts";
 import {
   RetryAfter,
   type RetryAfterOptions,
@@ -116,6 +117,11 @@ export class CallContext {
         },
       );
     };
+  }
+
+  /** Limits apply to jobs, so a call has been charged nothing that it could correct. */
+  get setCost(): (limit: unknown, cost: unknown) => void {
+    return (limit, cost) => void correctionOf(limit, cost);
   }
 
   get emit(): (value: unknown) => never {
