@@ -16,7 +16,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/call-limits/asks.ts",
     "if (charges.some(mustWait))",
     "if (false)",
-    6_100_003,
+    6_100_001,
   ),
   one(
     "retry: it returns to the same worker without waiting for another",
