@@ -43,6 +43,9 @@ const changedHelp = /^--unique(-scope)? /;
 /** The master reads these fields of an enqueue only to decide whether it is refused, and never stores them. */
 const onlyChecked = ["keepsFirst", "isDelay", "calledWall", "converted"];
 
+/** Parsed requests have gained these fields. The release's options must leave them unset. */
+const addedFields = ["topic", "inheritsTenant"];
+
 function outcomeOf(run: () => unknown): string {
   try {
     return JSON.stringify(run(), withAllDetails);
@@ -54,6 +57,7 @@ function outcomeOf(run: () => unknown): string {
 function withAllDetails(this: Record<string, unknown>, key: string, json: unknown): unknown {
   const value = this[key];
   if (onlyChecked.includes(key)) return undefined;
+  if (addedFields.includes(key) && value === undefined) return undefined;
   if (!(value instanceof Error)) return json === undefined ? "(undefined)" : json;
   const [code, hint, fields] = ["code", "hint", "fields"].map((name) => Reflect.get(value, name));
   const parts = String(hint)

@@ -9,7 +9,7 @@ import type { JobSpec } from "../../../src/protocol/model.ts";
 import { ownTokenName } from "../../../src/protocol/model/cluster.ts";
 import { defineTask } from "../../../src/sdk/define-task.ts";
 import type { Random } from "../../simulator/random.ts";
-import type { Build } from "./builds.ts";
+import { currentBuild, type Build } from "./builds.ts";
 import {
   drawArguments,
   drawDefinition,
@@ -17,6 +17,7 @@ import {
   drawJsonOptions,
   drawOptions,
   earlierJob,
+  type Drawn,
 } from "./draw.ts";
 
 const wall = 1_700_000_000_000;
@@ -35,6 +36,13 @@ function withFalsyRefused(read: unknown, json: string | null | undefined): unkno
   const name = ["timeouts", "retry", "needs"].find((one) => !(options[one] ?? true));
   if (name === undefined || read instanceof Error) return read;
   return invalid(`${name} must be an object.`, "See GET /v1/reference for its fields.");
+}
+
+/** `tenant: null` has come to mean "no tenant", which the release writes by omitting the option. */
+function optionsFor(build: Build, random: Random): Drawn {
+  const options = drawOptions(random);
+  if (build !== currentBuild && options["tenant"] === null) delete options["tenant"];
+  return options;
 }
 
 export const routes: Readonly<Record<string, Route>> = {
@@ -60,7 +68,7 @@ export const routes: Readonly<Record<string, Route>> = {
   },
 
   "a producer's row in the outbox"(build, random, released) {
-    const { values } = build.enqueueSql("send", 1, drawOptions(random));
+    const { values } = build.enqueueSql("send", 1, optionsFor(build, random));
     const row = { task: "send", id: "7", input: "1", options: values[2] };
     const read = build.readRow(row as never, { wall, policies: new Map() }, memory);
     return [values, build === released ? withFalsyRefused(read, row.options) : read];
@@ -104,7 +112,7 @@ export const routes: Readonly<Record<string, Route>> = {
   },
 
   "the settings and fingerprint of a named schedule"(build, random) {
-    const given = drawOptions(random);
+    const given = optionsFor(build, random);
     if (random.chance(0.5)) return scheduleOf(build, { task: "send", enqueueOptions: given });
     const { task: name, ...options } = build.toNamedSpec("send", given);
     return scheduleOf(build, { task: name, options });
@@ -120,7 +128,7 @@ export function commandOf(build: Build, manyTasks = false): Command {
 export const shownOptions = ({ options }: Command) => options.filter(({ hidden }) => !hidden);
 
 function sentSpec(build: Build, random: Random, isNamed = false) {
-  const options = drawOptions(random);
+  const options = optionsFor(build, random);
   const definition = drawDefinition(random);
   // The release replaced a definition's concurrency with the job's, which now overrides it field by field.
   if (options["concurrency"]) Reflect.deleteProperty(Object(definition["policy"]), "concurrency");
