@@ -254,6 +254,7 @@ const commandsOfApps = (order: string, remind: string): readonly string[] => [
   "skein app get",
   "skein limit list",
   "skein topic list",
+  "skein tenant erase acme --dry-run",
   "skein enqueue remind --wait",
   `skein job change ${remind} --priority 1`,
   `skein job get ${order}`,

@@ -233,7 +233,8 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   const alone = keyed.spec.childOf ? withoutParent(keyed.spec) : keyed.spec;
   const tenant = given.sender && inheritedTenant(alone, given.sender);
   const owned = tenant === undefined ? alone : Object.assign({}, alone, { tenant });
-  const spec = withUniqueScope(state, withCurrentKey(state, owned, given));
+  const mayHaveKey = owned.concurrency !== null || owned.retryOf !== null;
+  const spec = withUniqueScope(state, mayHaveKey ? withCurrentKey(state, owned, given) : owned);
   const request = spec === given.spec ? given : { ...given, spec };
   const misused = checkDelayMax(spec) ?? (spec.uniqueScope && checkUniqueScope(state, spec));
   if (misused) return misused;
