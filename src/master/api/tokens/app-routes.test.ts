@@ -49,7 +49,7 @@ const bodies: Partial<Record<RouteName, object>> = {
   releaseJobs: json({ filter: "queue:none" }),
   retryJobs: json({ filter: "queue:none" }),
   deleteJobs: json({ filter: "queue:none" }),
-  eraseTenant: json({ tenant: "nobody" }),
+  eraseTenant: json({ tenant: "nobody", app: "shop" }),
   changeJob: json({ priority: 1 }),
   changeNamedJob: json({ priority: 1 }),
   declareTasks: json({ tasks: [{ name: "fax" }] }),
