@@ -118,7 +118,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "filesKept":
       return applyFilesKept(state, entry, effects);
     case "released":
-      return applyReleased(state, entry, effects);
+      return applyReleased(state, entry);
     case "unassigned":
       return applyUnassigned(state, entry, effects);
     case "reported":

@@ -45,12 +45,6 @@ export type Note =
     }
   | (Stopped & { readonly about: "job.cancelled"; readonly job: JobNumber })
   | {
-      /** The unfinished `inputs` of an interrupted batch get another idempotency key. `job` has one of them. */
-      readonly about: "job.rebatched";
-      readonly job: JobNumber;
-      readonly inputs: number;
-    }
-  | {
       readonly about: "queue.changed";
       readonly queue: string;
       readonly before: QueueFacts | null;

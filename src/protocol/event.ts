@@ -7,7 +7,6 @@ const jobEventKinds = [
   "job.created",
   "job.ended",
   "job.cancelled",
-  "job.rebatched",
   "attempt.failed",
   "schedule.skipped",
   "schedule.missed",

@@ -79,15 +79,15 @@ class BatchCluster extends HostedCluster {
     this.ask({ kind: "cancelJob", job: number, reason: "cancelled" });
   }
 
-  deleteJob({ number, id }: Job): void {
+  deleteJob({ number, id }: Job) {
     const jobs = [{ number, id }];
-    this.ask({ kind: "deleteJobs", step: "remove", jobs, among: new Set([number]), asked: number });
-  }
-
-  get warnings(): string[] {
-    return this.effects.flatMap((effect) =>
-      effect.kind === "note" && effect.note.about === "job.rebatched" ? "deletion" : [],
-    );
+    return this.ask({
+      kind: "deleteJobs",
+      step: "remove",
+      jobs,
+      among: new Set([number]),
+      asked: number,
+    });
   }
 
   reload(): void {
@@ -383,24 +383,24 @@ describe("a batch under limits", () => {
   });
 });
 
-describe("a deleted member", () => {
-  test("leaves a batch that waits to restart, with a warning", () => {
+describe("the deletion of a member", () => {
+  test("is refused for as long as its batch runs or must restart for another job", () => {
     const { cluster, worker, jobs } = running();
+    expect(cluster.deleteJob(jobs[0])).toMatchObject({ code: "conflict" });
     cluster.lose(worker);
-    cluster.deleteJob(jobs[0]);
-    expect(cluster.warnings).toEqual(["deletion"]);
+    expect(cluster.deleteJob(jobs[0])).toMatchObject({ code: "conflict" });
     cluster.start();
-    expect([cluster.running, cluster.state.jobs.has(1)]).toEqual([["2 3"], false]);
-    cluster.deleteJob(jobs[1]);
-    cluster.end([jobs[1], jobs[2]], endReasons.error.code, "{}");
-    expect(cluster.warnings).toEqual(["deletion"]);
+    expect(cluster.running).toEqual(["1 2 3"]);
+    cluster.end(jobs);
+    expect(cluster.deleteJob(jobs[0])).toMatchObject({ ok: true });
   });
 
-  test("causes no warning if its batch finishes", () => {
-    const { cluster, jobs } = running();
-    cluster.deleteJob(jobs[0]);
-    cluster.end(jobs);
-    expect([cluster.warnings, cluster.seeds]).toEqual([[], []]);
+  test("closes its batch if the others are cancelled", () => {
+    const { cluster, worker, jobs } = running();
+    cluster.lose(worker);
+    for (const job of jobs.slice(1)) cluster.cancel(job);
+    expect(cluster.deleteJob(jobs[0])).toMatchObject({ ok: true });
+    expect(cluster.state.batching.open.size).toBe(0);
   });
 });
 
@@ -439,7 +439,7 @@ describe("a deploy", () => {
     const others = cluster.add(3);
     cluster.resting = new Set();
     cluster.wait(1_000);
-    expect([cluster.warnings, cluster.all(jobs)]).toEqual([[], "rrr"]);
+    expect(cluster.all(jobs)).toBe("rrr");
     cluster.end(others);
     expect([cluster.running, cluster.seeds]).toEqual([["1 2 3"], seeds]);
   });

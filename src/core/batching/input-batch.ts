@@ -15,8 +15,6 @@ export interface InputBatch {
   members: Member[];
   /** Set from its start until all attempts are over. It takes its place and its limits in the name of `head`. */
   run: BatchRun | null;
-  /** A deletion has changed its key since its last run ended. */
-  hasLostInputs: boolean;
   /** Derived: the members whose attempts are on the worker, and those that are pending. */
   running: number;
   pending: number;

@@ -3,7 +3,8 @@
 
 import { isEnded } from "../columns.ts";
 import { jobNumbered, present } from "../invariants.ts";
-import type { Job, Queue, State } from "../state.ts";
+import { isPacked, isStopping } from "../packing/scanned.ts";
+import type { Job, Queue, ScannedJob, State } from "../state.ts";
 import type { InputBatch, Member } from "./input-batch.ts";
 
 export function memberOf(
@@ -64,6 +65,28 @@ export function queueOf({ queues }: State, { queue }: InputBatch): Queue {
 export function takesPlace(state: State, job: Job, task: number): boolean {
   const head = memberOf(state, job, task)?.batch.run?.head;
   return !head || (head[0] === job.number && head[1] === task);
+}
+
+/** Returns a job outside `among` for which one of this job's batches runs or may restart. */
+export function unfinishedBeside(
+  { batching, jobs }: State,
+  number: number,
+  among: Pick<ReadonlySet<number>, "has">,
+): ScannedJob | undefined {
+  const batches = new Set(
+    batching.byJob
+      .get(number)
+      ?.values()
+      .map(({ batch }) => batch),
+  );
+  for (const { members } of batches) {
+    for (const { job, task, status } of members) {
+      if (job === number || among.has(job) || status === "answered" || status === "done") continue;
+      const other = present(jobs.peek(job), "the job of a member");
+      if (isPacked(other) || !(isStopping(other) || isEnded(other.tasks, task))) return other;
+    }
+  }
+  return undefined;
 }
 
 /** Whether the task is in a batch that still runs for a task that has not ended. The batch uses the pass of its head. */

@@ -11,7 +11,7 @@ type StoredMember = readonly [
   holdsInput: boolean,
 ];
 
-interface StoredBatch extends Pick<InputBatch, "number" | "seed" | "queue" | "hasLostInputs"> {
+interface StoredBatch extends Pick<InputBatch, "number" | "seed" | "queue"> {
   readonly run: BatchRun | null;
   readonly members: readonly StoredMember[];
 }
@@ -22,16 +22,13 @@ export interface StoredBatching {
 }
 
 export function storedBatching({ next, open }: State["batching"]): StoredBatching {
-  const batches = [...open.values()].map(
-    ({ number, seed, queue, hasLostInputs, run, members }) => ({
-      number,
-      seed,
-      queue,
-      hasLostInputs,
-      run,
-      members: members.map((one): StoredMember => [one.job, one.task, one.status, one.holdsInput]),
-    }),
-  );
+  const batches = [...open.values()].map(({ number, seed, queue, run, members }) => ({
+    number,
+    seed,
+    queue,
+    run,
+    members: members.map((one): StoredMember => [one.job, one.task, one.status, one.holdsInput]),
+  }));
   return { next, open: batches };
 }
 

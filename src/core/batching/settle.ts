@@ -5,7 +5,6 @@ import { taskState } from "../../protocol/model.ts";
 import { book, bookBorrower, unbook } from "../accounting.ts";
 import { releaseHolds } from "../call-limits/holds.ts";
 import { attemptOf, sinceOf, stateOf } from "../columns.ts";
-import type { Effect } from "../effect.ts";
 import { isHeld } from "../flows/held.ts";
 import { loanOf } from "../flows/loans.ts";
 import { jobNumbered, present } from "../invariants.ts";
@@ -42,31 +41,24 @@ function form(state: State, entry: InputBatchStarted, { id, tasks, spec: { queue
   const { batch: number, members = [], head } = entry;
   const seed = `${id}/${head[1]}/${attemptOf(tasks, head[1])}`;
   const counts = { running: 0, pending: 0 };
-  const batch = { number, seed, queue, members: [], run: null, hasLostInputs: false, ...counts };
+  const batch = { number, seed, queue, members: [], run: null, ...counts };
   state.batching.open.set(number, batch);
   state.batching.next = number + 1;
   for (const [job, task] of members)
     addMember(state, { batch, job, task, status: "pending", holdsInput: false });
 }
 
-/** Call this in every entry that may end an attempt of a member, or end, hold or delete one that waits. */
-export function settleBatches(state: State, effects: Effect[]): void {
+/** Call this in every entry that may end an attempt of a member, or end or hold one that waits. */
+export function settleBatches(state: State): void {
   const { changed } = state.batching;
   for (const batch of changed) {
     changed.delete(batch);
     if (batch.running > 0) continue;
     const hasRun = batch.run !== null;
     if (hasRun) endRun(state, batch);
-    if (batch.pending > 0) dropDeleted(state, batch, effects);
     if (batch.pending === 0) close(state, batch);
     else if (hasRun) awaitRestart(state, batch);
   }
-}
-
-/** A deleted input must not be sent again, and a deletion must not wait for a restart (R11). */
-export function noteDeleted(state: State, job: number): void {
-  const { byJob, changed } = state.batching;
-  for (const { batch } of byJob.get(job)?.values() ?? []) if (!batch.run) changed.add(batch);
 }
 
 function endRun(state: State, batch: InputBatch): void {
@@ -75,25 +67,11 @@ function endRun(state: State, batch: InputBatch): void {
   const worker = present(state.workers.get(run.worker), `worker ${run.worker}`);
   queueOf(state, batch).batched++;
   batch.run = null;
-  batch.hasLostInputs = false;
   useKey(state, head, -1);
   releaseHolds(state, ...run.head);
   unbook(state, worker, head, 1);
   touch(state, head, worker);
   dropIfUnused(state, head);
-}
-
-function dropDeleted(state: State, batch: InputBatch, effects: Effect[]): void {
-  const deleted = batch.members.filter(({ job }) => state.deleting.has(job));
-  if (deleted.length === 0) return;
-  batch.members = batch.members.filter(({ job }) => !state.deleting.has(job));
-  for (const member of deleted) leave(state, member);
-  if (batch.pending === 0 || batch.hasLostInputs) return;
-  batch.hasLostInputs = true;
-  const member = batch.members.find(({ status }) => status === "pending") ?? batch.members[0];
-  const job = jobNumbered(state, present(member, "a member").job);
-  const facts = { job: job.number, inputs: batch.pending };
-  effects.push({ kind: "note", note: { about: "job.rebatched", ...facts } });
 }
 
 /** The longest backoff counts for all. */

@@ -26,7 +26,7 @@ export function applyFlow(state: State, entry: FlowEntry, effects: Effect[]): vo
   if (entry.kind === "keyNoted") return rememberKey(state, entry.key, entry.job, entry.skipped);
   const job = present(state.jobs.get(entry.job), `job ${entry.job}`);
   state.touched.jobs.add(job.number);
-  if (entry.kind === "asking") return applyHeld(state, job, entry, effects);
+  if (entry.kind === "asking") return applyHeld(state, job, entry);
   if (entry.kind === "answered") return applyHeldRetried(state, job, entry);
   const family = familyOf(job, entry.task);
   switch (entry.kind) {
@@ -94,12 +94,7 @@ function applyChildrenLeft(state: State, job: Job, family: Family, entry: Childr
   noteRetirable(state, job);
 }
 
-function applyHeld(
-  state: State,
-  job: Job,
-  { first, count, reason }: Held,
-  effects: Effect[],
-): void {
+function applyHeld(state: State, job: Job, { first, count, reason }: Held): void {
   const flow = flowOf(job);
   if (flow.held === 0) {
     flow.heldUntil = state.time + limits.heldTaskMs;
@@ -107,7 +102,7 @@ function applyHeld(
     addTimer(state.timers, { at: flow.heldUntil, kind: "held", job: job.number, first: 0 });
   }
   for (let task = first; task < first + count; task++) startHold(state, job, task, reason);
-  settleBatches(state, effects);
+  settleBatches(state);
 }
 
 function applyHeldRetried(state: State, job: Job, { first, count }: HeldRetried): void {

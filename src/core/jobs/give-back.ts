@@ -92,7 +92,7 @@ export function applyUnassigned(state: State, entry: Unassigned, effects: Effect
   }
   unassignRange(state, job, entry.first, entry.count);
   unbookUnstarted(state, worker, job, booked);
-  settleBatches(state, effects);
+  settleBatches(state);
   noteService(job.spec, effects);
   touch(state, job, worker);
 }

@@ -22,7 +22,7 @@ import { waiveUndos } from "../undos/waive.ts";
 import { covers, erasureKey, type ErasedCounts, type Erasure } from "./erasure.ts";
 import type { ErasureSet, ErasuresForgotten, ErasureTarget } from "./erasure.ts";
 import { isErasedBy, isUndoWork } from "./fence.ts";
-import { checkNeeded, erasedAmong, withForeignBelow } from "./obstacles.ts";
+import { checkErasable, erasedAmong, withForeignBelow } from "./obstacles.ts";
 
 export interface BeginErasureRequest extends ErasureTarget {
   readonly kind: "beginErasure";
@@ -154,7 +154,7 @@ function remove(turn: Turn, erasure: Erasure, names: readonly JobName[]) {
   const { state } = turn;
   const jobs = names.filter((name) => {
     const job = !erasure.waivesUndos && state.jobs.get(name.number);
-    return !(job && unfinishedIn(state, job)) && !checkNeeded(state, erasure, [name]);
+    return !(job && unfinishedIn(state, job)) && !checkErasable(state, erasure, name);
   });
   const among = erasedAmong(state, erasure);
   return deleteJobs(turn, { kind: "deleteJobs", step: "remove", jobs, among, asked: 0 });

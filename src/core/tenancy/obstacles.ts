@@ -1,6 +1,6 @@
 // Finds what keeps an erasure from beginning, or from ending (A20).
 
-import { checkDeletion, type JobName } from "../deletion/delete.ts";
+import { checkDeletion, checkRelatives, type JobName } from "../deletion/delete.ts";
 import { isPacked, wholeJob } from "../packing/scanned.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import { failedUndoIn, scanBelow } from "../settling/settled.ts";
@@ -21,7 +21,12 @@ export function erasedAmong(state: State, target: ErasureTarget) {
 
 /** Refuses if another tenant's unfinished job comes after one of these, or is its parent. */
 export function checkNeeded(state: State, target: ErasureTarget, jobs: readonly JobName[]) {
-  return checkDeletion(state, { jobs, among: erasedAmong(state, target) });
+  return checkRelatives(state, { jobs, among: erasedAmong(state, target) });
+}
+
+/** Also refuses for as long as the job's batch works for another tenant, which an erasure waits for. */
+export function checkErasable(state: State, target: ErasureTarget, job: JobName) {
+  return checkDeletion(state, { jobs: [job], among: erasedAmong(state, target) });
 }
 
 /** Refuses if one of these jobs owes an undo, or would owe one after its cancellation. */

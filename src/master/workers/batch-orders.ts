@@ -72,14 +72,13 @@ function describe(state: State, batch: InputBatch, starts: readonly AssignedRang
     const more = { ...(tenant && { tenant }), ...(seed && { origin: { seed, task: first } }) };
     const member = { jobId: job.id, task, callerId: job.callerId, ...more };
     if (attempted.has(`${number}/${task}`)) return [member];
-    const input = state.deleting.has(number) ? undefined : inputsOf(job, task);
+    const input = inputsOf(job, task);
     return input ? [{ ...member, input: input.subarray(0, -1) }] : [];
   });
   return {
     seed: batch.seed,
     members,
     mixesTenants: jobNumbered(state, starts[0]?.job ?? 0).spec.batch?.mixTenants === true,
-    hasLostInputs: batch.hasLostInputs,
   };
 }
 

@@ -8,8 +8,6 @@ export interface BatchOrder<Input = Uint8Array> {
   readonly seed: string;
   readonly members: readonly OrderedMember<Input>[];
   readonly mixesTenants: boolean;
-  /** A member has been deleted since an earlier run, so the key has changed. */
-  readonly hasLostInputs: boolean;
 }
 
 export interface OrderedMember<Input = Uint8Array> {

@@ -215,7 +215,6 @@ const rangeExtras = {
       seed: isString,
       members: listOf(member),
       mixesTenants: isBoolean,
-      hasLostInputs: isBoolean,
     }),
   ),
   round: maybe(round),

@@ -30,7 +30,7 @@ export async function audit(played: Played): Promise<void> {
     auditCalls(played, work);
     if (work.deletedAt === undefined) await auditResult(played, work);
   }
-  await auditCharges(played);
+  auditCharges(played);
   const { cluster, report } = played;
   const { items: workers } = await cluster.client.workers();
   const busy = workers.find(
@@ -80,14 +80,8 @@ async function auditResult({ cluster, provider, report }: Played, work: Work): P
     report.fault("work missing", `${work.id} has failed without a request`);
 }
 
-/** A second charge needs a deletion that has changed the first request, and a warning. */
-async function auditCharges({ cluster, provider, report, all }: Played): Promise<void> {
-  const { items: warnings } = await cluster.client.eventList({ filter: "kind:job.rebatched" });
-  for (const [name, calls] of provider.charges) {
-    for (const call of calls.slice(0, -1)) {
-      const hasDeleted = all.some((work) => work.deletedAt !== undefined && has(call, work));
-      if (warnings.length > 0 && hasDeleted) report.situations.push("rebatched");
-      else report.fault("billed twice", `${name}, first with the key ${call.key.slice(0, 6)}`);
-    }
-  }
+function auditCharges({ provider, report }: Played): void {
+  for (const [name, [first, second]] of provider.charges)
+    if (second)
+      report.fault("billed twice", `${name}, first with the key ${first?.key.slice(0, 6)}`);
 }

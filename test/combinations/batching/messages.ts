@@ -9,6 +9,7 @@ import type { Cluster } from "../cluster.ts";
 import type { Caller } from "../providers.ts";
 import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
+import { isDeleted } from "./deletion.ts";
 
 interface Order {
   readonly name: string;
@@ -143,8 +144,8 @@ export class Messages {
     this.#report.say(`withdraw the jobs of ${name}`);
     sent.isCancelled = true;
     await jobs.job("bill", `topic/ordered/${name}`).cancel();
-    if (percent > 90) await jobs.job("index", `topic/ordered/${name}`).delete();
-    if (percent > 90) sent.isDeleted = true;
+    const indexing = jobs.job("index", `topic/ordered/${name}`);
+    if (percent > 90 && (await isDeleted(indexing, this.#report))) sent.isDeleted = true;
   }
 
   async #send(isFromTask: boolean): Promise<void> {

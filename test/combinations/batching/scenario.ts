@@ -7,6 +7,7 @@ import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import { drawPlan, tasksOf, type Outside, type Plan } from "./app.ts";
 import { audit, type Work } from "./audit.ts";
+import { isDeleted } from "./deletion.ts";
 import { Messages } from "./messages.ts";
 import { Provider, type Chunk } from "./provider.ts";
 
@@ -148,8 +149,7 @@ async function withdraw(
   work.isWithdrawn = true;
   const job = cluster.jobs.job(work.task, work.id);
   if (how === "cancel") return void (await job.cancel());
-  await job.delete();
-  work.deletedAt = Date.now();
+  if (await isDeleted(job, report)) work.deletedAt = Date.now();
 }
 
 async function erase({ random, cluster, report, all, messages }: World): Promise<void> {

@@ -10,7 +10,7 @@ import type { ErasureStep } from "../../../core/tenancy/erase.ts";
 import { covers, type Erasure, type ErasureTarget } from "../../../core/tenancy/erasure.ts";
 import {
   checkFailedUndos,
-  checkNeeded,
+  checkErasable,
   refuseFailed,
   withForeignBelow,
 } from "../../../core/tenancy/obstacles.ts";
@@ -219,9 +219,10 @@ function nameOf({ number, id }: JobName): JobName {
 }
 
 function whyLeft(state: State, erasure: Erasure, row: JobRow): Obstacle {
-  const needed = checkNeeded(state, erasure, [row]);
-  if (needed) return { text: needed.message, hint: needed.hint };
   const all = [...withForeignBelow(state, erasure, state.jobs.peek(row.number))];
   const stopping = all.find((job) => !isPacked(job) && job.tasks.terminating > 0);
-  return stopping ? waitFor(stopping) : { text: `Job ${row.id} (${row.task}) is being deleted.` };
+  if (stopping) return waitFor(stopping);
+  const needed = checkErasable(state, erasure, row);
+  if (needed) return { text: needed.message, hint: needed.hint };
+  return { text: `Job ${row.id} (${row.task}) is being deleted.` };
 }

@@ -12,7 +12,7 @@ import { issuesText } from "../common/input-issues.ts";
 import { errorJson, toTaskError } from "../common/task-errors.ts";
 import { setCostOf, untilTold } from "./batch-limits.ts";
 import { checkReturn } from "./interruption.ts";
-import { isLastAttempt, warn } from "./slot-attempt.ts";
+import { isLastAttempt } from "./slot-attempt.ts";
 import type { AttemptHost, RunnerAttempt, RunnerBatch, RunnerMember } from "./slot-attempt.ts";
 import { type Prepared, SlotTaskContext } from "./slot-context.ts";
 import { effectKeyOf } from "./slot-keys.ts";
@@ -32,16 +32,13 @@ interface Parsed extends RunnerMember {
   readonly fault?: string;
 }
 
-const lostInputsText =
-  "Its batch has lost an input to a deletion, and so runs again with another idempotency key. A provider that received the earlier request may charge for these inputs again.";
-
 /** Joins the attempts of each batch in a message to their head. Returns the attempts that must be started. */
 export function joinBatches(
   { batches = [], first }: SlotGive,
   attempts: RunnerAttempt[],
 ): RunnerAttempt[] {
   const joined = new Set<RunnerAttempt>();
-  for (const { seq, seed, members: ordered, mixesTenants, hasLostInputs } of batches) {
+  for (const { seq, seed, members: ordered, mixesTenants } of batches) {
     const count = ordered.filter(({ input }) => input === undefined).length;
     const own = attempts.slice(seq - first, seq - first + count);
     const byName = new Map(own.map((one) => [`${one.job.job}/${one.task}`, one]));
@@ -51,7 +48,7 @@ export function joinBatches(
     });
     const [head, ...others] = own;
     if (!head) continue;
-    head.batch = { seed, members, hasLostInputs, mixesTenants, others };
+    head.batch = { seed, members, mixesTenants, others };
     // `ctx.tenant` comes from there.
     if (mixesTenants) Object.assign(head, { job: { ...head.job, tenant: "" } });
     for (const other of others) joined.add(other);
@@ -73,7 +70,6 @@ export function batchOfOne(attempt: RunnerAttempt, input: string): RunnerBatch {
   return {
     seed: effectKeyOf(attempt, "batch"),
     members: [member],
-    hasLostInputs: false,
     others: [],
   };
 }
@@ -92,7 +88,6 @@ export async function runBatch(
   const names = valid.map(({ jobId, task }) => `${jobId}/${task}`);
   // One key never stands for two different lists of inputs, whatever has removed one of them.
   batch.key = stepKey({ seed: batch.seed, task: 0 }, names.join());
-  if (batch.hasLostInputs) warn(host, head, lostInputsText);
   for (const { attempt, value } of valid) {
     if (attempt) attempt.startedAt = head.startedAt;
     if (attempt) host.watcher?.started(attempt, value);

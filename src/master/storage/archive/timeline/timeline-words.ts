@@ -52,9 +52,6 @@ export function noteWords(
     }
     case "job.cancelled":
       return ofJob(job, kind, `Job ${job.id} was stopped: ${stoppedText(note)}`);
-    case "job.rebatched":
-      // It belongs to no job, so that it survives the deletion of any member.
-      return { ...ofJob(job, kind, rebatchedText(job.id, note)), job: nobody.job };
     case "queue.changed":
       return queueWords(note.queue, note.before, note.after);
     case "master.elected":
@@ -102,13 +99,6 @@ function ofJob(
   text: string,
 ): TimelineEvent {
   return { ...nobody, kind, level: "warn", text, job: job.id, queue: job.queue };
-}
-
-function rebatchedText(
-  job: string,
-  { inputs }: Note & { readonly about: "job.rebatched" },
-): string {
-  return `The batch of job ${job} runs again with another idempotency key, because one of its inputs was deleted: ${plural(inputs, "input")} may be processed twice`;
 }
 
 type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
@@ -297,7 +287,6 @@ const names: Partial<Record<EventKind, string>> = {
   "job.created": "jobs were submitted",
   "job.ended": "jobs finished",
   "job.cancelled": "jobs were stopped",
-  "job.rebatched": "batches got another idempotency key",
   "attempt.failed": "attempts failed",
   "data.named": "names were changed",
 };
