@@ -18,10 +18,16 @@ const pages = { "README.md": withSpeed, "docs/performance.md": withFigures };
 
 try {
   const flag = { type: "boolean", default: false } as const;
-  const options = { quick: flag, help: { ...flag, short: "h" } };
+  const text = { type: "string" } as const;
+  const limits = { rounds: text, rows: text, columns: text };
+  const options = { quick: flag, help: { ...flag, short: "h" }, ...limits };
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
-  if (values.help || positionals.length === 0) console.log(usage());
-  else run(positionals, values.quick);
+  const { help, quick, rounds = "", rows = "", columns = "" } = values;
+  if (!/^([1-9]\d*)?$/.test(rounds)) throw new Error("--rounds must be a positive integer.");
+  // lib/choice.ts reads them in the process of each part.
+  Object.assign(process.env, { BENCH_ROUNDS: rounds, BENCH_ROWS: rows, BENCH_COLUMNS: columns });
+  if (help || positionals.length === 0) console.log(usage());
+  else run(positionals, quick, rounds + rows + columns !== "");
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
   process.exitCode = 1;
@@ -31,7 +37,7 @@ function usage(): string {
   const line = (name: string, minutes: number, text: string) =>
     `  ${name.padEnd(15)} ${String(minutes).padStart(2)} min  ${text}`;
   return [
-    "Usage: npm run bench -- PART... [--quick]",
+    "Usage: npm run bench -- PART... [--quick] [--rounds N] [--rows REGEXP] [--columns REGEXP]",
     "",
     "Each part publishes its table in docs/performance.md, and its main rows in README.md.",
     "",
@@ -42,12 +48,13 @@ function usage(): string {
       "every part that has no current result",
     ),
     "",
-    "--quick only checks that the parts work, and writes to out/bench. bench/README.md has the setup.",
+    "--quick only checks that the parts work, and writes to out/bench.",
+    "The other options shorten a run, which then only prints its figures. bench/README.md has the setup.",
   ].join("\n");
 }
 
 /** Continues after a part has failed, and throws at the end. */
-function run(names: readonly string[], quick: boolean): void {
+function run(names: readonly string[], quick: boolean, isShort: boolean): void {
   const wanted = partsNamed(names);
   const chosen = wanted.map((part) => ({ part, conditions: conditionsOf(part.needs) }));
   if (spawnSync("npm", ["run", "build"], { cwd: root, stdio: "inherit" }).status !== 0)
@@ -56,7 +63,7 @@ function run(names: readonly string[], quick: boolean): void {
   const problems: string[] = [];
   for (const { part, conditions } of chosen) {
     const isCurrent = isDeepStrictEqual(readResults()[part.name]?.conditions, conditions);
-    if (isCurrent && !quick && !names.includes(part.name)) {
+    if (isCurrent && !quick && !isShort && !names.includes(part.name)) {
       console.log(`${part.name} has a current result. To measure it again, name it.`);
       continue;
     }
@@ -65,13 +72,15 @@ function run(names: readonly string[], quick: boolean): void {
       problems.push(`${part.name} failed. Its error is above.`);
       continue;
     }
-    publish(quick ? scratch : root, part, { conditions, date: new Date().toISOString(), rows });
+    const result = { conditions, date: new Date().toISOString(), rows };
+    if (!isShort) publish(quick ? scratch : root, part, result);
     const missed = rows.filter((row) => part.hasTarget && !quick && !verdictOf(row)?.isMet);
     problems.push(...missed.map(({ what }) => `${part.name} missed its target: ${what}.`));
   }
   const published = publishable(readResults());
   const absent = parts.map(({ name }) => name).filter((name) => !published[name]);
-  if (!quick && absent.length > 0) console.log(`The pages still lack: ${absent.join(", ")}.`);
+  if (!quick && !isShort && absent.length > 0)
+    console.log(`The pages still lack: ${absent.join(", ")}.`);
   if (problems.length > 0) throw new Error(problems.join("\n"));
 }
 
@@ -94,6 +103,7 @@ function measure(part: Part, quick: boolean): Row[] | undefined {
   if (spawnSync(process.execPath, args, { stdio: "inherit" }).status !== 0) return undefined;
   const rows: Row[] = JSON.parse(readFileSync(file, "utf8"));
   for (const row of rows) print(part, row);
+  if (rows.length === 0) console.log("No row matches --rows.");
   console.log(`${name} took ${Math.round((performance.now() - began) / 1_000)} s`);
   return rows;
 }

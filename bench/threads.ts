@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { previousRelease } from "../test/released/releases.ts";
 import { heapsOf } from "./lib/heaps.ts";
-import { installPublished } from "./lib/release.ts";
+import { installPrevious } from "./lib/release.ts";
 import { median, total } from "./lib/statistics.ts";
 import { mibOf, restMs } from "./lib/usage.ts";
 import { openEntry, warmUp } from "./parts/day/day.ts";
@@ -32,7 +32,7 @@ process.exit();
 
 async function main(): Promise<void> {
   await using open = new AsyncDisposableStack();
-  const release = installPublished(open, previousRelease);
+  const release = installPrevious(open);
   const entries = [await openEntry(open, "Skein"), await openEntry(open, "Skein", { release })];
   await sleep(2 * restMs * scale);
   const atRest = await Promise.all(entries.map(async (entry) => [await read(entry)]));

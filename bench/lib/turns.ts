@@ -1,4 +1,5 @@
 /** Runs systems in turns, so that the machine's drift affects all of them alike. */
+import { chosenRounds } from "./choice.ts";
 
 /** Returns the results of each system, by its name. */
 export async function inTurns<Result>(
@@ -10,7 +11,7 @@ export async function inTurns<Result>(
     run,
     results: new Array<Result>(),
   }));
-  for (let round = 0; round < rounds; round++) {
+  for (let round = 0; round < chosenRounds(rounds); round++) {
     for (const { run, results } of orderOf(all, round)) results.push(await run());
   }
   return Object.fromEntries(all.map(({ name, results }) => [name, results]));

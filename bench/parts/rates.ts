@@ -1,7 +1,10 @@
 /** The rates of jobs and workflows at full speed, beside the peers. */
+import { previousRelease } from "../../test/released/releases.ts";
 import { jobsPerSend, stepsEach, subscribers } from "../lib/application.ts";
+import { hasChosenRow } from "../lib/choice.ts";
+import { installPrevious } from "../lib/release.ts";
 import { samplesOf, type Row } from "../lib/rows.ts";
-import { compareRates } from "../systems/compare.ts";
+import { compareRates, type Entrant } from "../systems/compare.ts";
 import type { Load } from "../systems/side.ts";
 import { startDatabase } from "../systems/stores.ts";
 import type { SystemName } from "../systems/system.ts";
@@ -16,6 +19,9 @@ const plans = {
   full: { rounds: 7, seconds: 2, scale: 1 },
   quick: { rounds: 1, seconds: 0.1, scale: 0.005 },
 };
+
+/** Stands for the previous release in a list of systems. */
+const previous = Symbol();
 
 const stream: Shape = { what: "64 callers, fire-and-forget", work: "plain", callers: 64 };
 
@@ -33,7 +39,7 @@ export function sqliteRates(quick: boolean): Promise<Row[]> {
     { ...stream, what: "enqueuing 50,000 delayed jobs", work: "delayed", jobs: 50_000 },
     { ...stream, what: "a backlog of 15,000 jobs, concurrency 10", ...backlog },
   ];
-  return measure(["Skein", "BullMQ on Redis"], shapes, { quick, onPostgres: false });
+  return measure(["Skein", previous, "BullMQ on Redis"], shapes, { quick, onPostgres: false });
 }
 
 export function postgresRates(quick: boolean): Promise<Row[]> {
@@ -59,20 +65,28 @@ export function workflowRates(quick: boolean): Promise<Row[]> {
   const shapes = [1, 64].map((callers): Shape => {
     return { what: `${stepsEach} steps, ${callers} at a time`, work: "steps", callers };
   });
-  return measure(["Skein", "Skein `--app`", "DBOS"], shapes, { quick, onPostgres: true });
+  return measure(["Skein", "Skein `--app`", previous, "DBOS"], shapes, { quick, onPostgres: true });
 }
 
 async function measure(
-  systems: readonly SystemName[],
+  systems: readonly (SystemName | typeof previous)[],
   shapes: readonly Shape[],
   { quick, onPostgres, rounds }: { quick: boolean; onPostgres: boolean; rounds?: number },
 ): Promise<Row[]> {
   const rows: Row[] = [];
   for (const { what, jobs, ...shape } of shapes) {
+    if (!hasChosenRow(what)) continue;
     console.error(`${what} …`);
     await using open = new AsyncDisposableStack();
     const load = { ...shape, ...(onPostgres && { database: await startDatabase(open) }) };
-    const entrants = systems.map((system) => ({ name: system, system, load }));
+    const entrants = systems.map((system): Entrant => {
+      if (system !== previous) return { name: system, system, load };
+      return {
+        name: previousRelease,
+        system: "Skein",
+        load: { ...load, release: installPrevious(open) },
+      };
+    });
     const plan = {
       ...plans[quick ? "quick" : "full"],
       ...(jobs && { jobs }),

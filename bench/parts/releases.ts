@@ -1,8 +1,8 @@
-/** Measures this version in turns with every release that can run the load: small jobs, workflows, a large job and failover. */
+/** Measures this version in turns with the previous release: small jobs, workflows, a large job and failover. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { releases, type Installed, type Release } from "../../test/released/releases.ts";
 import { stepsEach } from "../lib/application.ts";
-import { hostedReleases, installPublished } from "../lib/release.ts";
+import { hasChosenRow } from "../lib/choice.ts";
+import { bothVersions } from "../lib/release.ts";
 import { figure, type Row } from "../lib/rows.ts";
 import { inTurns } from "../lib/turns.ts";
 import { quiet } from "../lib/usage.ts";
@@ -20,9 +20,7 @@ const plans = {
   quick: { rounds: 2, roundsPerLaunch: 2, seconds: 0.1, scale: 0.005, fewRounds: 1 },
 };
 type Plan = typeof plans.full;
-
-/** The title of a column, and what its setup needs to run that version. */
-type Version = readonly [name: string, setup: { readonly release?: Installed }];
+type Samples = Row["samples"];
 
 /** A new standby connects to the leader and the worker in this time. */
 const settleMs = 1_500;
@@ -30,71 +28,71 @@ const jobsBeforeFailover = 20;
 
 export async function ratesOfReleases(quick: boolean): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "full"];
-  return [await smallJobs(plan), await workflows(plan), await largeJob(plan)];
+  const tasks = 200_000 * plan.scale;
+  return chosenRows("/s", {
+    "64 callers, fire-and-forget": () => smallJobs(plan),
+    [`${stepsEach} steps, 1 at a time, on PostgreSQL`]: () => workflows(plan),
+    [`one job of ${figure(tasks)} tasks`]: () => largeJob(plan, tasks),
+  });
 }
 
 export async function failoversOfReleases(quick: boolean): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "full"];
-  return [
-    await failovers(plan, "killed", "SQLite"),
-    await failovers(plan, "killed", "PostgreSQL"),
-    await failovers(plan, "frozen", "PostgreSQL"),
-  ];
+  return chosenRows("ms", {
+    "leader killed, on SQLite": () => failovers(plan, "SIGKILL", "SQLite"),
+    "leader killed, on PostgreSQL": () => failovers(plan, "SIGKILL", "PostgreSQL"),
+    "leader frozen, on PostgreSQL": () => failovers(plan, "SIGSTOP", "PostgreSQL"),
+  });
 }
 
-async function smallJobs(plan: Plan): Promise<Row> {
+async function chosenRows(unit: string, all: Record<string, () => Promise<Samples>>) {
+  const rows: Row[] = [];
+  for (const [what, measure] of Object.entries(all))
+    if (hasChosenRow(what)) rows.push({ what, unit, samples: await measure() });
+  return rows;
+}
+
+async function smallJobs(plan: Plan): Promise<Samples> {
   await using open = new AsyncDisposableStack();
-  const samples = await compareRates(hostedEntrants(open, { work: "plain", callers: 64 }), plan);
-  return { what: "64 callers, fire-and-forget", unit: "/s", samples };
+  return await compareRates(hostedEntrants(open, { work: "plain", callers: 64 }), plan);
 }
 
-async function workflows(plan: Plan): Promise<Row> {
+async function workflows(plan: Plan): Promise<Samples> {
   await using open = new AsyncDisposableStack();
   const load: Load = { work: "steps", callers: 1, database: await startDatabase(open) };
-  const samples = await compareRates(hostedEntrants(open, load), plan);
-  return { what: `${stepsEach} steps, 1 at a time, on PostgreSQL`, unit: "/s", samples };
+  return await compareRates(hostedEntrants(open, load), plan);
 }
 
 function hostedEntrants(open: AsyncDisposableStack, load: Load): Entrant[] {
-  return versionsOf(open, hostedReleases).map(([name, setup]) => {
+  return bothVersions(open).map(([name, setup]) => {
     return { name, system: "Skein", load: { ...load, ...setup } };
   });
 }
 
-/** Returns this version, and then the releases from the newest to the oldest. */
-function versionsOf(open: AsyncDisposableStack, compared: readonly Release[]): Version[] {
-  const versionOf = (name: Release): Version => [name, { release: installPublished(open, name) }];
-  return [["Skein", {}], ...compared.toReversed().map(versionOf)];
-}
-
-async function largeJob({ fewRounds, scale }: Plan): Promise<Row> {
+async function largeJob({ fewRounds }: Plan, tasks: number): Promise<Samples> {
   await using open = new AsyncDisposableStack();
-  const tasks = 200_000 * scale;
   const turns: Record<string, () => Promise<number>> = {};
-  for (const [name, { release }] of versionsOf(open, releases)) {
+  for (const [name, { release }] of bothVersions(open)) {
     const map = await startSkeinMap(open, release);
     await map(tasks);
     turns[name] = () => map(tasks);
   }
-  const samples = await inTurns(fewRounds, turns);
-  return { what: `one job of ${figure(tasks)} tasks`, unit: "/s", samples };
+  return await inTurns(fewRounds, turns);
 }
 
 async function failovers(
   { fewRounds }: Plan,
-  fault: "killed" | "frozen",
+  signal: NodeJS.Signals,
   engine: "SQLite" | "PostgreSQL",
-): Promise<Row> {
+): Promise<Samples> {
   await using open = new AsyncDisposableStack();
   const journal = engine === "PostgreSQL" && { database: await startDatabase(open) };
-  const signal = fault === "killed" ? "SIGKILL" : "SIGSTOP";
   const turns: Record<string, () => Promise<number>> = {};
-  for (const [name, version] of versionsOf(open, hostedReleases)) {
+  for (const [name, version] of bothVersions(open)) {
     const setup: Setup = { work: "answer", masters: 2, ...journal, ...version };
     turns[name] = await startFailovers(open, signal, setup);
   }
-  const samples = await inTurns(fewRounds, turns);
-  return { what: `leader ${fault}, on ${engine}`, unit: "ms", samples };
+  return await inTurns(fewRounds, turns);
 }
 
 /** Returns a function that signals the leader, and returns the milliseconds until a new job has its result. */

@@ -23,6 +23,8 @@ export type BullmqStore = RedisConnection | PostgresConnection;
 export interface BullmqJob<Data> {
   readonly data: Data;
   readonly returnvalue: unknown;
+  readonly finishedOn?: number;
+  updateProgress(progress: number): Promise<void>;
   updateData(data: Data): Promise<void>;
   waitUntilFinished(events: BullmqEvents, ttlMs: number): Promise<unknown>;
 }
@@ -30,6 +32,10 @@ export interface BullmqJob<Data> {
 interface BullmqQueue<Data> {
   add(name: string, data: Data, options: object): Promise<BullmqJob<Data>>;
   addBulk(jobs: readonly { name: string; data: Data }[]): Promise<unknown>;
+  remove(id: string): Promise<number>;
+  retryJobs(): Promise<void>;
+  drain(alsoDelayed: boolean): Promise<void>;
+  clean(graceMs: number, limit: number, state: string): Promise<string[]>;
   obliterate(): Promise<void>;
   getJob(id: string): Promise<BullmqJob<Data> | undefined>;
   getJobs(states: string[], first: number, last: number): Promise<BullmqJob<Data>[]>;
@@ -44,6 +50,7 @@ interface BullmqQueue<Data> {
 
 interface BullmqEvents {
   on(event: "completed", listener: (job: { jobId: string }) => void): unknown;
+  on(event: "progress", listener: (progress: { data: unknown }) => void): unknown;
   close(): Promise<void>;
   setMaxListeners(most: number): this;
   waitUntilReady(): Promise<unknown>;
@@ -60,7 +67,7 @@ type WithConnection = { readonly connection: BullmqStore };
 interface Bullmq {
   readonly Queue: new <Data>(
     name: string,
-    options: WithConnection,
+    options: WithConnection & { readonly streams?: object },
     backend?: unknown,
   ) => BullmqQueue<Data>;
   readonly QueueEvents: new (
@@ -69,7 +76,7 @@ interface Bullmq {
   ) => BullmqEvents;
   readonly Worker: new <Data>(
     name: string,
-    run: (job: BullmqJob<Data>) => Promise<number>,
+    run: (job: BullmqJob<Data>) => Promise<unknown>,
     options: WithConnection & { readonly concurrency: number; readonly limiter?: object },
     backend?: unknown,
   ) => BullmqWorker;

@@ -10,7 +10,7 @@ export interface DbosSettings {
   readonly executorID?: string;
 }
 
-type Workflow = (input: Input) => Promise<number>;
+type Workflow<T> = (input: T) => Promise<unknown>;
 
 interface Handle {
   getResult(): Promise<unknown>;
@@ -19,9 +19,9 @@ interface Handle {
 interface Dbos {
   setConfig(config: object): void;
   launch(): Promise<void>;
-  registerWorkflow(run: Workflow, options: { name: string }): Workflow;
+  registerWorkflow<T>(run: Workflow<T>, options: { name: string }): Workflow<T>;
   registerQueue(name: string, options: object): Promise<unknown>;
-  startWorkflow(run: Workflow, options: object): (input: Input) => Promise<Handle>;
+  startWorkflow<T>(run: Workflow<T>, options: object): (input: T) => Promise<Handle>;
   runStep(run: () => Promise<number>, options: { name: string }): Promise<number>;
 }
 
@@ -41,7 +41,10 @@ const applicationName = "bench";
 const loadSdk = () => loadPeer<Sdk>("@dbos-inc/dbos-sdk", ["DBOS", "DBOSClient"]);
 
 /** Starts DBOS in this process, with one workflow. */
-export async function launchDbos(settings: DbosSettings, runOf: (dbos: Dbos) => Workflow) {
+export async function launchDbos<T = Input>(
+  settings: DbosSettings,
+  runOf: (dbos: Dbos) => Workflow<T>,
+) {
   const { DBOS: dbos } = await loadSdk();
   const workflow = dbos.registerWorkflow(runOf(dbos), { name: workflowName });
   const { executorID } = settings;

@@ -1,5 +1,6 @@
 /** Compares the rates of systems at full speed. */
 import { stepsEach, warmJobs } from "../lib/application.ts";
+import { chosenRounds, isChosenColumn } from "../lib/choice.ts";
 import type { Row } from "../lib/rows.ts";
 import { orderOf } from "../lib/turns.ts";
 import { quiet } from "../lib/usage.ts";
@@ -30,8 +31,10 @@ export async function compareRates(
   entrants: readonly Entrant[],
   plan: Plan,
 ): Promise<Row["samples"]> {
-  const all = entrants.map((entrant) => ({ ...entrant, rates: new Array<number>() }));
-  const { rounds, seconds, roundsPerLaunch = rounds } = plan;
+  const chosen = entrants.filter(({ name }) => isChosenColumn(name));
+  const all = chosen.map((entrant) => ({ ...entrant, rates: new Array<number>() }));
+  const rounds = chosenRounds(plan.rounds);
+  const { seconds, roundsPerLaunch = rounds } = plan;
   const jobs = plan.jobs && Math.ceil(plan.jobs * plan.scale);
   for (let round = 0; round < rounds;) {
     await using open = new AsyncDisposableStack();

@@ -48,7 +48,7 @@ function publisherOn(jobs: current.Producer): Caller {
   };
 }
 
-async function producerOf({ release }: Setup): Promise<typeof current> {
+export async function producerOf({ release }: Pick<Setup, "release">): Promise<typeof current> {
   if (!release) return current;
   const file = pathToFileURL(join(release.folder, "dist/producer/node.js"));
   return (await import(file.href)) as typeof current; // The benchmark calls only what the release has.

@@ -4,10 +4,10 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { previousRelease } from "../../../test/released/releases.ts";
-import { installPublished } from "../../lib/release.ts";
+import { installPrevious } from "../../lib/release.ts";
 import { figure, samplesOf, type Row } from "../../lib/rows.ts";
 import { inTurns } from "../../lib/turns.ts";
-import { cores, startShell, type Shell } from "./shell.ts";
+import { cores, startShell, type Shell } from "../../systems/shell.ts";
 
 const spawnLoop = fileURLToPath(new URL("./spawn-loop.mjs", import.meta.url));
 const parallel = `PARALLEL_HOME=$PWD parallel -j${cores}`;
@@ -29,7 +29,7 @@ export async function shortCommands(quick: boolean): Promise<Row[]> {
   const [rounds, count] = quick ? [1, 10] : [5, 1_000];
   await using open = new AsyncDisposableStack();
   const shell = await startShell(open);
-  const last = await startShell(open, installPublished(open, previousRelease).cli);
+  const last = await startShell(open, installPrevious(open).cli);
   const measure = async <Result>(
     linesOf: (count: number) => { Skein: string } & Record<string, string>,
     run: (shell: Shell, line: string, count: number) => Promise<Result>,

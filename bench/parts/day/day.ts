@@ -7,9 +7,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { previousRelease } from "../../../test/released/releases.ts";
 import { warmJobs } from "../../lib/application.ts";
+import { chosenRounds, hasChosenRow, isChosenColumn } from "../../lib/choice.ts";
 import { makeTemporaryDirectory } from "../../lib/cleanup.ts";
 import { probeEnv } from "../../lib/heaps.ts";
-import { installPublished } from "../../lib/release.ts";
+import { installPrevious } from "../../lib/release.ts";
 import { samplesOf, type Row } from "../../lib/rows.ts";
 import { inTurns } from "../../lib/turns.ts";
 import { idleShareOf, quiet, restMs } from "../../lib/usage.ts";
@@ -41,16 +42,19 @@ const figures = {
 export async function sqliteDay(quick: boolean): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "full"];
   await using open = new AsyncDisposableStack();
-  const release = installPublished(open, previousRelease);
-  const entries = [
-    await openEntry(open, "Skein"),
-    await openEntry(open, "Skein `--app`"),
-    { ...(await openEntry(open, "Skein", { release })), name: previousRelease },
-    await openEntry(open, "BullMQ on Redis"),
-    await openEntry(open, "floor"),
+  const release = installPrevious(open);
+  const columns: [name: string, SystemName, Pick<Setup, "release">?][] = [
+    ["Skein", "Skein"],
+    ["Skein `--app`", "Skein `--app`"],
+    [previousRelease, "Skein", { release }],
+    ["BullMQ on Redis", "BullMQ on Redis"],
+    ["floor", "floor"],
   ];
+  const entries: Entry[] = [];
+  for (const [name, system, more] of columns.filter(([title]) => isChosenColumn(title)))
+    entries.push({ ...(await openEntry(open, system, more)), name });
   await warmUp(entries, plan);
-  const light = [await atRest(entries, plan), ...(await atLowRate(entries, plan))];
+  const light = [...(await atRest(entries, plan)), ...(await atLowRate(entries, plan))];
   return [...light, ...(await atBusyRate(entries, plan))];
 }
 
@@ -59,7 +63,7 @@ export async function postgresDay(quick: boolean): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "full"];
   await using open = new AsyncDisposableStack();
   const entries: Entry[] = [];
-  for (const system of ["Skein", "BullMQ", "pg-boss", "DBOS"] as const)
+  for (const system of (["Skein", "BullMQ", "pg-boss", "DBOS"] as const).filter(isChosenColumn))
     entries.push(await openEntry(open, system, { database: await startDatabase(open) }));
   await warmUp(entries, plan);
   return await atBusyRate(entries, plan);
@@ -83,15 +87,18 @@ export async function warmUp(entries: readonly Entry[], { scale }: Pick<Plan, "s
 }
 
 /** The systems have worked before, as they have on any night. */
-async function atRest(entries: readonly Entry[], { lightRounds, scale }: Plan): Promise<Row> {
+async function atRest(entries: readonly Entry[], { lightRounds, scale }: Plan): Promise<Row[]> {
+  const what = "at rest, CPU, as a share of one core";
+  if (!hasChosenRow(what)) return [];
   await sleep(2 * restMs * scale);
   const samples = await together(entries, lightRounds, async ({ side }) => {
     return 100 * (await idleShareOf(side.servers.pids(), 5_000 * scale));
   });
-  return { what: "at rest, CPU, as a share of one core", unit: "%", samples };
+  return [{ what, unit: "%", samples }];
 }
 
 async function atLowRate(entries: readonly Entry[], { lightRounds, scale }: Plan): Promise<Row[]> {
+  if (!hasChosenRow(`${lowRate} jobs/s`)) return [];
   const rounds = await together(entries, lightRounds, (entry) =>
     runRound(entry, lowRate, () => sleep(10_000 * scale)),
   );
@@ -103,7 +110,9 @@ async function atBusyRate(entries: readonly Entry[], plan: Plan): Promise<Row[]>
   const turns = entries.map((one) => [one.name, () => runRound(one, busyRate, during)] as const);
   const rounds = await inTurns(plan.rounds, Object.fromEntries(turns));
   const costs = ["serverCpu", "callerCpu", "enqueueP50", "enqueueP99", "start", "written"] as const;
-  return [...rowsOf(busyRate, rounds, costs), ...(await memoryRows(entries, busyRate, plan.scale))];
+  const hasMemory = hasChosenRow(`${busyRate} jobs/s, memory`);
+  const memory = hasMemory ? await memoryRows(entries, busyRate, plan.scale) : [];
+  return [...rowsOf(busyRate, rounds, costs), ...memory];
 }
 
 /** Runs each round on all systems at the same time. */
@@ -113,7 +122,7 @@ async function together<Result>(
   run: (entry: Entry) => Promise<Result>,
 ): Promise<Record<string, Result[]>> {
   const all = entries.map((entry) => ({ entry, results: new Array<Result>() }));
-  for (let round = 0; round < rounds; round++)
+  for (let round = 0; round < chosenRounds(rounds); round++)
     await Promise.all(all.map(async ({ entry, results }) => results.push(await run(entry))));
   return Object.fromEntries(all.map(({ entry, results }) => [entry.name, results]));
 }

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { join } from "node:path";
 import { runnableFile } from "../../../src/lib/thread.ts";
 import { cli, until } from "../../../test/processes/process-cluster.ts";
+import type { Installed } from "../../../test/released/releases.ts";
 import { Postgres } from "../../../test/tools/postgres.ts";
 import { stepsEach } from "../../lib/application.ts";
 import { builtProgram } from "../../lib/built-app.ts";
@@ -44,14 +45,15 @@ export async function openFleet(
   open: AsyncDisposableStack,
   size: Size,
   system: "Skein" | Peer,
+  release?: Installed,
 ): Promise<Fleet> {
   const store = await (system === "BullMQ on Redis" ? openRedis(open) : openPostgres(open));
   if (system !== "Skein") {
     const file = runnableFile(new URL("../../peers/instance-program.ts", import.meta.url));
     return startInstances(open, size, { store, file, env: { BENCH_PEER: system } });
   }
-  const master = await startMaster(open, store);
-  const file = builtProgram(new URL("./instance-program.ts", import.meta.url));
+  const master = await startMaster(open, store, release?.cli ?? cli);
+  const file = builtProgram(new URL("./instance-program.ts", import.meta.url), release?.folder);
   return { ...(await startInstances(open, size, { store, file })), master };
 }
 
@@ -72,10 +74,10 @@ async function openPostgres(open: AsyncDisposableStack): Promise<Store> {
   };
 }
 
-async function startMaster(open: AsyncDisposableStack, store: Store) {
+async function startMaster(open: AsyncDisposableStack, store: Store, main: string) {
   const data = join(makeTemporaryDirectory("master"), "data");
   const place = ["--listen", "127.0.0.1", "--port", "0", "--data", data];
-  const args = [cli, "master", "--database", ...place, "--json", "--log-level", "warn"];
+  const args = [main, "master", "--database", ...place, "--json", "--log-level", "warn"];
   const env = { ...process.env, ...masterEnv, DATABASE_URL: store.url };
   const child = spawn(process.execPath, args, { env, stdio: ["ignore", "pipe", "inherit"] });
   keepChild(child, "SIGKILL");

@@ -1,9 +1,11 @@
 /** A production day: twelve quiet instances of an application on TLS, beside a backlog. */
+import { chosenRounds, isChosenColumn } from "../../lib/choice.ts";
+import { bothVersions } from "../../lib/release.ts";
 import { samplesOf, type Row } from "../../lib/rows.ts";
 import { openFleet, type Fleet } from "./fleet.ts";
 import { runDay } from "./schedule.ts";
 
-const systems = ["Skein", "BullMQ on Redis", "BullMQ", "pg-boss", "DBOS"] as const;
+const peers = ["BullMQ on Redis", "BullMQ", "pg-boss", "DBOS"] as const;
 
 const plans = {
   full: {
@@ -29,10 +31,13 @@ const figures = [
 export async function productionDay(quick: boolean): Promise<Row[]> {
   const { size, day } = plans[quick ? "quick" : "full"];
   await using open = new AsyncDisposableStack();
-  const fleets: Fleet[] = [];
-  for (const system of systems) fleets.push(await openFleet(open, size, system));
-  const results = await runDay(fleets, day);
-  const rounds = Object.fromEntries(systems.map((system, at) => [system, results[at] ?? []]));
+  const fleets = new Map<string, Fleet>();
+  for (const [name, { release }] of bothVersions(open))
+    if (isChosenColumn(name)) fleets.set(name, await openFleet(open, size, "Skein", release));
+  for (const peer of peers.filter(isChosenColumn))
+    fleets.set(peer, await openFleet(open, size, peer));
+  const results = await runDay([...fleets.values()], { ...day, rounds: chosenRounds(day.rounds) });
+  const rounds = Object.fromEntries(fleets.keys().map((name, at) => [name, results[at] ?? []]));
   return figures.map(([what, unit, field]) => {
     return { what, unit, samples: samplesOf(rounds, (round) => round[field]) };
   });

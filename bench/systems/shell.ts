@@ -4,12 +4,13 @@ import { mkdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { cli as ownCli, ProcessCluster } from "../../../test/processes/process-cluster.ts";
-import { envOfCommand } from "../../systems/master-env.ts";
+import { cli as ownCli, ProcessCluster } from "../../test/processes/process-cluster.ts";
+import { envOfCommand } from "./master-env.ts";
 
 export const cores: number = availableParallelism();
 
 export interface Shell {
+  readonly cluster: ProcessCluster;
   readonly dir: string;
   /** Runs a line in the user's folder, where `skein` reaches the cluster. It throws if the line fails. */
   run(line: string): Promise<{ stdout: string; stderr: string; seconds: number }>;
@@ -23,6 +24,7 @@ export async function startShell(open: AsyncDisposableStack, cli = ownCli): Prom
   const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
   const skein = `skein() { '${process.execPath}' '${cli}' "$@"; }`;
   return {
+    cluster,
     dir,
     async run(line) {
       const began = performance.now();
