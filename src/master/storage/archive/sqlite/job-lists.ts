@@ -5,6 +5,7 @@
 // other work in between. Old spans rarely change, so their counts are remembered, and a list that is asked for
 // again costs only the newest span.
 
+import type { StatementSync } from "node:sqlite";
 import { dropOldest } from "../../../../lib/drop-oldest.ts";
 import { fieldIs, type Term } from "../../../../protocol/filter.ts";
 import type { JobsQuery } from "../archive.ts";
@@ -33,6 +34,8 @@ type Counts = readonly number[];
 const sliceMs = 5;
 /** The number of filters whose counts a span remembers. */
 const rememberedMax = 32;
+/** Preparing a count or a short page takes longer than running it. Filters of one shape share a statement. */
+const preparedMax = 32;
 const sums = "total(n0), total(n1), total(n2), total(n3)";
 const byState = storedStates.map((_, state) => `total(state = ${state})`).join(", ");
 
@@ -40,6 +43,7 @@ export class JobLists {
   readonly #connection: ArchiveConnection;
   readonly #hashes: JobHashes;
   readonly #pause: () => Promise<void>;
+  readonly #prepared = new Map<string, StatementSync>();
 
   /** `pause` yields to other work. It rejects if the archive can no longer be read. */
   constructor(connection: ArchiveConnection, hashes: JobHashes, pause: () => Promise<void>) {
@@ -182,8 +186,9 @@ export class JobLists {
 
   /** Prepares a query whose rows come as arrays. */
   #query<Values>(sql: string, filter?: Pick<JobFilter, "parameters">) {
-    const statement = this.#connection.db.prepare(sql);
-    statement.setReturnArrays(true);
+    const prepare = () => this.#connection.db.prepare(sql, { returnArrays: true });
+    const statement = this.#prepared.get(sql) ?? prepare();
+    dropOldest(this.#prepared.set(sql, statement), preparedMax);
     return (more: JobFilter["parameters"] = {}) =>
       statement.all({ ...filter?.parameters, ...more }) as Values[];
   }
