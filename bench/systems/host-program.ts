@@ -1,6 +1,7 @@
 /** An application that runs jobs in its own process. */
 import type { TaskContext } from "skein";
-import { createWorker, defineTask, defineTopic } from "skein/worker";
+// A named import would fail on the previous release, which has no topics.
+import * as skein from "skein/worker";
 import { runOrdinary, runSteps, taskNamesOf, type Input, type Work } from "../lib/application.ts";
 import { subscribers, topic } from "../lib/application.ts";
 import { serveParent } from "../lib/program.ts";
@@ -15,10 +16,10 @@ function runOf(work: Work): Run {
 
 const methods = {
   async start(cluster: { url: string; token: string }, work: Work, concurrency: number) {
-    const worker = createWorker({ app: "bench", ...cluster });
-    const message = work === "published" && { subscribe: defineTopic<Input>({ name: topic }) };
+    const worker = skein.createWorker({ app: "bench", ...cluster });
+    const message = work === "published" && { subscribe: skein.defineTopic<Input>({ name: topic }) };
     for (const name of message ? subscribers : taskNamesOf(work))
-      worker.handle(defineTask({ name, run: runOf(work), ...message }));
+      worker.handle(skein.defineTask({ name, run: runOf(work), ...message }));
     worker.on("problem", ({ message }) => console.error("skein:", message));
     await worker.setConcurrency({ queue: "default" }, concurrency).start();
   },
