@@ -9,7 +9,7 @@ import { startShell, type Shell } from "../systems/shell.ts";
 type Lines = readonly [put: string, get: string];
 
 const skein: Lines = ["skein data put in", "skein data get in out"];
-const copy: Lines = ["cp -r in stored; sync -f stored", "cp -r stored out"];
+const copy: Lines = ["cp -r in stored; sync -f stored", "cp -r stored out; sync out"];
 
 const file = (size: string) => `head -c ${size} /dev/urandom > in`;
 const folder = (files: number) =>

@@ -7,7 +7,7 @@ import {
   takeForAbortedRead,
   type AbandonedFunction,
 } from "../worker/slots/child/abandoned-functions.ts";
-import { collectGarbage } from "../worker/slots/child/memory-headroom.ts";
+import { collectGarbage } from "../lib/forced-gc.ts";
 import { suspensionBehind } from "../worker/slots/steps/step-port.ts";
 
 /** How long a read beside an open wait may take in a test. */

@@ -2,6 +2,7 @@
 
 import type { OutgoingHttpHeaders } from "node:http";
 import { buffer } from "node:stream/consumers";
+import { noteDroppedBuffer } from "../../../lib/forced-gc.ts";
 import { parseRange } from "../../../payloads/parse-range.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { routes } from "../../../protocol/routes.ts";
@@ -83,6 +84,7 @@ export async function sendPayload(
     for await (const piece of pieces) {
       traffic.sentBytes += piece.length;
       await body.write(piece);
+      noteDroppedBuffer(piece);
     }
   });
 }

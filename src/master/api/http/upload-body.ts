@@ -8,6 +8,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock } from "../../../lib/clock.ts";
 import { IdleTimer } from "../../../lib/deadline.ts";
+import { noteDroppedBuffer } from "../../../lib/forced-gc.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { lingerAfter } from "./lingering-close.ts";
 
@@ -56,6 +57,7 @@ export class UploadBody implements AsyncIterable<Uint8Array>, Disposable {
         this.#silence.refresh();
         this.#traffic.receivedBytes += piece.length;
         yield piece;
+        noteDroppedBuffer(piece);
       }
     } catch (cause) {
       throw new SkeinError("bad_request", "The upload was interrupted.", { cause });

@@ -9,7 +9,7 @@ import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SlotFollowUps } from "../common/wire.ts";
 import { lateError } from "../steps/step-texts.ts";
-import { collectGarbage } from "./memory-headroom.ts";
+import { collectGarbage } from "../../../lib/forced-gc.ts";
 
 const tickMs = 1_000;
 

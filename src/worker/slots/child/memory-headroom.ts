@@ -5,8 +5,8 @@
 // above the threshold, and again only after substantial growth. Memory kept by the first task is assumed to
 // be shared (a model or a cache), and the threshold then applies to the remainder.
 
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
+import { getHeapStatistics } from "node:v8";
+import { collectGarbage } from "../../../lib/forced-gc.ts";
 import { limits } from "../../../protocol/limits.ts";
 
 /** Garbage is collected again when the process has grown by this share of the limit. */
@@ -65,15 +65,3 @@ const processMemory: Memory = {
     return Math.max(0, native) + heap + buffers;
   },
 };
-
-let collect: (() => void) | undefined;
-
-export function collectGarbage(): void {
-  if (!collect) {
-    // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
-    setFlagsFromString("--expose-gc");
-    collect = runInNewContext("gc") as () => void;
-    setFlagsFromString("--no-expose-gc");
-  }
-  collect();
-}

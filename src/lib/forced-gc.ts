@@ -1,0 +1,35 @@
+// Collections that stop the thread until they are done. Those of garbage.ts run in steps.
+
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+
+let gc: NodeJS.GCFunction | undefined;
+
+export function collectGarbage(): void {
+  exposedGc()();
+}
+
+/** V8 begins a full collection after about three times as much. */
+const droppedBytesMax = 4 * 2 ** 20;
+let droppedBytes = 0;
+
+/**
+ * Call this for each buffer of a long transfer. Such a transfer allocates too few objects to fill the young generation,
+ * so V8 would free its buffers with a full collection for every 15 MB, whose cost grows with all the jobs in the heap.
+ */
+export function noteDroppedBuffer({ length }: Uint8Array): void {
+  droppedBytes += length;
+  if (droppedBytes < droppedBytesMax) return;
+  droppedBytes = 0;
+  // Bun has another engine.
+  if (process.versions["bun"] === undefined) exposedGc()({ type: "minor" });
+}
+
+function exposedGc(): NodeJS.GCFunction {
+  if (gc) return gc;
+  // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
+  setFlagsFromString("--expose-gc");
+  gc = runInNewContext("gc") as NodeJS.GCFunction; // The flag has put it there.
+  setFlagsFromString("--no-expose-gc");
+  return gc;
+}
