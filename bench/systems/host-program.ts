@@ -17,7 +17,9 @@ function runOf(work: Work): Run {
 const methods = {
   async start(cluster: { url: string; token: string }, work: Work, concurrency: number) {
     const worker = skein.createWorker({ app: "bench", ...cluster });
-    const message = work === "published" && { subscribe: skein.defineTopic<Input>({ name: topic }) };
+    const message = work === "published" && {
+      subscribe: skein.defineTopic<Input>({ name: topic }),
+    };
     for (const name of message ? subscribers : taskNamesOf(work))
       worker.handle(skein.defineTask({ name, run: runOf(work), ...message }));
     worker.on("problem", ({ message }) => console.error("skein:", message));

@@ -26,7 +26,7 @@ const program = "a program that enqueues one job";
 const commands: readonly (readonly [name: string, RegExp, ...args: string[]])[] = [
   ["enqueue", /\w/, task, JSON.stringify(inputOf(0))],
   ["status", /m1/],
-  ["job list", new RegExp(task), "--all"],
+  ["job list", new RegExp(task)],
   ["queue list", /default/],
   ["worker list", /active/],
   ["app list", /bench/],
