@@ -6,6 +6,7 @@ import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import * as vm from "node:vm";
 import { systemClock, type Clock } from "./clock.ts";
 import { onEveryTick, onNextTick, restTickMs } from "./deadline.ts";
+import { withoutWarning } from "./experimental.ts";
 
 export interface Collectable extends Measurable {
   /** How long the event loop has been busy since the thread began. */
@@ -187,14 +188,5 @@ const ownThread: Collectable = {
  * for the whole of it, which with a large heap takes longer than a lease.
  */
 export async function collectInSteps(): Promise<unknown> {
-  // Node warns that the function is experimental, which would put plain text into a log of JSON lines. A "warning"
-  // listener cannot suppress that, and `--disable-warning` would hide every experimental warning and cannot be set
-  // by a running process. The replacement lasts for one synchronous call, so it cannot swallow any other warning.
-  const emitWarning: unknown = Reflect.get(process, "emitWarning");
-  process.emitWarning = () => {};
-  try {
-    return vm.measureMemory({ execution: "eager" });
-  } finally {
-    Reflect.set(process, "emitWarning", emitWarning);
-  }
+  return withoutWarning(() => vm.measureMemory({ execution: "eager" }));
 }

@@ -72,6 +72,7 @@ const patterns = {
     "src/sdk/laptop.test.ts",
     "src/worker/hosted/port-link.test.ts",
     "src/worker/slots/{child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
+    "src/worker/slots/common/posix-spawn.test.ts",
     "test/values/{awkward-values,calls,endless-waits,every-path,ordered-keys,public-calls}.test.ts",
     "test/{deploy,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],

@@ -7,7 +7,7 @@ import type { Readable } from "node:stream";
 import { type FileRecorder, fileRecorder } from "../../../files/named/record-files.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { isWindows } from "../../../lib/platform.ts";
-import { invocationOf, ownGroup } from "../../../lib/platform/programs.ts";
+import { invocationOf } from "../../../lib/platform/programs.ts";
 import { mergeVariables, variableIn } from "../../../lib/platform/variables.ts";
 import type { SavedVariables } from "../../../lib/variables-file.ts";
 import { orElse } from "../../../lib/untrusted.ts";
@@ -23,6 +23,7 @@ import { CommandStdout } from "../common/command-stdout.ts";
 import { commandRefusal, killCommand, terminateCommand } from "../common/descendants.ts";
 import { cookieName, killStrays } from "../common/process-tree.ts";
 import { PassMask } from "../common/pass-mask.ts";
+import type { Child } from "../common/posix-spawn.ts";
 import { passOnPriority } from "../common/priority.ts";
 import { maskWith } from "../common/process-secrets.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../common/real-pipes.ts";
@@ -211,7 +212,7 @@ class CommandRun {
     const input = code.stdin === "input" ? pathIn(this.#folder, "input.json") : undefined;
     const file = code.stdinFile ?? input;
     let stdin: number | "ignore" = "ignore";
-    let piped: Piped;
+    let piped: Piped<Child>;
     try {
       if (file !== undefined) stdin = openSync(file, "r");
       // A build serves many jobs, and has no reservation of its own.
@@ -233,9 +234,8 @@ class CommandRun {
       const place = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
       const invocation = invocationOf(program, args, place);
       piped = withUmask(saved, () =>
-        this.#options.pipes.spawn(invocation.file, invocation.args, {
+        this.#options.pipes.spawnCommand(invocation.file, invocation.args, {
           ...place,
-          ...ownGroup,
           windowsVerbatimArguments: invocation.windowsVerbatimArguments,
           folder: this.#folder,
           stdin,
@@ -264,7 +264,7 @@ class CommandRun {
       this.#options.print("stderr", Buffer.from(`[skein] ${program}: ${windowsLineEndings}.\n`));
   }
 
-  #watch({ child, stdout, stderr }: Piped, pid: number): void {
+  #watch({ child, stdout, stderr }: Piped<Child>, pid: number): void {
     this.#options.onGroup(pid);
     this.#hasRun = !this.#isBuild;
     passOnPriority(pid);
@@ -361,7 +361,7 @@ class CommandRun {
     if (this.#left && cookie !== undefined) killStrays(cookie, this.#options.census.before);
   }
 
-  #closed(exitCode: number | null, signal: NodeJS.Signals | null): void {
+  #closed(exitCode: number | null, signal: string | null): void {
     clearTimeout(this.#killTimer);
     this.#options.onGroup(0);
     if (this.#ended) return;

@@ -14,20 +14,23 @@ import { Socket } from "node:net";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { platform } from "../../../lib/platform.ts";
+import { ownGroup } from "../../../lib/platform/programs.ts";
 import { openFilesLimit } from "../../../lib/proc.ts";
+import { type Child, type Place, posixSpawn } from "./posix-spawn.ts";
 
 /** Running `mkfifo` costs as much as a short command, so each run creates many pipes. */
 const batchMax = 32;
 /** A batch takes at most a sixteenth of the limit on open files, because each pipe has two ends. */
 const filesPerPipeMin = 32;
+const sockets = ["pipe", "pipe"] as const;
 
 interface Pipe {
   readonly read: number;
   readonly write: number;
 }
 
-export interface Piped {
-  readonly child: ChildProcess;
+export interface Piped<Process = ChildProcess> {
+  readonly child: Process;
   /** Both streams exist if the process started. */
   readonly stdout: Readable;
   readonly stderr: Readable;
@@ -40,6 +43,8 @@ export interface PipedOptions extends Omit<SpawnOptions, "stdio"> {
   /** Descriptors from 3 on. */
   readonly more?: readonly ("pipe" | "overlapped" | number)[];
 }
+
+type CommandOptions = Place & Pick<PipedOptions, "folder" | "stdin" | "windowsVerbatimArguments">;
 
 export class RealPipes {
   readonly #onMissing: (error: Error) => void;
@@ -63,14 +68,31 @@ export class RealPipes {
 
   spawn(program: string, args: readonly string[], options: PipedOptions): Piped {
     const { folder, stdin, more = [], ...rest } = options;
+    return this.#start(folder, (outputs) =>
+      spawn(program, args, { ...rest, stdio: [stdin, ...(outputs ?? sockets), ...more] }),
+    );
+  }
+
+  /** Starts a command in its own process group, and without a fork where that is possible. */
+  spawnCommand(program: string, args: readonly string[], options: CommandOptions): Piped<Child> {
+    const { folder, stdin, ...rest } = options;
+    return this.#start(
+      folder,
+      (outputs) =>
+        (outputs && posixSpawn(program, args, rest, [stdin, ...outputs])) ??
+        spawn(program, args, { ...rest, ...ownGroup, stdio: [stdin, ...(outputs ?? sockets)] }),
+    );
+  }
+
+  /** `start` gets the write ends, if there are real pipes. */
+  #start<Process extends Child & Partial<Pick<ChildProcess, "stdout" | "stderr">>>(
+    folder: string,
+    start: (outputs?: readonly number[]) => Process,
+  ): Piped<Process> {
     const pipes = this.#take(folder);
-    const outputs = pipes?.map(({ write }) => write) ?? (["pipe", "pipe"] as const);
     let started = false;
     try {
-      const child: ChildProcess = spawn(program, args, {
-        ...rest,
-        stdio: [stdin, ...outputs, ...more],
-      });
+      const child = start(pipes?.map(({ write }) => write));
       started = child.pid !== undefined;
       const [stdout, stderr] =
         pipes && started ? pipes.map((pipe) => this.#streamOf(pipe)) : [child.stdout, child.stderr];
