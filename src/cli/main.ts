@@ -31,7 +31,7 @@ function loadBundle(): Program | undefined {
   if (argv.find((word) => word === "--debug" || word === "--") === "--debug") return undefined;
   // Only the master's bundle has the code for PostgreSQL.
   if (first !== "master" && argv.some((word) => /^--database(=|$)/.test(word))) return undefined;
-  if (!isOverview && !/^[a-z]{1,20}$/.test(first)) return undefined;
+  if (!isOverview && !/^[a-z][a-z-]{0,20}$/.test(first)) return undefined;
   const file = `./bundles/${isOverview ? "skein" : `skein-${first}`}.cjs`;
   const bundledAt = writtenAt(file);
   if (bundledAt === undefined) return undefined;
