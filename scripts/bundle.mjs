@@ -9,6 +9,11 @@ import { build } from "esbuild";
 import { bundleCommonjs } from "./bundle-commonjs.mjs";
 import { bundle, compact, includedModules, root } from "./bundle-file.mjs";
 
+/**
+ * Short commands share bundles, to keep the package small. But every megabyte of modules adds about 3 ms to a start,
+ * so they share one only up to this size, or if the largest of them needs nearly all of it.
+ */
+const sharedBytesMax = 1_150_000;
 /** The commands of one list share a bundle, because they consist of nearly the same modules. */
 const daemons = [["master"], ["worker", "join"], ["gateway"], ["up"]];
 /** The entry points of threads and child processes, which share no objects with their parents. */
@@ -48,27 +53,35 @@ await Promise.all([
 // list-licenses.mjs reads this.
 await writeFile(join(root, "dist/esbuild-inputs.json"), JSON.stringify([...includedModules]));
 
-/**
- * A command is short unless it can load code of a master or a worker. Those that can submit code need much of the
- * SDK, so they share one bundle, and all others share a smaller one.
- */
+/** A command is short unless it can load code of a master or a worker. Returns the names for each bundle. */
 async function shortCommands() {
   const program = "dist/cli/program.js";
-  const how = { absWorkingDir: root, bundle: true, format: "esm", packages: "external", write: false };
-  const { inputs } = (await build({ ...how, platform: "node", entryPoints: [program], metafile: true })).metafile;
+  const how = { absWorkingDir: root, bundle: true, format: "esm", platform: "node", external: installed };
+  const { inputs } = (await build({ ...how, entryPoints: [program], metafile: true, write: false })).metafile;
   const importsOf = (file) =>
     inputs[file].imports.filter(({ path, external }) => !external && !forDatabase.test(path)).map(({ path }) => path);
-  const [submitting, others] = [[], []];
-  for (const command of new Set(importsOf(program))) {
-    const name = basename(command, ".js");
-    if (!command.startsWith("dist/cli/commands/") || daemons.flat().includes(name)) continue;
+  const withImports = (roots) => {
+    const files = new Set(roots);
     // The loop also visits the files that it adds.
-    const files = new Set([command]);
     for (const file of files) for (const imported of importsOf(file)) files.add(imported);
-    if (files.values().some((file) => /^dist\/(master|worker)\//.test(file))) continue;
-    (files.has("dist/sdk/skein.js") ? submitting : others).push(name);
+    return files;
+  };
+  const bytesOf = (files) => files.values().reduce((sum, file) => sum + inputs[file].bytes, 0);
+  const isCommand = (file) => file.startsWith("dist/cli/commands/");
+  const common = importsOf(program).filter((file) => !isCommand(file));
+  const commands = [...new Set(importsOf(program).filter(isCommand))]
+    .map((file) => ({ names: [basename(file, ".js")], files: withImports([file, ...common]) }))
+    .filter(({ names }) => !daemons.flat().includes(names[0]))
+    .filter(({ files }) => !files.values().some((file) => /^dist\/(master|worker)\//.test(file)))
+    .sort((a, b) => bytesOf(a.files) - bytesOf(b.files));
+  const groups = [];
+  for (const { names, files } of commands) {
+    const bytesMax = Math.max(sharedBytesMax, 1.1 * bytesOf(files));
+    const group = groups.find((one) => bytesOf(one.files.union(files)) <= bytesMax);
+    if (group) Object.assign(group, { names: [...group.names, ...names], files: group.files.union(files) });
+    else groups.push({ names, files });
   }
-  return [submitting, others];
+  return groups.map(({ names }) => names);
 }
 
 /** The bundle is named after the first command. The files of the others only load it. */
@@ -80,7 +93,7 @@ async function bundleCommands(names) {
   for (const other of others) {
     await writeFile(join(folder, `skein-${other}.cjs`), `module.exports = require("./${basename(file)}");\n`);
   }
-  const inputs = await bundle(file, {
+  await bundle(file, {
     stdin: { contents, resolveDir: cli },
     // Short commands run these rarely or never, and parsing them would slow every start.
     external: isDaemon ? installed : ["esbuild", "*/services/calling.js", "*/services/serve.js"],
@@ -89,8 +102,6 @@ async function bundleCommands(names) {
     ...(!isDaemon && compact),
     plugins: [onlyCommands(names)],
   });
-  const heavy = inputs.find((path) => /^dist\/(master|worker)\//.test(path));
-  if (heavy && !isDaemon) throw new Error(`A short command (${names.join(", ")}) must not load ${heavy}.`);
 }
 
 /** The file is an ES module, like the one it replaces, so that a task's code finds no `require.main`. */

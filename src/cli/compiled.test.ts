@@ -13,7 +13,7 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { basename, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -98,7 +98,7 @@ describe("a bundled command", () => {
     const files = await readdir(compiled("bundles"));
     expect(files).toContain("skein-run.cjs");
     for (const file of files) {
-      const args = [...basename(file, ".cjs").split("-").slice(1), "--help"];
+      const args = [...(/^skein-(.*)\.cjs$/.exec(file)?.slice(1) ?? []), "--help"];
       const { stdout } = skein(compiled("main.js"), "--no-color", ...args);
       expect(skein(compiled("main.js"), ...args)).toEqual({ status: 0, stdout, stderr: "" });
     }
@@ -159,7 +159,8 @@ describe("a start loads little:", () => {
     expect(files.length, files.join("\n")).toBeLessThanOrEqual(filesMax);
   });
 
-  test.each(["--help", "run --help", "map --help", "status", "job list"])(
+  const frequent = "run map enqueue version app schedule why logs limit topic queue".split(" ");
+  test.each(["--help", "status", "job list", ...frequent.map((name) => `${name} --help`)])(
     "skein %s: no module besides its bundle (needs `npm run build`)",
     async (line) => {
       const loaded = await loadedBy(line.split(" "));

@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 // The `skein` command.
 //
-// Loading modules takes most of a start, so the build packs the daemons and the short commands into one
-// file each (scripts/bundle.mjs). All other commands load the modules. This file imports nothing at its top,
+// Loading modules takes most of a start, so the build packs the daemons and the short commands into
+// bundles (scripts/bundle.mjs). All other commands load the modules. This file imports nothing at its top,
 // because every start would pay for it.
 
 type Program = typeof import("./program.ts") & typeof import("./process/io.ts");

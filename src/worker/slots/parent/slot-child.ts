@@ -61,9 +61,9 @@ const drainMs = 500;
 const frameBytesMax = 2 * limits.logBytesMax;
 const nonsense = "was killed: it wrote to file descriptor 3 or 4, which are pipes to the worker";
 /**
- * A slot forks for each command, which takes longer the more memory it has mapped. A small young generation, and one
- * helper thread with its malloc arena in place of four, keep it at 30 MiB instead of 50. The slot's
- * code runs only once per command, so optimizing it, or waking that thread to collect garbage, costs more than it saves.
+ * A small young generation, and one helper thread with its malloc arena in place of four, keep a slot at 30 MiB instead
+ * of 50. That also shortens a fork, where a command needs one. The slot's code runs only once per command, so optimizing
+ * it, or waking that thread to collect garbage, costs more than it saves.
  */
 const commandFlags = [
   "--max-semi-space-size=1",
