@@ -78,7 +78,7 @@ async function bundleWorker() {
     external: addons,
     plugins: [replacing({ ...replaced, "lib/http/installed-ws.js": bundledWs })],
   });
-  const threadCode = `export const threadCode = () => ({ code: ${JSON.stringify(thread.code)}, isSource: true });`;
+  const threadCode = `export const threadCode = () => ({ code: ${JSON.stringify(thread)}, isSource: true });`;
   await bundleEntry("worker", "worker/hosted", {
     external: ["@opentelemetry/api"],
     globals: realTimers,

@@ -11,11 +11,8 @@ const texts = new Map();
 /** The modules that have contributed code to any bundle so far. */
 export const includedModules = new Set();
 
-/** Writes a bundle, and returns the paths of its modules. */
 export async function bundle(file, options) {
-  const { code, inputs } = await bundled(dirname(file), options);
-  await writeFile(file, code);
-  return inputs;
+  await writeFile(file, await bundled(dirname(file), options));
 }
 
 /** `edit` changes the text of each module. CommonJS loads a package only when it is needed. */
@@ -38,7 +35,7 @@ export async function bundled(outFolder, { plugins = [], edit = (text) => text, 
   for (const [path, { bytesInOutput }] of Object.entries(output.inputs)) {
     if (bytesInOutput > 0) includedModules.add(path);
   }
-  return { code: asAscii(outputFiles[0].text), inputs: Object.keys(metafile.inputs) };
+  return asAscii(outputFiles[0].text);
 }
 
 /** Loads the modules. Each keeps its `import.meta.url`, by which it finds other files. */
