@@ -11,7 +11,7 @@ import { bundle, compact, includedModules, root } from "./bundle-file.mjs";
 
 /**
  * Short commands share bundles, to keep the package small. But every megabyte of modules adds about 3 ms to a start,
- * so they share one only up to this size, or if the largest of them needs nearly all of it.
+ * so they share one only up to this size, or if each of them needs most of it.
  */
 const sharedBytesMax = 1_150_000;
 /** The commands of one list share a bundle, because they consist of nearly the same modules. */
@@ -76,10 +76,9 @@ async function shortCommands() {
     .sort((a, b) => bytesOf(a.files) - bytesOf(b.files));
   const groups = [];
   for (const { names, files } of commands) {
-    const bytesMax = Math.max(sharedBytesMax, 1.1 * bytesOf(files));
-    const group = groups.find((one) => bytesOf(one.files.union(files)) <= bytesMax);
+    const group = groups.find((one) => bytesOf(one.files.union(files)) <= one.bytesMax);
     if (group) Object.assign(group, { names: [...group.names, ...names], files: group.files.union(files) });
-    else groups.push({ names, files });
+    else groups.push({ names, files, bytesMax: Math.max(sharedBytesMax, 1.25 * bytesOf(files)) });
   }
   return groups.map(({ names }) => names);
 }
@@ -95,8 +94,7 @@ async function bundleCommands(names) {
   }
   await bundle(file, {
     stdin: { contents, resolveDir: cli },
-    // Short commands run these rarely or never, and parsing them would slow every start.
-    external: isDaemon ? installed : ["esbuild", "*/services/calling.js", "*/services/serve.js"],
+    external: isDaemon ? installed : ["esbuild"],
     // A daemon logs the stacks of its bugs, so its lines stay readable. A short command prints a stack only
     // with --debug, and then runs from the modules.
     ...(!isDaemon && compact),
@@ -121,6 +119,8 @@ function onlyCommands(names) {
     names.includes(basename(path, ".js")) ? undefined : { path: `.${path}`, external: true };
   const setup = (build) => {
     build.onResolve({ filter: /^\.\/commands\// }, resolve);
+    // No command calls these methods of the SDK, and parsing them would slow every start.
+    build.onResolve({ filter: /^\.\/services\/(calling|serve)\.js$/ }, () => ({ external: true }));
     if (!names.includes("master")) build.onResolve({ filter: forDatabase }, () => ({ external: true }));
     if (names.length === 0) build.onResolve({ filter: /\/connection\.js$/ }, () => ({ external: true }));
   };
