@@ -1,4 +1,12 @@
-import { chmodSync, mkdirSync, mkdtempSync, openSync, closeSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  closeSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { ChildProcess } from "node:child_process";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -68,7 +76,10 @@ describe.skipIf(!isLinux)("a command (only on Linux)", () => {
     ["an empty environment", { argv: ["/usr/bin/env"], env: {} }],
     ["the working directory", { argv: ["./tool"], cwd: "first" }],
     ["both outputs", sh("echo out; echo err > /dev/stderr")],
-    ["descriptors", sh("ls /proc/$$/fd; readlink /proc/$$/fd/0; grep -h flags /proc/$$/fdinfo/[012]")],
+    [
+      "descriptors",
+      sh("ls /proc/$$/fd; readlink /proc/$$/fd/0; grep -h flags /proc/$$/fdinfo/[012]"),
+    ],
     ["its session and group", sh("set -- $(cat /proc/$$/stat); echo $(($5 - $$)) $(($6 - $$))")],
     ["signals and their mask", { argv: ["grep", "-E", "^Sig(Blk|Ign)", "/proc/self/status"] }],
     ["limits and the umask", sh("cat /proc/$$/limits; umask")],
