@@ -42,11 +42,12 @@ const folder = join(cli, "bundles");
 /** With --database, a command loads the modules. Only the master's bundle has these. */
 const forDatabase = /\/(by-database|look-up|database-flag)\.js$/;
 
+const commands = await shortCommands();
 await rm(folder, { recursive: true, force: true });
 await mkdir(folder);
 await Promise.all([
   bundleCommands([]),
-  ...[...(await shortCommands()), ...daemons].map(bundleCommands),
+  ...[...commands, ...daemons].map(bundleCommands),
   ...children.map(bundleChild),
   bundleCommonjs(),
 ]);
@@ -69,13 +70,13 @@ async function shortCommands() {
   const bytesOf = (files) => files.values().reduce((sum, file) => sum + inputs[file].bytes, 0);
   const isCommand = (file) => file.startsWith("dist/cli/commands/");
   const common = importsOf(program).filter((file) => !isCommand(file));
-  const commands = [...new Set(importsOf(program).filter(isCommand))]
+  const short = [...new Set(importsOf(program).filter(isCommand))]
     .map((file) => ({ names: [basename(file, ".js")], files: withImports([file, ...common]) }))
     .filter(({ names }) => !daemons.flat().includes(names[0]))
     .filter(({ files }) => !files.values().some((file) => /^dist\/(master|worker)\//.test(file)))
     .sort((a, b) => bytesOf(a.files) - bytesOf(b.files));
   const groups = [];
-  for (const { names, files } of commands) {
+  for (const { names, files } of short) {
     const group = groups.find((one) => bytesOf(one.files.union(files)) <= one.bytesMax);
     if (group) Object.assign(group, { names: [...group.names, ...names], files: group.files.union(files) });
     else groups.push({ names, files, bytesMax: Math.max(sharedBytesMax, 1.25 * bytesOf(files)) });
