@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { rm, type FileHandle } from "node:fs/promises";
+import { noteDroppedBuffer } from "../lib/forced-gc.ts";
 import { diskError } from "./payload-files.ts";
 
 const writeBytes = 256 * 1024;
@@ -25,6 +26,7 @@ export class PayloadDraft {
     this.#hasher.update(chunk);
     this.#chunks.push(chunk);
     this.#chunkBytes += chunk.length;
+    noteDroppedBuffer(chunk);
     // TLS delivers 16 KiB at a time. A write for each would spend most of its time waking threads.
     if (this.#chunkBytes >= writeBytes || this.#chunks.length >= chunksMax) await this.#flush();
   }
@@ -33,6 +35,7 @@ export class PayloadDraft {
   async #flush(): Promise<void> {
     const bytes = Buffer.concat(this.#chunks.splice(0));
     this.#chunkBytes = 0;
+    noteDroppedBuffer(bytes);
     await this.#writing;
     this.#writing = this.#handle.appendFile(bytes).catch((cause: unknown) => {
       throw diskError(cause, "Failed to store a payload");

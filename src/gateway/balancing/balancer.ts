@@ -260,7 +260,7 @@ export class Balancer {
   #recallFromSilent(service: Service, now: number): void {
     for (const replica of service.allReplicas) {
       if (replica.listing.entry.state !== "silent") continue;
-      for (const call of [...replica.calls]) {
+      for (const call of replica.calls) {
         if (call.state !== "sent" || !isRepeatable(call, replica) || !call.port.hasBody()) continue;
         // The silent replica may have carried the call out, so this is its one resend (G5).
         if (call.wasBroken) continue;

@@ -55,6 +55,32 @@ export class Call {
 const none: readonly Replica[] = [];
 const errorWeighsMs = 1_000;
 
+/**
+ * Calls, oldest first. A `Set` would replace its table every few calls, and V8's discarded tables keep their entries
+ * until a full collection. Every request and response would then be copied into the old generation.
+ */
+class OpenCalls {
+  readonly #calls: Call[] = [];
+
+  get size(): number {
+    return this.#calls.length;
+  }
+
+  add(call: Call): void {
+    this.#calls.push(call);
+  }
+
+  delete(call: Call): void {
+    const at = this.#calls.indexOf(call);
+    if (at >= 0) this.#calls.splice(at, 1);
+  }
+
+  /** Calls may be deleted during the iteration. */
+  [Symbol.iterator](): Iterator<Call> {
+    return this.#calls.slice().values();
+  }
+}
+
 /** What a table says about a replica. */
 export interface Listing {
   readonly entry: TableReplica;
@@ -67,7 +93,7 @@ export class Replica {
   /** False once a table has left it out. It is then kept until its calls have ended. */
   isListed = true;
   /** Its calls, without WebSockets. */
-  readonly calls = new Set<Call>();
+  readonly calls = new OpenCalls();
   sockets = 0;
   /** It has refused a call, because other gateways fill it. Until this time it would only refuse the next. */
   fullUntil = -Infinity;
