@@ -6,7 +6,7 @@ import type { BulkItem, BulkView } from "../protocol/routes/bulk-view.ts";
 export type AskBulk = (fields: object) => Promise<BulkView>;
 
 /** A request for this many takes a fraction of a second, so it fits well within `callTimeout`. */
-export const jobsAtOnce = 200;
+export const jobsAtOnce = 1_000;
 
 export async function inParts(ask: AskBulk) {
   // The dry run finds the newest job, so that no later request takes a job that was created after it.

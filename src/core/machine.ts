@@ -81,7 +81,7 @@ import { acknowledgeLoss, type AcknowledgeLossRequest } from "./losses/acknowled
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
-import { pinKey, type PinKeyRequest } from "./ids/pin.ts";
+import { pinKey, whenPinned, type PinKeyRequest } from "./ids/pin.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
 import { beginErasure, erase, forgetErasures } from "./tenancy/erase.ts";
@@ -216,7 +216,7 @@ export interface Answers {
   readonly save: Answer;
   readonly recordSteps: ReturnType<typeof recordSteps>;
   readonly sendEvent: ReturnType<typeof sendEvent>;
-  readonly cancelJob: Answer;
+  readonly cancelJob: ReturnType<typeof whenPinned>;
   readonly cancelTask: Answer;
   readonly markTask: Answer;
   readonly pass: Answer;
@@ -317,7 +317,7 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
     case "releaseParked":
       return audited(turn, request, releaseParked);
     case "cancelJob":
-      return audited(turn, request, cancelJob);
+      return whenPinned(turn, request, () => audited(turn, request, cancelJob));
     case "markTask":
       return audited(turn, request, markTask);
     case "cancelTask":

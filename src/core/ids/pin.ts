@@ -17,6 +17,16 @@ export interface PinKeyRequest {
   readonly needsRoom?: boolean;
 }
 
+/** Makes a change in the batch of its pin. If the key stands for another job, it only answers that job. */
+export function whenPinned(
+  turn: Turn,
+  { pin: key, job }: { readonly pin?: RequestKey | undefined; readonly job: JobNumber },
+  change: () => Answer,
+): Answer<{ job?: JobNumber }> {
+  const pinned = key && pinKey(turn, { kind: "pinKey", key, job, needsRoom: true });
+  return pinned && !(pinned.ok && pinned.job === job) ? pinned : change();
+}
+
 /** Answers the job that the key stands for. */
 export function pinKey(turn: Turn, request: PinKeyRequest): Answer<{ job: JobNumber }> {
   const { key, job, needsRoom } = request;

@@ -2,14 +2,13 @@
 // one child does not grow with their number.
 
 import { fieldIs } from "../../protocol/filter.ts";
-import { isEndState } from "../../protocol/model.ts";
-import { stepLabel } from "../../protocol/model/steps.ts";
 import type { Position } from "../../protocol/outcome-stream.ts";
-import type { ArchiveReads, JobRow, JobsQuery } from "../storage/archive/archive.ts";
+import type { ArchiveReads, JobsQuery } from "../storage/archive/archive.ts";
+import { headOfJson, type JobHead } from "../storage/archive/job-head.ts";
 import { decodeJob, type JobJson } from "../storage/archive/job-json.ts";
-import { namedOriginalsOf, type Member } from "./lineage.ts";
+import { namedOriginalsOf, type Lineage, type Member } from "./lineage.ts";
 
-type Reads = Pick<ArchiveReads, "job" | "jobs">;
+type Reads = Pick<ArchiveReads, "job" | "jobHead" | "jobHeads" | "mayBeLinked">;
 
 /** One query names this many jobs, and one read returns this many. */
 const idsAtOnce = 500;
@@ -18,36 +17,47 @@ const rowsAtOnce = 1_000;
 const links = ["parent", "undoOf", "retryOf"] as const;
 export type Links = Readonly<Partial<Record<(typeof links)[number], boolean | undefined>>>;
 
-export interface LoadedLineage {
+export interface LoadedLineage<Row = JobJson> {
   readonly job: Member;
   readonly members: Map<string, Member>;
   /** The rows of the job, its originals and its ancestors. */
-  readonly rows: Map<string, JobJson>;
+  readonly rows: Map<string, Row>;
 }
 
-/** Loads a job's originals, and on request its ancestors with theirs. For most jobs, that reads nothing. */
-export async function loadAbove(
-  archive: Reads,
-  start: JobJson,
-  { withAncestors = true } = {},
-): Promise<LoadedLineage> {
-  const job = memberOf(start);
-  const members = new Map([[job.id, job]]);
-  const rows = new Map([[job.id, start]]);
+/** Loads a job's originals, and its ancestors with theirs. For most jobs, that reads nothing. */
+export function loadAbove(archive: Reads, start: JobJson) {
+  return climb(start, (id) => jobWithId(archive, id), memberOf, true);
+}
+
+/** Like `loadAbove`, with narrow rows. */
+export function loadHeadsAbove(archive: Reads, start: JobHead, { withAncestors = true } = {}) {
+  return climb(start, (id) => archive.jobHead(id), memberOfHead, withAncestors);
+}
+
+async function climb<Row>(
+  start: Row,
+  find: (id: string) => Promise<Row | undefined>,
+  toMember: (row: Row) => Member,
+  withAncestors: boolean,
+): Promise<LoadedLineage<Row>> {
+  const job = toMember(start);
+  const members = new Map<string, Member>().set(job.id, job);
+  const rows = new Map<string, Row>().set(job.id, start);
   // The loop also visits the members that it adds.
   for (const { retryOf, above } of members.values()) {
     for (const id of [retryOf, withAncestors && above?.job]) {
-      const row = id && !members.has(id) && (await jobWithId(archive, id));
+      if (!id || members.has(id)) continue;
+      const row = await find(id);
       if (!row) continue;
-      members.set(id, memberOf(row));
+      members.set(id, toMember(row));
       rows.set(id, row);
     }
   }
   return { job, members, rows };
 }
 
-export async function loadForDeletion(archive: Reads, job: JobJson): Promise<LoadedLineage> {
-  const lineage = await loadAbove(archive, job);
+export async function loadForDeletion(archive: Reads, job: JobHead): Promise<Lineage> {
+  const lineage = await loadHeadsAbove(archive, job);
   await loadBelow(archive, lineage, [lineage.job, ...namedOriginalsOf(lineage)], possibleLinks);
   return lineage;
 }
@@ -64,7 +74,7 @@ export function possibleLinks({ state, hasChildren, isRetried }: Member): Links 
 /** Adds the roots, and the jobs that link to them at any depth. It stops early once it has seen `jobsMax` jobs. */
 export async function loadBelow(
   archive: Reads,
-  { members }: LoadedLineage,
+  { members }: Pick<LoadedLineage, "members">,
   roots: readonly Member[],
   linksOf: (member: Member) => Links,
   jobsMax = Infinity,
@@ -79,33 +89,41 @@ export async function loadBelow(
     for (const link of links) if (wanted[link]) unasked[link].push(member.id);
   };
   roots.forEach(add);
+  // A search costs much more than this check, and most jobs have no relatives.
+  const [only] = roots;
+  const hasSearch = links.some((link) => unasked[link].length > 0);
+  if (hasSearch && only && seen.size === 1 && !(await archive.mayBeLinked(only.number, only.id)))
+    return;
   for (let field; (field = links.findLast((link) => unasked[link].length > 0));) {
     const terms = [fieldIs(field, ...unasked[field].splice(-idsAtOnce))];
-    for await (const rows of pagesOf(archive, { terms }, Math.min(rowsAtOnce, jobsMax))) {
-      for (const { id, json } of rows) add(members.get(id) ?? memberOf(decodeJob(json)));
+    for await (const heads of pagesOf(archive, { terms }, Math.min(rowsAtOnce, jobsMax))) {
+      for (const head of heads) add(members.get(head.id) ?? memberOfHead(head));
       if (seen.size >= jobsMax) return;
     }
   }
 }
 
 export function memberOf(job: JobJson): Member {
-  const { id, number, state, spec, retriedBy, idReusedBy } = job;
+  return memberOfHead(headOfJson(job));
+}
+
+export function memberOfHead(job: JobHead): Member {
+  const { id, number, createdWall, state, retryOf, retriedBy, idReusedBy } = job;
   return {
     id,
     number,
-    createdWall: Date.parse(job.created),
-    state: isEndState(state) ? state : null,
-    above: spec.childOf ?? spec.undoOf,
-    retryOf: spec.retryOf,
-    isUndo: spec.undoOf !== undefined,
-    isInvoked: stepLabel in spec.labels,
-    isNamed: spec.code.kind === "app" && job.tasks === 1,
+    createdWall,
+    state,
+    above: job.childOf ?? job.undoOf,
+    retryOf,
+    isUndo: job.undoOf !== undefined,
+    isInvoked: job.isInvoked === true,
+    isNamed: job.code === "app" && job.tasks === 1,
     isRetried: retriedBy !== undefined,
-    ...(job.incomplete && { isIncomplete: true }),
-    hasChildren: job.children !== undefined,
-    hasSuccess: job.counts.succeeded > 0,
-    // A command has no step keys, so it shares none.
-    seed: (spec.code.kind !== "command" && spec.origin?.seed) || id,
+    isIncomplete: job.isIncomplete === true,
+    hasChildren: job.hasChildren === true,
+    hasSuccess: job.hasSuccess === true,
+    seed: job.seed ?? id,
     successor: idReusedBy,
     heldId: (retriedBy ?? idReusedBy) === undefined ? job.callerId : undefined,
   };
@@ -119,8 +137,8 @@ export async function jobWithId(archive: Reads, id: string): Promise<JobJson | u
 /** There are several only if all but one are incomplete, or if they are from 0.11.0 or earlier. */
 export async function retriesOf(archive: Reads, id: string): Promise<Member[]> {
   const retries: Member[] = [];
-  for await (const rows of pagesOf(archive, { terms: [fieldIs("retryOf", id)] }))
-    retries.push(...rows.map(({ json }) => memberOf(decodeJob(json))));
+  for await (const heads of pagesOf(archive, { terms: [fieldIs("retryOf", id)] }))
+    retries.push(...heads.map(memberOfHead));
   return retries;
 }
 
@@ -129,9 +147,9 @@ export async function* pagesOf(
   archive: Reads,
   query: Pick<JobsQuery, "terms" | "states">,
   limit = rowsAtOnce,
-): AsyncGenerator<readonly JobRow[]> {
+): AsyncGenerator<readonly JobHead[]> {
   for (let beyond = 0; ;) {
-    const { items } = await archive.jobs({ ...query, order: "oldest", limit, beyond });
+    const items = await archive.jobHeads({ ...query, order: "oldest", limit, beyond });
     if (items.length > 0) yield items;
     const last = items[limit - 1];
     if (!last) return;

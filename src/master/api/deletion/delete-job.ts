@@ -18,11 +18,12 @@ import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { ancestorsOf, type Member } from "../../lineage/lineage.ts";
 import { loadForDeletion } from "../../lineage/load.ts";
 import { otherRunsIn, verdict } from "../../lineage/verdict.ts";
+import type { JobHead } from "../../storage/archive/job-head.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { handleJob } from "../jobs/get.ts";
 import { wholeId } from "../jobs/list.ts";
-import { isNotFound, lackingPart, storedJob } from "../jobs/lookup.ts";
+import { currentHead, isNotFound, lackingPart, type CurrentHead } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
 import { noteDeletion } from "../resends/deleted-jobs.ts";
@@ -56,9 +57,23 @@ export async function handleDeleteJob(
 }
 
 /** @throws SkeinError `conflict` before anything has changed, or `not_found` */
-function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<DeletedView> {
+async function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<DeletedView> {
   // A retry that came between the search and the removal would keep the job's input.
-  return holdingIdOf(context, asked, () => deleteWithKin(context, asked, actor));
+  const found = await currentHead(context, asked);
+  const { jobs, kin } = await holdingIdOf(context, found, () =>
+    deleteWithKin(context, asked, actor),
+  );
+  const pending = await readState(
+    context.master,
+    ({ deleting }) => kin.filter(({ number }) => deleting.has(number)).length,
+  );
+  return { id: found.id, jobs, pending };
+}
+
+interface Conditions extends Pick<DeleteJobsRequest, "phase"> {
+  readonly filtered?: FilteredCleanup;
+  /** Nothing is deleted if this returns true for the job as it is now. */
+  readonly spares?: ((job: CurrentHead) => boolean) | undefined;
 }
 
 /** Like `deleteJob`, for a caller that holds the job's id. A condition that does not hold is a `conflict`. */
@@ -66,11 +81,13 @@ export async function deleteWithKin(
   context: ApiContext,
   asked: number,
   actor: Bearer,
-  { phase, filtered }: Pick<DeleteJobsRequest, "phase"> & { filtered?: FilteredCleanup } = {},
-): Promise<DeletedView> {
+  { phase, filtered, spares }: Conditions = {},
+): Promise<{ readonly jobs: number; readonly kin: readonly Member[] }> {
   const { master } = context;
   const term = master.loop.peek((state) => state.term);
-  const { job, cleanup, removed } = await checkWithKin(context, asked, filtered);
+  const job = await currentHead(context, asked);
+  if (spares?.(job)) return { jobs: 0, kin: [] };
+  const { cleanup, removed } = await checkWithKin(context, job, filtered);
   await noteDeletion(context, job);
   const ask = async (step: "cancel" | "remove", kin: readonly Member[]) => {
     const among = new Set(kin.map(({ number }) => number));
@@ -99,26 +116,21 @@ export async function deleteWithKin(
   for (let more = kin.some(({ state }) => state === null); more;) {
     const known = kin.length;
     await ask("cancel", kin);
-    const again = await checkWithKin(context, asked);
+    const again = await checkWithKin(context, await currentHead(context, asked));
     kin = again.removed;
     more = kin.length > known;
   }
-  const jobs = await ask("remove", kin);
-  const pending = await readState(
-    master,
-    ({ deleting }) => kin.filter(({ number }) => deleting.has(number)).length,
-  );
-  return { id: job.id, jobs, pending };
+  return { jobs: await ask("remove", kin), kin };
 }
 
 /** Returns the jobs that a deletion would remove, and changes nothing. @throws SkeinError if a cleanup must spare them */
-export async function checkWithKin(context: ApiContext, asked: number, filtered?: FilteredCleanup) {
+export async function checkWithKin(context: ApiContext, job: JobHead, filtered?: FilteredCleanup) {
   const { master } = context;
-  const job = await storedJob(context, asked);
-  if (job.spec.serves) throw toError(refuseVersion(job));
+  if (job.serves) throw toError(refuseVersion({ id: job.id, spec: job }));
   const lineage = await loadForDeletion(master.archive, job);
-  if (!filtered) return { job, lineage, removed: verdict(lineage, { kind: "delete" }).removed };
-  lineage.job.isNeeded = (await master.archive.neededChildren([asked])).length > 0;
+  if (!filtered) return { lineage, removed: verdict(lineage, { kind: "delete" }).removed };
+  lineage.job.isNeeded =
+    job.isInFlow === true && (await master.archive.neededChildren([job.number])).length > 0;
   const isGone = (number: number) => filtered.gone?.has(number) === true;
   const isSelected = (number: number) =>
     filtered.matched.has(number) ||
@@ -133,7 +145,7 @@ export async function checkWithKin(context: ApiContext, asked: number, filtered?
     cleanup,
   });
   if (refusal) throw new KeptWithRelative(refusal.message);
-  return { job, lineage, removed, cleanup };
+  return { lineage, removed, cleanup };
 }
 
 /** GET /v1/jobs/:job. The preview is part of a read, so that no mistake in a flag can delete anything. */
@@ -147,7 +159,7 @@ export async function handleJobWithPreview(
 }
 
 async function previewDeletion(context: ApiContext, asked: number): Promise<DeletionPreview> {
-  const { lineage, removed: kin } = await checkWithKin(context, asked);
+  const { lineage, removed: kin } = await checkWithKin(context, await currentHead(context, asked));
   const runs = otherRunsIn(lineage, kin).map(({ run: { id, state }, relation }) => ({
     id,
     relation,

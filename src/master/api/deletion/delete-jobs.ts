@@ -1,4 +1,4 @@
-// POST /v1/jobs:delete: deletes all jobs that match a filter, one by one, as ../jobs/bulk.ts describes.
+// POST /v1/jobs:delete: deletes all jobs that match a filter, as ../jobs/bulk.ts describes.
 //
 // Such a deletion is a cleanup. It spares the ended jobs that are not settled, and abandons no undo that is owed (F11).
 // It also spares a job whose retry the filter does not match (A9). Every later cleanup meets that job again,
@@ -10,15 +10,12 @@ import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { plural } from "../../../protocol/text.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { changeAll, fittingJobs, joined, planned } from "../jobs/bulk.ts";
+import { changeAll, fittingJobs, joined, planned, tried } from "../jobs/bulk.ts";
 import type { Match } from "../jobs/list.ts";
-import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
+import { currentHead, isNotFound, lackingPart, type CurrentHead } from "../jobs/lookup.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
-import { jobView, viewOfRow } from "../jobs/view.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { checkWithKin, deleteWithKin, KeptWithRelative } from "./delete-job.ts";
-
-const atOnce = 256;
 
 export async function handleDeleteJobs(
   context: ApiContext,
@@ -43,12 +40,13 @@ export async function handleDeleteJobs(
   const skipped = new Map<string, string>();
   const deleteOne = async (job: Match) => {
     skipped.delete(job.id);
-    await holdingIdOf(context, job.number, async () => {
+    await holdingIdOf(context, job, async () => {
       // A job may start after this check. The core then refuses, and the next round spares it.
       const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
       const filtered = { cancels: !hadEnded(job), matched };
-      if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
-      else await deleteWithKin(context, job.number, bearer, { phase, filtered });
+      const spares = body.onlyUnchanged ? (now: CurrentHead) => hasChanged(job, now) : undefined;
+      const { kin } = await deleteWithKin(context, job.number, bearer, { phase, filtered, spares });
+      if (kin.length === 0) spared.add(job.id);
     }).catch((error: unknown) => {
       // A client that deletes in parts ignores their notes.
       if (error instanceof KeptWithRelative && hadEnded(job) && body.limit === undefined)
@@ -86,7 +84,11 @@ async function predicted(
   const items = await inRounds(fitting, async (job) => {
     if (gone.has(job.number)) return {};
     const filtered = { cancels: !hadEnded(job), matched, gone };
-    const { removed } = await checkWithKin(context, job.number, filtered);
+    const { removed } = await checkWithKin(
+      context,
+      await currentHead(context, job.number),
+      filtered,
+    );
     for (const { number } of removed) gone.add(number);
     return {};
   });
@@ -94,18 +96,17 @@ async function predicted(
 }
 
 async function inRounds(fitting: readonly Match[], deleteOne: (job: Match) => Promise<object>) {
-  const items = new Map((await changeAll(fitting, atOnce, deleteOne)).map((one) => [one.id, one]));
+  const items = new Map((await changeAll(fitting, deleteOne)).map((one) => [one.id, one]));
   // What needed a job may be gone by now. One at a time and newest first, a whole chain goes in one round.
   for (let before = Infinity; ;) {
     const refused = fitting.filter(({ id }) => items.get(id)?.code === "conflict");
     if (refused.length === 0 || refused.length === before) break;
     before = refused.length;
-    for (const one of await changeAll(refused, 1, deleteOne)) items.set(one.id, one);
+    for (const job of refused) items.set(job.id, await tried(job, deleteOne));
   }
   return items;
 }
 
-async function hasChanged(context: ApiContext, { number, stage }: Match): Promise<boolean> {
-  const { phase, state, retriedBy } = await seeJob(context, number, jobView, viewOfRow);
+function hasChanged({ stage }: Match, { phase, state, retriedBy }: CurrentHead): boolean {
   return retriedBy !== undefined || (phase ?? state) !== stage;
 }

@@ -9,7 +9,7 @@ import type { JobSpec } from "../../../protocol/model.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { ambiguousForApp } from "../http/problems.ts";
 import { isObject, parseJson } from "../http/validation.ts";
-import { findJob, isNotFound, seeJob } from "./lookup.ts";
+import { findHead, findJob, isNotFound, seeJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
 
 /** Splitting would allocate every line. The flag `m` would also end a line at U+2028, which JSON allows in strings. */
@@ -28,6 +28,13 @@ export async function requireInScope(context: ApiContext, scope: AppScope, ref: 
   const job = known ?? (await findJob(context, ref).catch(throwWithoutMatches));
   if (!(await isInScope(context, scope, job))) throw outOfScope(scope, `Job ${ref}`);
   return job;
+}
+
+/** Like `findHead`. @throws SkeinError `forbidden`, `not_found` */
+export async function findHeadInScope(context: ApiContext, scope: AppScope, ref: string) {
+  const head = await findHead(context, ref).catch(throwWithoutMatches);
+  if (head.app !== scope.app) throw outOfScope(scope, `Job ${ref}`);
+  return head;
 }
 
 /** A bulk request reports this error in an item, which `explainFailure` never sees. */

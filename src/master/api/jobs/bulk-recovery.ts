@@ -10,16 +10,15 @@ import type { UndoView } from "../../../protocol/apps/step-views.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { originalsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
-import { failedTasks, jobWithId } from "../../lineage/load.ts";
-import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
+import { failedTasks } from "../../lineage/load.ts";
+import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { mayHaveUndos, openUndo, openUndos, undoOfTask } from "../records/undo-views.ts";
+import { mayHaveUndosBy, openUndo, openUndos, undoOfTask } from "../records/undo-views.ts";
 import { tried } from "./bulk.ts";
 import { resolveAfter } from "./dependencies.ts";
 import type { Match } from "./list.ts";
-import { seeJob, storedJob } from "./lookup.ts";
+import { storedJob } from "./lookup.ts";
 import type { BulkChoices } from "./retry.ts";
-import { jobView, viewOfRow } from "./view.ts";
 import { loadForRetry } from "./retrying/findings.ts";
 import { checkAfterUndos } from "./retrying/checks.ts";
 
@@ -34,24 +33,26 @@ export async function withFindings(
   act: Act,
 ): Promise<BulkItem> {
   const { master } = context;
-  const job = await seeJob(context, match.number, jobView, viewOfRow);
-  const { id, number, callerId, tenant, ended, undoOf } = job;
-  const undone = ended !== null && (await hasUndo(master, number));
+  const term = await readState(master, (state) => state.term);
+  const job = await storedJob(context, match.number);
+  const { id, number, callerId, ended } = job;
+  const { tenant, undoOf } = job.spec;
+  const undone = ended !== null && (await hasUndo(master, job));
   const about = { number, callerId, tenant, ...(undone && { undone }) };
   const how = { isBulk: true, restartUndone: restartUndone && undone };
   // The held tasks of an unfinished job are retried in place, whatever becomes of its undos.
   if (ended === null && !undoOf) return { ...(await tried(match, () => act(how))), ...about };
-  const stored = await storedJob(context, number);
-  const lineage = await loadForRetry(master, stored);
-  const { own, needed } = await owedUndos(context, stored, lineage);
+  const lineage = await loadForRetry(master, job);
+  const { own, needed } = await owedUndos(context, job, lineage);
   const parent = parentOf(lineage);
   const item = await tried(match, async () => {
     if (parent !== undefined) throw isChild(id, parent);
-    await checkUpstream(context, stored);
-    if (fromStart && !undone && !undoOf) await checkNothingRecorded(context, stored);
+    await checkUpstream(context, job);
+    if (fromStart && !undone && !undoOf) await checkNothingRecorded(context, job);
     const mayResume = !undone || restartUndone;
-    if (needed.length === 0 && mayResume) return act(how);
-    await checkAfterUndos(master, stored, lineage, { isUndone: undone });
+    if (needed.length === 0 && mayResume)
+      return act({ ...how, loaded: ended === null ? undefined : { term, source: job, lineage } });
+    await checkAfterUndos(master, job, lineage, { isUndone: undone });
     if (!mayResume) throw mustStartOver(id);
     if (!dryRun) throw stillOwed(id, needed);
     return {};
@@ -59,7 +60,7 @@ export async function withFindings(
   const undos = [...needed, ...own];
   // No bulk retry will take these jobs, so no other job should wait for them.
   const isInLine = !undoOf && parent === undefined && lineage.job.successor === undefined;
-  const heldKey = isInLine ? orderedKeyOf(stored.spec) : undefined;
+  const heldKey = isInLine ? orderedKeyOf(job.spec) : undefined;
   // A decision about one of several tasks does not mean that nobody wants the others.
   const isOfAll = job.tasks === 1 || job.reason !== null || job.cancelledAfterFailure;
   return {
@@ -74,9 +75,12 @@ export async function withFindings(
 }
 
 /** It asks the tasks, because retention may remove the job of an undo before the job that it has undone. */
-async function hasUndo(master: ApiContext["master"], job: number): Promise<boolean> {
+async function hasUndo(
+  master: ApiContext["master"],
+  { number: job, spec }: JobJson,
+): Promise<boolean> {
   if ((await readState(master, (state) => openUndos(state, job, 0))).total > 0) return true;
-  if (!(await mayHaveUndos(master, job))) return false;
+  if (!mayHaveUndosBy(master, spec)) return false;
   const stepped = new Set(await master.archive.steppedTasks(job));
   for (const task of await failedTasks(master.archive, job))
     if (stepped.has(task) && (await undoOfTask(master, { job, task }))) return true;
@@ -150,11 +154,14 @@ function stillOwed(id: string, [first]: readonly OwedUndoView[]): SkeinError {
 }
 
 /** Until 0.11.0, the retry of a job that was submitted with its code did not set `retriedBy`. */
-export async function hasRetry({ master }: ApiContext, { id }: Match): Promise<boolean> {
-  const terms = [fieldIs("retryOf", id)];
-  const [newest] = (await master.archive.jobs({ terms, order: "newest", limit: 1 })).items;
-  // A retry that was interrupted before it had all its tasks does not stand for the others.
-  if (newest) return !decodeJob(newest.json).incomplete;
+export async function hasRetry({ master }: ApiContext, { id, number }: Match): Promise<boolean> {
+  const { archive } = master;
+  if (await archive.mayBeLinked(number, id)) {
+    const terms = [fieldIs("retryOf", id)];
+    const [newest] = await archive.jobHeads({ terms, order: "newest", limit: 1 });
+    // A retry that was interrupted before it had all its tasks does not stand for the others.
+    if (newest) return !newest.isIncomplete;
+  }
   // Retention or a cleanup may remove a successful retry before its failed original.
-  return (await jobWithId(master.archive, id))?.replacedBy !== undefined;
+  return (await archive.jobHead(number))?.replacedBy !== undefined;
 }

@@ -12,20 +12,18 @@ import { propose, readState } from "../../deciding/loop/propose.ts";
 import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
-import { requireInScope } from "./app-scope.ts";
+import { findHeadInScope } from "./app-scope.ts";
 import { hasRetry, withFindings } from "./bulk-recovery.ts";
-import { changeAll, countOwn, fittingJobs, isUndo, joined, namesValue } from "./bulk.ts";
+import { changeAll, countOwn, filterAll, fittingJobs, isUndo, joined, namesValue } from "./bulk.ts";
 import { planned, refusedItem, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
-import { checkNotDeleted, seeJob } from "./lookup.ts";
-import { findOwnJob } from "./owner.ts";
+import { findHead, jobIsGone } from "./lookup.ts";
+import { requireOwnJob } from "./owner.ts";
 import { checkRetry, retry } from "./retry.ts";
 import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
 import { retryInOrder } from "./retrying/in-order.ts";
 import type { PlaceInOrder } from "./retrying/submit-retry.ts";
-import { jobView, viewOfRow } from "./view.ts";
 
-const checksAtOnce = 256;
 const held: Eligible = { states: liveStates, terms: [fieldIs("asks", "true")] };
 const noChild = fieldIs("child", "false");
 const noRetry = fieldIs("replaced", "false");
@@ -92,7 +90,7 @@ async function checkAll(
   jobs: readonly Match[],
   thisTry: BulkTry,
 ): Promise<BulkItem[]> {
-  const items = await changeAll(jobs, checksAtOnce, (job) =>
+  const items = await changeAll(jobs, (job) =>
     withFindings(context, job, { ...body, dryRun: true }, async (how) => {
       const warnings = await checkRetry(context, job.number, how);
       return warnings.length > 0 ? { warnings } : {};
@@ -184,12 +182,13 @@ async function selectByIds(
   // A recovery follows an undo through its retries, so a dry run reports it in any state.
   const watched = new Map<number, Match>();
   const find = async (ref: string) => {
-    if (bearer.scope) await requireInScope(context, bearer.scope, ref);
-    const number = await findOwnJob(context, { bearer, params: { job: ref } });
+    const { scope } = bearer;
+    const job = await (scope ? findHeadInScope(context, scope, ref) : findHead(context, ref));
+    const { number, state } = job;
+    requireOwnJob(context, bearer, job);
     // Otherwise, a job that is deleted while its undo runs would look like one that owes nothing.
-    await checkNotDeleted(context, number);
-    const job = await seeJob(context, number, jobView, viewOfRow);
-    const isRetriable = job.ended === null ? (job.asks ?? job.undoOf) : job.state !== "succeeded";
+    if (job.isDeleting) throw jobIsGone();
+    const isRetriable = state === null ? job.hasHeldTasks || job.undoOf : state !== "succeeded";
     if (job.undoOf && body.dryRun) watched.set(number, matchOf(job));
     else if (isRetriable) found.set(number, matchOf(job));
   };
@@ -205,8 +204,6 @@ async function selectByIds(
   return { fitting, refused, note: others > 0 ? note : undefined };
 }
 
-async function withoutRetried(context: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
-  const open: Match[] = [];
-  for (const job of jobs) if (!job.retriedBy && !(await hasRetry(context, job))) open.push(job);
-  return open;
+function withoutRetried(context: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
+  return filterAll(jobs, async (job) => !job.retriedBy && !(await hasRetry(context, job)));
 }

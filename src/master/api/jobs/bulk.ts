@@ -1,6 +1,9 @@
 // POST /v1/jobs:cancel, and what it shares with the other changes of all jobs that match a filter. The jobs are listed once,
-// checked against the expected count, and then changed one by one. There is no rollback: the response names
-// each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
+// checked against the expected count, and then changed a part at a time. The jobs of a part go through the procedure for
+// one job concurrently, so they share each read of the archive and each batch. There is no rollback: the response names
+// each failure, and the request can be repeated.
+//
+// For a submitter, the filter matches only its own jobs.
 // That holds for named jobs too, so that a person's "cancel everything" spares the app. The note counts the others.
 // The jobs of services never match, so that a script that cancels everything keeps working beside them.
 
@@ -18,7 +21,7 @@ import { plural } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
 import { readState } from "../../deciding/loop/propose.ts";
-import { loadAbove } from "../../lineage/load.ts";
+import { loadHeadsAbove } from "../../lineage/load.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
@@ -32,13 +35,13 @@ import {
   type MatchRange,
 } from "./list.ts";
 import { cancel } from "./cancel.ts";
-import { isNotFound, storedJob } from "./lookup.ts";
+import { currentHead, isNotFound } from "./lookup.ts";
 import { requireOwner } from "./owner.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 
-/** The number of concurrent requests to the loop. Concurrent requests share batches. */
-const atOnce = 256;
+/** The jobs of a part. Other callers wait for one step of all of them, which takes tens of milliseconds. */
+export const partJobs = 1_000;
 
 /** A kind of job that a change applies to. */
 export interface Eligible {
@@ -98,15 +101,13 @@ export async function handleCancelJobs(
   const note = joined(selected.note, leftFailed(left), sparedUndos(spared));
   if (body.dryRun) return { ...planned(await withTenants(context, fitting)), note, upTo, next };
   const cancelOne = async ({ number: job }: Match) => {
-    await cancel(context, job, actor, body.reason).catch((error: unknown) => {
+    await cancel(context, { job, actor, said: body.reason }).catch((error: unknown) => {
       // The job has ended, and has left the state or was deleted.
       if (!isNotFound(error)) throw error;
     });
     return {};
   };
-  const view = await thisTry.changeOnce(fitting, next, (jobs) =>
-    changeAll(jobs, atOnce, cancelOne),
-  );
+  const view = await thisTry.changeOnce(fitting, next, (jobs) => changeAll(jobs, cancelOne));
   if (isPart) return view;
   // The cancel itself has started the undos.
   const submitted = { eligible: unfinished, narrow: withoutUndos.bind(null, context) };
@@ -134,15 +135,15 @@ async function withoutUndos(context: ApiContext, matches: readonly Match[]): Pro
     // The state may lack the original of a retry, and the parent of a job that has ended.
     return [{ match, isInDoubt: match.mayHaveParent || line.some(({ retryOf }) => retryOf) }];
   });
-  const kept: Match[] = [];
-  for (const { match, isInDoubt } of unclear)
-    if (!isInDoubt || !(await isBelowUndo(context, match))) kept.push(match);
-  return kept;
+  const doubted = unclear.flatMap(({ match, isInDoubt }) => (isInDoubt ? match : []));
+  const below = new Set(await filterAll(doubted, (match) => isBelowUndo(context, match)));
+  return unclear.flatMap(({ match }) => (below.has(match) ? [] : match));
 }
 
 async function isBelowUndo(context: ApiContext, { number }: Match): Promise<boolean> {
   try {
-    const { members } = await loadAbove(context.master.archive, await storedJob(context, number));
+    const head = await currentHead(context, number);
+    const { members } = await loadHeadsAbove(context.master.archive, head);
     return [...members.values()].some((one) => one.isUndo);
   } catch (error) {
     if (isNotFound(error)) return false;
@@ -335,18 +336,33 @@ export function planned(items: BulkItem[]): BulkView {
   return { matched: items.length, done: 0, dryRun: true, items };
 }
 
-export async function changeAll<Job extends Pick<Match, "id">>(
+export function changeAll<Job extends Pick<Match, "id">>(
   jobs: readonly Job[],
-  lanes: number,
   change: (job: Job) => Promise<Partial<BulkItem>>,
 ): Promise<BulkItem[]> {
-  const items: BulkItem[] = [];
+  return mapAll(jobs, (job) => tried(job, change));
+}
+
+export async function filterAll<Job>(
+  jobs: readonly Job[],
+  test: (job: Job) => Promise<boolean>,
+): Promise<Job[]> {
+  const passed = await mapAll(jobs, test);
+  return jobs.filter((_, place) => passed[place]);
+}
+
+/** At most a part is under way. A job that must wait does not hold back the next. */
+async function mapAll<Job, Value>(
+  jobs: readonly Job[],
+  map: (job: Job) => Promise<Value>,
+): Promise<Value[]> {
+  const values = new Array<Value>(jobs.length);
   const rest = jobs.entries();
   const lane = async () => {
-    for (const [place, job] of rest) items[place] = await tried(job, change);
+    for (const [place, job] of rest) values[place] = await map(job);
   };
-  await Promise.all(Array.from({ length: Math.min(lanes, jobs.length) }, lane));
-  return items;
+  await Promise.all(Array.from({ length: Math.min(partJobs, jobs.length) }, lane));
+  return values;
 }
 
 export async function tried<Job extends Pick<Match, "id">>(

@@ -27,7 +27,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { indexedJobs } from "./indexed-jobs.ts";
-import { findJob, seeJob } from "./lookup.ts";
+import { findJob, seeJob, type CurrentHead } from "./lookup.ts";
 import { withPreviews, withValues } from "./previews.ts";
 import { currentView, viewOfRow } from "./view.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
@@ -92,16 +92,21 @@ export async function listJobs(
 }
 
 /** What a bulk change needs to know of a job. */
-export type Match = Pick<JobView, "id" | "number" | "task" | "tasks" | "by" | "retriedBy"> & {
+export type Match = Pick<
+  JobView,
+  "id" | "number" | "task" | "tasks" | "by" | "callerId" | "retriedBy"
+> & {
   /** Its phase, or else how it has ended. */
   readonly stage: JobPhase | JobState | undefined;
-  /** It has ended, and is a child or a retry. The manual retry of a child belongs to its original's parent. */
+  /** It is a child, an undo or a retry. The manual retry of a child belongs to its original's parent. */
   readonly mayHaveParent?: boolean;
-  /** These are set only if it has ended. */
+  /** These, and the one above, are set only if it has ended. */
   readonly concurrencyKey?: string | undefined;
   readonly tenant?: string | undefined;
   /** It has failed, and was then cancelled. */
-  readonly isCancelledLate?: boolean;
+  readonly isCancelledLate?: boolean | undefined;
+  /** Its size, if it was found in the archive. */
+  readonly bytes?: number | undefined;
 };
 
 export interface MatchRange {
@@ -145,7 +150,8 @@ export async function matchingJobs(
   const live = await livePage(context, page, states, (job) => {
     const { id, number, kind } = job;
     const { task, by } = kind.spec;
-    return { id, number, task, tasks: taskCountOf(job), by, stage: phaseOf(job) };
+    const callerId = job.callerId || undefined;
+    return { id, number, task, tasks: taskCountOf(job), by, callerId, stage: phaseOf(job) };
   });
   if (live.length > limits.bulkJobsMax) throw tooMany();
   // A job that ends meanwhile is in the archive too.
@@ -153,10 +159,10 @@ export async function matchingJobs(
   const atOnce = Math.min(limit, matchesAtOnce);
   const ended = { ...ofArchive(terms, states), order, limit: atOnce } as const;
   for (let { beyond } = asked; ended.states.length > 0;) {
-    const { items } = await master.archive.jobs({ ...ended, beyond });
-    for (const view of items.map(viewOfRow)) {
-      found.set(view.number, matchOf(view));
-      beyond = view.number;
+    const items = await master.archive.jobHeads({ ...ended, beyond });
+    for (const head of items) {
+      found.set(head.number, matchOf(head));
+      beyond = head.number;
     }
     if (items.length < matchesAtOnce || found.size >= live.length + limit) break;
   }
@@ -171,13 +177,16 @@ function tooMany(): SkeinError {
   });
 }
 
-export function matchOf(view: JobView): Match {
-  const { id, number, task, tasks, by, retriedBy, retryOf, childOf, phase, state } = view;
-  const mayHaveParent = Boolean(childOf ?? retryOf);
-  const { concurrencyKey, tenant } = view;
-  const isCancelledLate = view.cancelledAfterFailure !== undefined;
-  const ended = phase ? {} : { mayHaveParent, concurrencyKey, tenant, isCancelledLate };
-  return { id, number, task, tasks, by, retriedBy, ...ended, stage: phase ?? state };
+export function matchOf(head: CurrentHead): Match {
+  const { id, number, task, tasks, by, callerId, retriedBy, phase, state } = head;
+  if (state === null) return { id, number, task, tasks, by, callerId, stage: phase };
+  const mayHaveParent = Boolean(head.childOf ?? head.undoOf ?? head.retryOf);
+  const { concurrencyKey, tenant, isCancelledLate, bytes } = head;
+  // oxfmt-ignore
+  return {
+    id, number, task, tasks, by, callerId, retriedBy, stage: state,
+    mayHaveParent, concurrencyKey, tenant, isCancelledLate, bytes,
+  };
 }
 
 export function readJobsListing(query: ListQuery, wall: number): Listing {

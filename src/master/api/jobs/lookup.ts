@@ -1,11 +1,15 @@
 // Finds a job by its id or a unique prefix, first in the state and then in the archive.
 
+import { heldTasksOf } from "../../../core/flows/held.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
 import type { ScanOrder } from "../../../core/packing/job-table.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import type { JobPhase } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { archiveLimits, type Archive, type JobRow } from "../../storage/archive/archive.ts";
+import { headOf, type JobHead } from "../../storage/archive/job-head.ts";
 import { decodeJob, jobRecord, type JobJson } from "../../storage/archive/job-json.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { rangesText } from "../../storage/store-error.ts";
@@ -34,9 +38,13 @@ async function numberOf({ master }: ApiContext, ref: string): Promise<number> {
   const all = new Map(live);
   for (const { id, number } of await master.archive.job(ref)) all.set(id, number);
   const [first, ...others] = all;
-  if (!first) throw new SkeinError("not_found", `There is no job ${ref}.`);
+  if (!first) throw noSuchJob(ref);
   if (others.length === 0) return first[1];
   throw ambiguousJob(ref, [...all.keys()]);
+}
+
+function noSuchJob(ref: string): SkeinError {
+  return new SkeinError("not_found", `There is no job ${ref}.`);
 }
 
 export function ambiguousJob(ref: string, ids: readonly string[]): SkeinError {
@@ -88,10 +96,48 @@ export function storedJob(context: ApiContext, number: number): Promise<JobJson>
   return seeJob<JobJson>(context, number, fromState, ({ json }) => decodeJob(json));
 }
 
+export interface CurrentHead extends JobHead {
+  /** Only an unfinished job has one. */
+  readonly phase?: JobPhase | undefined;
+  readonly hasHeldTasks?: boolean;
+  readonly isDeleting?: boolean;
+}
+
+/** Like `storedJob`, but much cheaper for a retired job. */
+export async function currentHead(context: ApiContext, number: number): Promise<CurrentHead> {
+  const { master } = context;
+  const live = await readState(master, (state) => headIn(state, number));
+  const head = live ?? (await master.archive.jobHead(number));
+  if (!head) throw jobIsGone();
+  return head;
+}
+
+/** Does what `findJob` and `currentHead` do, for an entire id in a single read. */
+export async function findHead(context: ApiContext, ref: string): Promise<CurrentHead> {
+  if (ref.length !== idLength) return currentHead(context, await findJob(context, ref));
+  const { master, watch } = context;
+  const live = await readState(master, (state) => headIn(state, state.jobNumbers.get(ref) ?? 0));
+  const head = live ?? (await master.archive.jobHead(ref));
+  if (!head) throw noSuchJob(ref);
+  watch.touch(head.number);
+  return head;
+}
+
+function headIn({ jobs, deleting }: State, number: number): CurrentHead | undefined {
+  const job = jobs.get(number);
+  if (!job) return undefined;
+  const head = headOf(Object.assign(jobRecord(job), { spec: job.spec }), job.createdWall);
+  const hasHeldTasks = heldTasksOf(job) !== undefined;
+  return Object.assign(head, {
+    phase: phaseOf(job),
+    hasHeldTasks,
+    isDeleting: deleting.has(number),
+  });
+}
+
 /** A deleted job stays in the state while something holds it. Its children and its steps may be gone by then. */
 export async function checkNotDeleted(context: ApiContext, number: number): Promise<void> {
-  const isDeleting = (_job: Job, { deleting }: State) => deleting.has(number);
-  if (await seeJob(context, number, isDeleting, () => false)) throw jobIsGone();
+  if ((await currentHead(context, number)).isDeleting) throw jobIsGone();
 }
 
 export function isNotFound(error: unknown): boolean {

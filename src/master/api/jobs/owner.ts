@@ -5,6 +5,7 @@ import { recordOf } from "../../../core/flows/claims.ts";
 import { isOfApp } from "../../../core/flows/families.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { isAmong, requireAccess, type Bearer } from "../../access/bearer.ts";
+import type { JobHead } from "../../storage/archive/job-head.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
@@ -23,11 +24,22 @@ export async function findOwnJob(
   // The job is durable and its owner never changes, so a part need not wait for another batch.
   const live = context.master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
   const { by, code } = live ?? (await seeJob(context, job, ({ spec }) => spec, specOfRow));
-  if (code.kind === "app" && mayUseAllNamed(context, bearer, use)) return job;
-  if (by !== bearer.name && hasClaimed(context, bearer, job)) return job;
+  requireOwnJob(context, bearer, { number: job, by, code: code.kind }, use);
+  return job;
+}
+
+/** @throws SkeinError `forbidden` */
+export function requireOwnJob(
+  context: ApiContext,
+  bearer: Bearer,
+  { number, by, code }: Pick<JobHead, "number" | "by" | "code">,
+  use: Use = "change",
+): void {
+  if (isAmong(bearer, may.operate)) return;
+  if (code === "app" && mayUseAllNamed(context, bearer, use)) return;
+  if (by !== bearer.name && hasClaimed(context, bearer, number)) return;
   requireAccess(bearer, { may: may.submit, act: "use a job that was not enqueued by name" });
   requireOwner(bearer, by);
-  return job;
 }
 
 /** For a named job that was found by its caller's id. @throws SkeinError `forbidden` */

@@ -16,8 +16,6 @@ import { liveStates } from "./list.ts";
 import { seeJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
 
-const atOnce = 256;
-
 /** A job with several tasks has the phase of the one that is furthest along. */
 const eligible = [
   {
@@ -41,7 +39,7 @@ export async function handleReleaseJobs(
   const { fitting, ...rest } = await select(context, call, thisTry);
   if (body.dryRun) return { ...planned(await withTenants(context, fitting)), ...rest };
   const view = await thisTry.changeOnce(fitting, rest.next, (jobs) =>
-    changeAll(jobs, atOnce, ({ number }) => release(context, number, bearer)),
+    changeAll(jobs, ({ number }) => release(context, number, bearer)),
   );
   return { ...view, note: rest.note };
 }

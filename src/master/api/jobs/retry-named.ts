@@ -3,11 +3,11 @@
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { ancestorsOf } from "../../lineage/lineage.ts";
-import { loadAbove } from "../../lineage/load.ts";
+import { loadHeadsAbove } from "../../lineage/load.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
-import { findJob, isNotFound, seeJob, storedJob } from "./lookup.ts";
+import { currentHead, findJob, isNotFound, seeJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 /** Returns the retry that the job has already. */
@@ -20,24 +20,26 @@ export async function onlyRetryOf(
 }
 
 /** Keeps the retries and deletions of one job apart, and apart from the enqueues with its caller's id. */
-export async function holdingIdOf<T>(
+export function holdingIdOf<T>(
   context: ApiContext,
-  number: number,
+  job: Named,
   work: () => Promise<T>,
 ): Promise<T> {
-  return context.idLocks.holding([lockOf(await storedJob(context, number))], work);
+  return context.idLocks.holding([lockOf(job)], work);
 }
 
 /** The locks of a retry. They include each job whose deletion takes this one along: its parent or original, and theirs. */
 export async function locksOfLine(context: ApiContext, number: number): Promise<string[]> {
-  const lineage = await loadAbove(context.master.archive, await storedJob(context, number));
+  const lineage = await loadHeadsAbove(context.master.archive, await currentHead(context, number));
   // The core orders an undo against the deletion of its job, and the undos of one job are retried together.
   for (const { job, isAboveUndo } of ancestorsOf(lineage))
     if (isAboveUndo) lineage.rows.delete(job.id);
   return [...lineage.rows.values()].map(lockOf);
 }
 
-function lockOf({ id, task, callerId = id }: JobJson): string {
+type Named = Pick<JobView, "id" | "task" | "callerId">;
+
+export function lockOf({ id, task, callerId = id }: Named): string {
   return IdLocks.nameOf({ task, id: callerId });
 }
 

@@ -5,10 +5,11 @@ import { isEndState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { handleCancelJob } from "../jobs/cancel.ts";
+import { cancel, handleCancelJob } from "../jobs/cancel.ts";
 import { handleJob } from "../jobs/get.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { seeJob } from "../jobs/lookup.ts";
+import { findOwnJob } from "../jobs/owner.ts";
 import { retry, type KeyOf } from "../jobs/retry.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { findByCaller, findNamedJob } from "./find.ts";
@@ -27,13 +28,12 @@ export async function handleCancelNamedJob(
   context: ApiContext,
   call: Call<"cancelNamedJob">,
 ): Promise<JobView> {
-  const found = await findByCaller(context, call);
-  const key = pinOf(call);
-  const pin = key && ({ kind: "pinKey", key, job: found.number, needsRoom: true } as const);
-  const pinned = pin ? (await propose(context.master, pin)).job : found.number;
-  const { id: job } =
-    pinned === found.number ? found : await seeJob(context, pinned, jobView, viewOfRow);
-  const view = await handleCancelJob(context, { ...call, params: { job } });
+  const { bearer: actor, body } = call;
+  const { id } = await findByCaller(context, call);
+  const job = await findOwnJob(context, { bearer: actor, params: { job: id } });
+  const pinned = await cancel(context, { job, actor, said: body.reason, pin: pinOf(call) });
+  let view = await seeJob(context, pinned, jobView, viewOfRow);
+  if (pinned !== job) view = await handleCancelJob(context, { ...call, params: { job: view.id } });
   if (view.state !== "failed" || view.cancelledAfterFailure || !view.retriedBy) return view;
   // A retry has taken over the id since the lookup, and the caller means that work too.
   return handleCancelJob(context, { ...call, params: { job: view.retriedBy } });

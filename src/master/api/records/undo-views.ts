@@ -77,7 +77,11 @@ export async function undoOfTask(
 export async function mayHaveUndos(master: Master, number: number): Promise<boolean> {
   const spec =
     master.loop.peek(({ jobs }) => jobs.get(number)?.spec) ?? (await archived(master, number));
-  if (spec?.code.kind !== "app") return spec?.undo === true;
+  return spec !== undefined && mayHaveUndosBy(master, spec);
+}
+
+export function mayHaveUndosBy(master: Master, spec: JobSettings): boolean {
+  if (spec.code.kind !== "app") return spec.undo === true;
   return master.loop.peek(({ definitions }) => definitions.has(undoName(spec.task)));
 }
 

@@ -3,7 +3,7 @@
 
 import { hash } from "node:crypto";
 import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts";
-import type { State } from "../../../core/state.ts";
+import type { ClientKeys, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -12,7 +12,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { EndState } from "../../../protocol/model.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { pagesOf } from "../../lineage/load.ts";
-import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
+import type { JobHead } from "../../storage/archive/job-head.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 interface Parts {
@@ -32,28 +32,27 @@ const deletionShare = 0.75;
  * Call this before the deletion, with the lock of the caller's id. It also notes the earlier jobs with that id, because
  * this one may be all that keeps their resends from finding the id free. @throws SkeinError `overloaded`
  */
-export async function noteDeletion({ master, clock }: Parts, job: JobJson): Promise<void> {
+export async function noteDeletion({ master, clock }: Parts, job: JobHead): Promise<void> {
   const { loop, archive } = master;
   const memory = master.memory.masters();
   const isCrowded = loop.peek((state) => areKeysCrowded({ state, memory }));
   const since = clock.wall() - (isCrowded ? limits.receiptMs : limits.clientForgottenMs);
-  if (!job.callerId || Date.parse(job.created) < since) return;
+  if (!job.callerId || job.createdWall < since) return;
   if (hasOwnKey(job) && job.idReusedBy) return;
-  const caller = { task: job.spec.task, id: job.callerId };
-  const terms: Term[] = [
-    fieldIs("callerId", caller.id),
-    fieldIs("task", caller.task),
-    { kind: "before", field: "created", not: true, at: since },
-  ];
-  const wanted = new Map<string, EndState | null>([[job.id, null]]);
-  for await (const rows of pagesOf(archive, { terms })) {
-    for (const { id, state, json } of rows) {
-      if (hasOwnKey(decodeJob(json))) wanted.delete(id);
-      else wanted.set(id, state);
-    }
+  const caller = { task: job.task, id: job.callerId };
+  const wanted = new Map<string, EndState | null>();
+  if (!hasOwnKey(job)) wanted.set(job.id, job.state);
+  if (await archive.sharesCallerId(job.number, caller)) {
+    const terms: Term[] = [
+      fieldIs("callerId", caller.id),
+      fieldIs("task", caller.task),
+      { kind: "before", field: "created", not: true, at: since },
+    ];
+    for await (const heads of pagesOf(archive, { terms }))
+      for (const head of heads) if (!hasOwnKey(head)) wanted.set(head.id, head.state);
   }
-  for (const { id } of loop.peek((state) => deletedJobs(state, caller))) wanted.delete(id);
   const client = clientOf(caller);
+  for (const { id } of loop.peek((state) => notedIn(state.clients.get(client)))) wanted.delete(id);
   for (const [id, ended] of wanted) {
     const n = loop.peek(({ clients }) => clients.get(client)?.highest ?? 0) + 1;
     const key = {
@@ -76,7 +75,10 @@ function noRoom(): SkeinError {
 }
 
 export function deletedJobs({ clients }: State, caller: CallerRef): DeletedJob[] {
-  const noted = clients.size > 0 && clients.get(clientOf(caller));
+  return clients.size > 0 ? notedIn(clients.get(clientOf(caller))) : [];
+}
+
+function notedIn(noted: ClientKeys | undefined): DeletedJob[] {
   if (!noted) return [];
   return Array.from(noted.recent.values(), ({ fingerprint }) => {
     const [id = "", state] = fingerprint.split(" ");
@@ -86,8 +88,8 @@ export function deletedJobs({ clients }: State, caller: CallerRef): DeletedJob[]
 }
 
 /** An enqueue with `reuseId` journals its key. */
-function hasOwnKey({ spec }: JobJson): boolean {
-  return spec.callKey !== undefined;
+function hasOwnKey({ callKey }: JobHead): boolean {
+  return callKey !== undefined;
 }
 
 /** The caller's id may be personal data, which must not outlast the deletion. */

@@ -332,9 +332,9 @@ describe("a resent bulk request", () => {
 
   test("keeps the end and the refusals of a finished part under a new leader", async () => {
     await enqueue([a, b, c])();
-    vi.spyOn(world.archive, "neededChildren").mockImplementation(async (...asked) => {
-      if (asked.flat().includes(3)) throw new SkeinError("conflict", "It is needed.");
-      return [];
+    vi.spyOn(world.archive, "sharesCallerId").mockImplementation(async (job) => {
+      if (job === 3) throw new SkeinError("conflict", "It is needed.");
+      return false;
     });
     const send = request("POST", "/v1/jobs:delete", { filter, limit: 2 });
     const outcome = { matched: 2, done: 1, next: 1 };
@@ -375,7 +375,7 @@ describe("a resent bulk request", () => {
   test("counts the jobs of a try that failed halfway", async () => {
     await enqueue([a, b, c])();
     const stalled = new SkeinError("stalled", "The archive is busy.");
-    vi.spyOn(world.archive, "neededChildren").mockRejectedValueOnce(stalled);
+    vi.spyOn(world.archive, "sharesCallerId").mockRejectedValueOnce(stalled);
     const send = request("POST", "/v1/jobs:delete", { filter, limit: 10 });
     expect(await send()).toMatchObject({ code: "stalled" });
     expect(await send()).toMatchObject({ done: 3 });

@@ -18,9 +18,10 @@ import { isPacked } from "../../../core/packing/scanned.ts";
 import { mayRemain } from "../../../protocol/apps/may-remain.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
-import { loadBelow, memberOf, possibleLinks } from "../../lineage/load.ts";
+import type { Member } from "../../lineage/lineage.ts";
+import { loadBelow, memberOfHead, possibleLinks } from "../../lineage/load.ts";
 import type { Archive, JobRow } from "../../storage/archive/archive.ts";
-import { decodeJob } from "../../storage/archive/job-json.ts";
+import type { JobHead } from "../../storage/archive/job-head.ts";
 import type { TenantJobs } from "../../storage/archive/tenant-jobs.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Obstacle } from "./erasures.ts";
@@ -113,9 +114,11 @@ async function numbersOfTenant(
 export async function* pagesOfTenant(
   archive: Archive,
   target: ErasureTarget,
-): AsyncGenerator<readonly JobRow[]> {
-  for (const jobs of await numbersOfTenant(archive, target, "all"))
-    yield await archive.jobRows(jobs);
+): AsyncGenerator<readonly JobHead[]> {
+  for (const jobs of await numbersOfTenant(archive, target, "all")) {
+    const heads = await Promise.all(jobs.map((job) => archive.jobHead(job)));
+    yield heads.filter((head) => head !== undefined);
+  }
 }
 
 async function cancelAll(master: Master, erasure: Erasure, take: Take): Promise<number> {
@@ -204,11 +207,12 @@ async function deleteAll(archive: Archive, erasure: Erasure, take: Take): Promis
 }
 
 /** Those that are not among the rows, newest first. */
-export async function descendantsOf(archive: Archive, rows: readonly JobRow[]): Promise<JobName[]> {
-  const roots = rows.map(({ json }) => memberOf(decodeJob(json))).filter((one) => one.hasChildren);
-  const [job] = roots;
-  if (!job) return [];
-  const lineage = { job, members: new Map(), rows: new Map() };
+export async function descendantsOf(
+  archive: Archive,
+  rows: readonly JobHead[],
+): Promise<JobName[]> {
+  const roots = rows.filter(({ hasChildren }) => hasChildren).map(memberOfHead);
+  const lineage = { members: new Map<string, Member>() };
   await loadBelow(archive, lineage, roots, possibleLinks);
   for (const { id } of rows) lineage.members.delete(id);
   return Array.from(lineage.members.values(), nameOf).sort((a, b) => b.number - a.number);

@@ -24,6 +24,7 @@ import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { AttemptsQuery, EndedAttempts } from "./ended-attempts.ts";
 import type { StoreError } from "../store-error.ts";
+import type { JobHead } from "./job-head.ts";
 import type { JobFacts } from "./job-json.ts";
 import type { JobCounts, JobErrors, JobPreview } from "./summary-reads.ts";
 import type { ActivityQuery, QueueActivity } from "./queue-activity.ts";
@@ -99,6 +100,14 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
   job(ref: JobNumber | string): Promise<readonly JobRow[]>;
   jobs(query: JobsQuery): Promise<JobsPage>;
+  /** Finds a job by its number or its entire id. */
+  jobHead(ref: JobNumber | JobId): Promise<JobHead | undefined>;
+  /** Like `jobs`, but it counts nothing. */
+  jobHeads(query: JobsQuery): Promise<readonly JobHead[]>;
+  /** False means that the job has no child, undo or retry. False positives are rare. */
+  mayBeLinked(job: JobNumber, id: JobId): Promise<boolean>;
+  /** Whether any other job has, or has had, this caller's id. */
+  sharesCallerId(job: JobNumber, caller: CallerRef): Promise<boolean>;
   /** The rows of those of these jobs that it has, before any batch that is added after this call. */
   jobRows(jobs: readonly JobNumber[]): Promise<readonly JobRow[]>;
   /** Unlike `jobs`, it counts nothing, so a page costs the same however many follow. */

@@ -155,6 +155,31 @@ export function encodeJob(number: number, facts: JobFacts): string {
   return JSON.stringify(Object.assign(record, more) satisfies JobJson);
 }
 
+/** Returns what `headOf` needs. It builds much less than `encodeJob` does. */
+export function narrowJob(
+  number: number,
+  kind: JobSettings,
+  facts: Pick<JobFacts, "id" | "own" | "labels" | "progress">,
+) {
+  // `factsOf` wrote these.
+  const own = JSON.parse(facts.own) as StoredOwn;
+  const progress = JSON.parse(facts.progress) as Progress;
+  const { task, by, code, serves, concurrency } = kind;
+  const { childOf, undoOf, retryOf = null, tenant, callKey, origin, key = "" } = own;
+  const { callerId, retriedBy, replacedBy, idReusedBy, cancelledAfterFailure } = own;
+  const { 0: state, 1: tasks, 7: succeeded, 15: rare } = progress;
+  // oxfmt-ignore
+  return {
+    id: facts.id, number, state, tasks, labels: labelsOf(facts), counts: { succeeded },
+    children: rare?.children, incomplete: rare?.incomplete,
+    callerId, retriedBy, replacedBy, idReusedBy, cancelledAfterFailure,
+    spec: {
+      task, by, code, serves, childOf, undoOf, retryOf, tenant, callKey, origin,
+      concurrency: concurrency && { key },
+    },
+  };
+}
+
 export function decodeJob(json: string): JobJson {
   // `encodeJob` wrote this, possibly in an earlier version.
   const stored = JSON.parse(json) as Omit<JobJson, "reason"> & Partial<Pick<JobJson, "reason">>;

@@ -26,6 +26,7 @@ import {
   type TimelineSpan,
   type CallerJob,
 } from "./archive.ts";
+import { headOfJson, type JobHead } from "./job-head.ts";
 import { bytesOfJob, decodeJob, encodeJob } from "./job-json.ts";
 import { firstFailure, jobErrorsOf, previewOf } from "./job-summaries.ts";
 import { MemoryFacts } from "./memory-facts.fixture.ts";
@@ -226,7 +227,11 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       .slice(0, archiveLimits.jobsMatchedMax);
   }
 
-  async jobs({ limit, order, beyond, states, terms }: JobsQuery): Promise<JobsPage> {
+  async jobs(query: JobsQuery): Promise<JobsPage> {
+    return this.#page(query);
+  }
+
+  #page({ limit, order, beyond, states, terms }: JobsQuery): JobsPage {
     const rows = [...this.#jobs.values()]
       .map(({ row }) => row)
       .filter((row) => states === undefined || states.includes(row.state ?? "unfinished"))
@@ -237,6 +242,32 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     const sign = order === "newest" ? -1 : 1;
     const rest = rows.filter(({ number }) => beyond === undefined || (number - beyond) * sign > 0);
     return { items: rest.slice(0, limit), total: rows.length };
+  }
+
+  async jobHead(ref: number | string): Promise<JobHead | undefined> {
+    const [row] = await this.job(ref);
+    return row && this.#headOf(row);
+  }
+
+  async jobHeads(query: JobsQuery): Promise<JobHead[]> {
+    return this.#page(query).items.map((row) => this.#headOf(row));
+  }
+
+  #headOf({ number, json }: JobRow): JobHead {
+    return headOfJson(decodeJob(json), this.#jobs.get(number)?.bytes);
+  }
+
+  async mayBeLinked(_job: number, id: string): Promise<boolean> {
+    const links = ["parent", "undoOf", "retryOf"];
+    return this.#jobs.values().some(({ row }) => links.some((link) => valueOf(row, link) === id));
+  }
+
+  async sharesCallerId(job: number, { task, id }: CallerRef): Promise<boolean> {
+    return this.#jobs
+      .values()
+      .some(
+        ({ row }) => row.number !== job && row.task === task && valueOf(row, "callerId") === id,
+      );
   }
 
   async jobRows(jobs: readonly number[]): Promise<JobRow[]> {

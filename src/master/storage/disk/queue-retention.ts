@@ -6,10 +6,10 @@ import { fieldIs, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
-import { loadAbove, pagesOf } from "../../lineage/load.ts";
+import { loadHeadsAbove, pagesOf } from "../../lineage/load.ts";
 import { verdict } from "../../lineage/verdict.ts";
-import type { Archive, JobRow, JobsQuery } from "../archive/archive.ts";
-import { decodeJob } from "../archive/job-json.ts";
+import type { Archive, JobsQuery } from "../archive/archive.ts";
+import type { JobHead } from "../archive/job-head.ts";
 
 interface Parts {
   readonly loop: Loop;
@@ -62,13 +62,13 @@ async function expireSome(parts: Parts, queue: string, isFailed: boolean, wall: 
 }
 
 /** Returns the jobs that may expire, each after the originals that go with it. */
-async function dueAmong(archive: Archive, rows: readonly JobRow[]): Promise<JobName[]> {
+async function dueAmong(archive: Archive, rows: readonly JobHead[]): Promise<JobName[]> {
   const selected = new Set(rows.map(({ number }) => number));
   const needed = new Set(await archive.neededChildren([...selected]));
   const action = { kind: "expire", isSelected: (job: number) => selected.has(job) } as const;
   const due = new Map<number, JobName>();
-  for (const { json } of rows) {
-    const lineage = await loadAbove(archive, decodeJob(json), { withAncestors: false });
+  for (const row of rows) {
+    const lineage = await loadHeadsAbove(archive, row, { withAncestors: false });
     lineage.job.isNeeded = needed.has(lineage.job.number);
     const { refusal, removed } = verdict(lineage, action);
     if (!refusal) for (const job of removed.toReversed()) due.set(job.number, job);

@@ -431,7 +431,7 @@ test("the running retry of a child does not hold back a parent that has finished
 
 test("the retry of a named job without relatives searches no list of jobs", async () => {
   const id = await failed("mail");
-  const search = vi.spyOn(world.archive, "jobs");
+  const search = vi.spyOn(world.archive, "jobHeads");
   await retried(id);
   expect(search).not.toHaveBeenCalled();
 });

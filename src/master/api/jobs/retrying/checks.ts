@@ -40,6 +40,7 @@ export interface RetryChecks {
   readonly actor?: Bearer;
   /** Set for a retry by the caller's id. A task may use a producer instead of its pass. */
   readonly caller?: "producer" | "task" | undefined;
+  readonly loaded?: { readonly lineage: Lineage } | undefined;
 }
 
 export interface CheckedRetry {
@@ -59,7 +60,7 @@ export async function planAndCheck(
 ): Promise<CheckedRetry> {
   if (source.incomplete) throw incompleteJob("conflict", source);
   const tasks = await tasksToRetry(master, source, request);
-  const lineage = await loadForRetry(master, source);
+  const lineage = request.loaded?.lineage ?? (await loadForRetry(master, source));
   const isOfUndo = ancestorsOf(lineage).some(({ isAboveUndo }) => isAboveUndo);
   // With new keys, an undo or its child would refund twice.
   const keepsKeys = isOfUndo && request.mode.kind === "fromStart";

@@ -9,19 +9,23 @@
 
 import type { Sequence } from "../../../deciding/loop/sequence.ts";
 import type { ApiContext } from "../../http/handler.ts";
+import { partJobs } from "../bulk.ts";
 import type { Match } from "../list.ts";
 import { isNotFound } from "../lookup.ts";
-import { locksOfLine } from "../retry-named.ts";
+import { lockOf, locksOfLine } from "../retry-named.ts";
 import type { PlaceInOrder } from "./submit-retry.ts";
 
-const jobsAtOnce = 64;
-/** A retry reads its job's inputs, so few large jobs are retried at once. */
-const largeAtOnce = 4;
-const smallTasksMax = 100;
+/** A retry reads its job's inputs, so a group's jobs have at most this size. */
+const groupBytesMax = 8 * 1024 * 1024;
+/** A large retry reads only some parts at a time. */
+const jobBytesMax = groupBytesMax / 4;
+/** The size that is assumed for a task whose job was not found in the archive. */
+const taskBytes = 20 * 1024;
 
 interface Group {
   readonly jobs: Match[];
   readonly locks: Set<string>;
+  bytes: number;
 }
 
 type RetryOne<Item> = (job: Match, place: PlaceInOrder) => Promise<Item>;
@@ -34,8 +38,8 @@ export async function retryInOrder<Item>(
 ): Promise<Item[]> {
   const items: Item[] = [];
   const nextPlace = createLine(sequence);
-  for (let from = 0; from < all.length; from += jobsAtOnce) {
-    for (const { jobs, locks } of await groupsOf(context, all.slice(from, from + jobsAtOnce))) {
+  for (let from = 0; from < all.length; from += partJobs) {
+    for (const { jobs, locks } of await groupsOf(context, all.slice(from, from + partJobs))) {
       const retryAll = () => retryGroup(jobs, nextPlace, retryOne);
       items.push(...(await context.idLocks.holding([...locks], retryAll)));
     }
@@ -45,28 +49,27 @@ export async function retryInOrder<Item>(
 
 /** Splits the jobs into consecutive groups in which no two need the same lock. */
 async function groupsOf(context: ApiContext, jobs: readonly Match[]): Promise<Group[]> {
-  const locksOf = ({ number }: Match) =>
-    locksOfLine(context, number).catch((error: unknown) => {
+  const locksOf = async (job: Match) => {
+    if (job.mayHaveParent === false) return [lockOf(job)];
+    return locksOfLine(context, job.number).catch((error: unknown) => {
       // Its retry reports that it is gone.
       if (isNotFound(error)) return [];
       throw error;
     });
+  };
   const needed = await Promise.all(jobs.map(locksOf));
   const groups: Group[] = [];
   for (const [i, job] of jobs.entries()) {
     const locks = needed[i] ?? [];
+    const bytes = Math.min(job.bytes ?? job.tasks * taskBytes, jobBytesMax);
     const last = groups.at(-1);
-    if (last && hasRoom(last, locks)) {
+    if (last && last.bytes + bytes <= groupBytesMax && !locks.some((one) => last.locks.has(one))) {
       last.jobs.push(job);
+      last.bytes += bytes;
       for (const lock of locks) last.locks.add(lock);
-    } else groups.push({ jobs: [job], locks: new Set(locks) });
+    } else groups.push({ jobs: [job], locks: new Set(locks), bytes });
   }
   return groups;
-}
-
-function hasRoom({ jobs, locks }: Group, more: readonly string[]): boolean {
-  const large = jobs.filter(({ tasks }) => tasks > smallTasksMax);
-  return large.length < largeAtOnce && !more.some((lock) => locks.has(lock));
 }
 
 /** Returns a function that gives each caller the place behind the previous one. */

@@ -103,6 +103,20 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     database = undefined;
   },
 
+  async each(read, calls) {
+    const results: unknown[] = [];
+    let until = performance.now() + sliceMs;
+    for (const args of calls) {
+      if (performance.now() >= until) {
+        await yieldToOthers();
+        until = performance.now() + sliceMs;
+      }
+      const result: unknown = Reflect.apply(handlers[read], handlers, args);
+      results.push(result instanceof Promise ? await result : result);
+    }
+    return results;
+  },
+
   blocks: (job, after, bytesMax) => readable().reads.blocks(job, after, bytesMax),
   results(job, query) {
     const { items, missing, next } = readable().reads.results(job, query);
@@ -147,6 +161,19 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { lists, store } = await withAllJobs();
     return lists.page(query, (numbers) => numbers.flatMap((job) => store.jobs.byNumber(job)));
   },
+  jobHead: (ref) =>
+    typeof ref === "number"
+      ? readable().store.jobs.head(ref)
+      : withJobsWritten().store.jobs.headWithId(ref),
+  async jobHeads(query) {
+    const { lists, store } = await withAllJobs();
+    return lists.items(query, (numbers) => store.jobs.heads(numbers));
+  },
+  mayBeLinked(job, id) {
+    const { jobs } = withJobsWritten().store;
+    return jobs.lacksOld || jobs.hashes.hasLater(id, job);
+  },
+  sharesCallerId: (job, caller) => withJobsWritten().callers.isShared(job, caller),
   jobRows: (jobs) => jobs.flatMap((job) => readable().store.jobs.byNumber(job)),
   tenantJobs: async (query) => (await withAllJobs()).lists.ofTenant(query),
   callerJobs: (callers) => withJobsWritten().callers.find(callers),

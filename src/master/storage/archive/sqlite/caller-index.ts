@@ -40,6 +40,10 @@ export class CallerIndex {
     return found;
   }
 
+  isShared(job: number, { task, id }: CallerRef): boolean {
+    return this.#statements.other.get(hashOfCallerId(id), job, task, id) !== undefined;
+  }
+
   /** The filter is sized for all jobs, because counting those with an id would take a second pass. */
   async filter(): Promise<FilterBits> {
     const bits = createBits(this.#hashes.spans().reduce((sum, { jobs }) => sum + jobs, 0));
@@ -72,6 +76,10 @@ function prepareAll({ db }: ArchiveConnection) {
         `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE own ->> '$.callerId' = $id ` +
         `AND own ->> '$.retriedBy' IS NULL AND own ->> '$.idReusedBy' IS NULL ` +
         `AND ${task} = $task ORDER BY span DESC, key DESC LIMIT 1`,
+    ),
+    other: prepare(
+      `SELECT 1 FROM spans CROSS JOIN hashes ON ${inHashes("span", "?1")} AND ${numberOfKey} <> ?2 ` +
+        `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE ${task} = ?3 AND own ->> '$.callerId' = ?4`,
     ),
     after: prepare(
       `SELECT number, ${task}, own ->> '$.callerId' FROM job_rows WHERE number > ? ORDER BY number LIMIT ${sliceRows}`,

@@ -11,6 +11,7 @@ import { endReasons } from "../../../../protocol/model.ts";
 import type { ArchiveEvent } from "../archive.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { endEvent, jobEvent } from "../job-events.fixture.ts";
+import { headOfJson } from "../job-head.ts";
 import { decodeJob } from "../job-json.ts";
 import { loadForDeletion } from "../../../lineage/load.ts";
 import { closeArchiveConnection, openArchiveConnection, single } from "./connection.ts";
@@ -181,7 +182,7 @@ test("the index finds the retries of a job, and their children", async () => {
   archive.add(4, 2, [jobEvent(50, retry), jobEvent(51, child), jobEvent(52)]);
   const rows = await archive.job(21);
   const found = await Promise.all(
-    rows.map(({ json }) => loadForDeletion(archive, decodeJob(json))),
+    rows.map(({ json }) => loadForDeletion(archive, headOfJson(decodeJob(json)))),
   );
   expect(found.flatMap(({ members }) => [...members.keys()])).toEqual([21, 50, 51].map(idOf));
 });

@@ -116,6 +116,11 @@ export class JobHashes {
     return (found as Pick<Row, "number"> | undefined)?.number ?? 0;
   }
 
+  /** Whether a job above this number may have the value. Sees only flushed rows. */
+  hasLater(value: string, above: number): boolean {
+    return this.#statements.later.get(hashOfValue(value), above) !== undefined;
+  }
+
   flush(): void {
     const { insert, setSpan } = this.#statements;
     for (const [{ span, jobs, stale, times, counts }, entries] of this.#changed) {
@@ -196,6 +201,10 @@ function prepareAll({ db }: ArchiveConnection) {
         "AND (span << 43) | ($hash << 16) | min(65535, $below - 1 - (span << 16)) " +
         `CROSS JOIN job_rows ON number = ${numberOfKey} ` +
         "WHERE span <= ($below - 1) >> 16 ORDER BY span DESC, key DESC LIMIT 1",
+    ),
+    later: db.prepare(
+      `SELECT 1 FROM spans CROSS JOIN hashes ON ${inHashes("span", "?1")} ` +
+        `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE span >= ?2 >> 16 AND number > ?2`,
     ),
     setSpan: db.prepare("REPLACE INTO spans VALUES (?, ?, ?, ?)"),
     removeSpan: db.prepare("DELETE FROM spans WHERE span = ?"),

@@ -28,6 +28,8 @@ export interface Page<Item> {
   readonly total: number;
 }
 
+type Read<Item> = (numbers: readonly number[]) => readonly Item[];
+
 /** By stored state. */
 type Counts = readonly number[];
 
@@ -56,36 +58,58 @@ export class JobLists {
    * `read` gets jobs as soon as they are found. After a pause they may be pruned, and callers take a page that is
    * not full for the last one.
    */
-  async page<Item>(
-    { limit, order, beyond, states, terms }: JobsQuery,
-    read: (numbers: readonly number[]) => readonly Item[],
-  ): Promise<Page<Item>> {
+  async page<Item>(query: JobsQuery, read: Read<Item>): Promise<Page<Item>> {
+    const { limit, order, terms } = query;
+    const { filter, totalOf, select, isPassed } = this.#search(query);
+    if (filter.inSpan === undefined) {
+      const total = totalOf(this.#ofGroups(filter));
+      return { items: total > 0 ? read(select({ $limit: limit })) : [], total };
+    }
+    let items: Item[] = [];
+    let total = 0;
+    await this.#eachSpan(terms, order === "newest", (span) => {
+      const matches = totalOf(this.#countsIn(span, terms, filter));
+      total += matches;
+      if (matches === 0 || isPassed(span) || items.length >= limit) return;
+      items = [...items, ...read(select({ $span: span.span, $limit: limit - items.length }))];
+    });
+    return { items, total };
+  }
+
+  /** Like `page`, without the total. A change of many jobs would invalidate the remembered counts with each part. */
+  async items<Item>(query: JobsQuery, read: Read<Item>): Promise<readonly Item[]> {
+    const { limit, order, terms, beyond } = query;
+    const { filter, totalOf, select, isPassed } = this.#search(query);
+    if (filter.inSpan === undefined) return read(select({ $limit: limit }));
+    let items: Item[] = [];
+    await this.#eachSpan(terms, order === "newest", (span) => {
+      if (isPassed(span) || items.length >= limit) return;
+      // A search that is repeated must not scan the quiet spans again.
+      const isBegun = beyond && Math.floor(beyond / spanJobs) === span.span;
+      if (!isBegun && totalOf(this.#countsIn(span, terms, filter)) === 0) return;
+      items = [...items, ...read(select({ $span: span.span, $limit: limit - items.length }))];
+    });
+    return items;
+  }
+
+  #search({ order, beyond, states, terms }: JobsQuery) {
     const filter = new JobFilter(terms);
     const wanted = [...new Set(states ?? storedStates)].map((state) => storedStates.indexOf(state));
-    const totalOf = (counts: Counts) =>
-      wanted.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
     const isNewest = order === "newest";
     const from = beyond ?? (isNewest ? Number.MAX_SAFE_INTEGER : -1);
     const ofGroups = `job_rows INDEXED BY job_rows_listed WHERE job_group IN (SELECT id FROM job_groups WHERE ${filter.groups})`;
-    const select = this.#query<[number]>(
+    const numbers = this.#query<[number]>(
       `SELECT number FROM ${filter.inSpan ?? ofGroups} AND state IN (${wanted.join()}) ` +
         `AND number ${isNewest ? "<" : ">"} $from ORDER BY number ${isNewest ? "DESC" : "ASC"} LIMIT $limit`,
       filter,
     );
-    if (filter.inSpan === undefined) {
-      const total = totalOf(this.#ofGroups(filter));
-      return { items: total > 0 ? read(select({ $from: from, $limit: limit }).flat()) : [], total };
-    }
-    let items: Item[] = [];
-    let total = 0;
-    await this.#eachSpan(terms, filter, isNewest, (span, counts) => {
-      total += totalOf(counts);
-      const isPassed = isNewest ? span * spanJobs >= from : (span + 1) * spanJobs <= from;
-      if (totalOf(counts) === 0 || isPassed || items.length >= limit) return;
-      const more = select({ $span: span, $from: from, $limit: limit - items.length });
-      items = [...items, ...read(more.flat())];
-    });
-    return { items, total };
+    return {
+      filter,
+      totalOf: (counts: Counts) => wanted.reduce((sum, state) => sum + (counts[state] ?? 0), 0),
+      select: (more: JobFilter["parameters"]) => numbers({ $from: from, ...more }).flat(),
+      isPassed: ({ span }: Span) =>
+        isNewest ? span * spanJobs >= from : (span + 1) * spanJobs <= from,
+    };
   }
 
   /** A page has jobs of only one span. */
@@ -125,7 +149,8 @@ export class JobLists {
     const filter = new JobFilter(terms);
     if (filter.inSpan === undefined) return named(this.#ofGroups(filter));
     let all = [0, 0, 0, 0];
-    await this.#eachSpan(terms, filter, true, (_span, counts) => {
+    await this.#eachSpan(terms, true, (span) => {
+      const counts = this.#countsIn(span, terms, filter);
       all = all.map((sum, state) => sum + (counts[state] ?? 0));
     });
     return named(all);
@@ -153,18 +178,17 @@ export class JobLists {
     return this.#query<number[]>(sql, filter)()[0] ?? [];
   }
 
-  /** Counts the matches of each span that can have any. */
+  /** Visits each span that can have matches. */
   async #eachSpan(
     terms: readonly Term[],
-    filter: JobFilter,
     isNewest: boolean,
-    take: (span: number, counts: Counts) => void,
+    visit: (span: Span) => void,
   ): Promise<void> {
     const spans = this.#hashes.spans();
     let until = performance.now() + sliceMs;
     for (const span of isNewest ? spans.toReversed() : spans) {
       if (terms.some((term) => excludes(term, span))) continue;
-      take(span.span, this.#countsIn(span, terms, filter));
+      visit(span);
       if (performance.now() < until) continue;
       await this.#pause();
       until = performance.now() + sliceMs;

@@ -12,6 +12,12 @@ export type ExpiredJobRow = [
   spilled: number, retired: number, mayBeChild?: number,
 ];
 
+// oxfmt-ignore
+export type HeadRow = [
+  number: number, id: string, kind: number | null, own: string, labels: string, progress: string,
+  created: number, bytes: number,
+];
+
 export function prepareAll({ db }: ArchiveConnection) {
   const doomed = (where: string) => {
     const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"flow"')`;
@@ -22,6 +28,12 @@ export function prepareAll({ db }: ArchiveConnection) {
   const hashed =
     `FROM spans CROSS JOIN hashes ON ${inHashes("span", "$first", "$last")} ` +
     `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE id >= $from AND id < $to`;
+  const heads = (from: string) => {
+    const columns = "number, job_rows.id, kind, own, labels, progress, created, bytes";
+    const statement = db.prepare(`SELECT ${columns} ${from}`);
+    statement.setReturnArrays(true);
+    return statement;
+  };
   const marks = Array.from({ length: columnCount }, () => "?");
   return {
     removeOne: db.prepare("DELETE FROM job_rows WHERE number = ?"),
@@ -29,6 +41,12 @@ export function prepareAll({ db }: ArchiveConnection) {
     retire: db.prepare("UPDATE OR FAIL job_rows SET retired = 1 WHERE number = ?"),
     setMeta: db.prepare("UPDATE meta SET value = ? WHERE key = ?"),
     byNumber: db.prepare("SELECT * FROM job_rows WHERE number = ?"),
+    head: heads("FROM job_rows WHERE number = ?"),
+    heads: heads("FROM json_each(?) AS one CROSS JOIN job_rows ON number = one.value"),
+    headWithId: heads(
+      `FROM spans CROSS JOIN hashes ON ${inHashes("span", "?1")} ` +
+        `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE id = ?2 ORDER BY span DESC`,
+    ),
     byId: db.prepare(`SELECT number ${hashed} ORDER BY span DESC LIMIT 1`),
     byPrefix: db.prepare(
       `SELECT DISTINCT number ${hashed} ORDER BY id LIMIT ${archiveLimits.jobsMatchedMax}`,

@@ -11,13 +11,14 @@ import type { AgreedJob } from "../agreed.ts";
 import type { InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
 import type { JobCancelledLate, JobTakenOver, OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { encodeJob, withLateCancel, withTakeover } from "../job-json.ts";
+import { headOf, headOfJson, type JobHead } from "../job-head.ts";
+import { decodeJob, encodeJob, narrowJob, withLateCancel, withTakeover } from "../job-json.ts";
 import type { JobFacts, JobJson } from "../job-json.ts";
 import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-builder.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { hashOfId, JobHashes, spanJobs } from "./job-hashes.ts";
-import { prepareAll, type ExpiredJobRow } from "./job-statements.ts";
+import { prepareAll, type ExpiredJobRow, type HeadRow } from "./job-statements.ts";
 import { newRow, storedStates, valuesOf, type Row } from "./job-row.ts";
 import { OldJobs, type OldRow } from "./old-jobs.ts";
 import { InternedTexts } from "./interned-texts.ts";
@@ -45,8 +46,11 @@ type Group = readonly [
 /** "true" if the job has `retriedBy`, and "replaced" if it has only `replacedBy`. */
 type Retried = "true" | "replaced";
 
-/** The texts of the groups that the new jobs of a kind are in, and their app. */
-type GroupsOfKind = Readonly<Record<"child" | "other", string> & { app: string | null }>;
+/** The texts of the groups that the new jobs of a kind are in, their app and their settings. */
+interface GroupsOfKind extends Readonly<Record<"child" | "other", string>> {
+  readonly app: string | null;
+  readonly settings: JobSpec;
+}
 
 /** One slice of a pruning. */
 export interface Pruning {
@@ -394,6 +398,39 @@ export class JobTable implements JobsKnown {
     return toJobRow(row, { queue, task, by, json });
   }
 
+  head(number: number): JobHead | undefined {
+    const row = this.#changed.get(number);
+    if (row) {
+      const { id, kind, own, labels, progress, created, bytes } = row;
+      return this.#toHead([number, id, kind, own, labels, progress, created, bytes]);
+    }
+    const found = this.#statements.head.get(number) as HeadRow | undefined;
+    return found ? this.#toHead(found) : this.#headOfOld(this.byNumber(number));
+  }
+
+  /** Sees only flushed rows. */
+  headWithId(id: string): JobHead | undefined {
+    const found = this.#statements.headWithId.get(hashOfId(id), id) as HeadRow | undefined;
+    if (found) return this.#toHead(found);
+    return this.lacksOld ? this.#headOfOld(this.byPrefix(id)) : undefined;
+  }
+
+  /** Sees only flushed rows. */
+  heads(numbers: readonly number[]): JobHead[] {
+    const rows = this.#statements.heads.all(JSON.stringify(numbers)) as unknown as HeadRow[];
+    return rows.flatMap((row) => this.#toHead(row) ?? []);
+  }
+
+  #toHead([number, id, kind, own, labels, progress, created, bytes]: HeadRow) {
+    if (kind === null) return this.#headOfOld(this.byNumber(number));
+    const { settings } = this.#kinds.get(kind).value;
+    return headOf(narrowJob(number, settings, { id, own, labels, progress }), created, bytes);
+  }
+
+  #headOfOld([row]: readonly JobRow[]): JobHead | undefined {
+    return row && headOfJson(decodeJob(row.json));
+  }
+
   /** Sees only flushed rows. */
   byPrefix(prefix: string): readonly JobRow[] {
     const { byId, byPrefix } = this.#statements;
@@ -493,10 +530,11 @@ function withCancelOf(own: string, json: string): string {
 
 function groupsOfKind(spec: string): GroupsOfKind {
   // The feed wrote this JSON.
-  const { queue, task, by, code } = JSON.parse(spec) as JobSpec;
+  const settings = JSON.parse(spec) as JobSpec;
+  const { queue, task, by, code } = settings;
   const app = appOfJob({ code }) ?? null;
   const textOf = (child: Group[3]) => JSON.stringify([queue, task, by, child, app] satisfies Group);
-  return { child: textOf("true"), other: textOf(null), app };
+  return { child: textOf("true"), other: textOf(null), app, settings };
 }
 
 function toJobRow(

@@ -3,6 +3,7 @@
 
 import { mkdirSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
+import { gathered } from "../../../../lib/gathered.ts";
 import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../../lib/thread-calls.ts";
 import { startThread } from "../../../../lib/thread.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
@@ -13,6 +14,7 @@ import { install, type StagedFiles } from "../../install.ts";
 import { describeCause, fromPlain, StoreError, type PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
 import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
+import type { GatheredRead } from "./wire.ts";
 import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
 import { IdleSamples } from "../named/idle-samples.ts";
 import { IdFilter } from "../id-filter.ts";
@@ -84,15 +86,15 @@ class SqliteArchive implements ArchiveFile {
   trouble: StoreError | undefined;
 
   readonly blocks = this.#remote("blocks");
-  readonly task = this.#remote("task");
+  readonly task = this.#gathered("task");
   readonly facts = this.#remote("facts");
   readonly use = this.#remote("use");
   readonly cached = this.#remote("cached");
-  readonly steps = this.#remote("steps");
-  readonly steppedTasks = this.#remote("steppedTasks");
+  readonly steps = this.#gathered("steps");
+  readonly steppedTasks = this.#gathered("steppedTasks");
   readonly neededChildren = this.#remote("neededChildren");
-  readonly inputs = this.#remote("inputs");
-  readonly endedTasks = this.#remote("endedTasks");
+  readonly inputs = this.#gathered("inputs");
+  readonly endedTasks = this.#gathered("endedTasks");
   readonly endedInOrder = this.#remote("endedInOrder");
   readonly taskOutcomes = this.#remote("taskOutcomes");
   readonly ranTasks = this.#remote("ranTasks");
@@ -102,8 +104,12 @@ class SqliteArchive implements ArchiveFile {
   readonly timelineAfter = this.#remote("timelineAfter");
   readonly timeline = this.#remote("timeline");
   readonly endedAttempts = this.#remote("endedAttempts");
-  readonly job = this.#remote("job");
+  readonly job = this.#gathered("job");
   readonly jobs = this.#remote("jobs");
+  readonly jobHead = this.#gathered("jobHead");
+  readonly jobHeads = this.#remote("jobHeads");
+  readonly mayBeLinked = this.#gathered("mayBeLinked");
+  readonly sharesCallerId = this.#gathered("sharesCallerId");
   readonly jobRows = this.#remote("jobRows");
   readonly tenantJobs = this.#remote("tenantJobs");
   readonly callerJobs = this.#remote("callerJobs");
@@ -239,6 +245,15 @@ class SqliteArchive implements ArchiveFile {
   /** Returns a method that forwards to the thread's handler of the same name. */
   #remote<K extends keyof ArchiveCalls>(method: K) {
     return (...args: ArgsOf<ArchiveCalls[K]>) => this.#call(method, ...args);
+  }
+
+  /** A bulk change makes the same read for each job of a part, and a message costs more than such a read. */
+  #gathered<K extends GatheredRead>(read: K) {
+    const call = gathered((calls: readonly ArgsOf<ArchiveCalls[K]>[]) =>
+      this.#call("each", read, calls),
+    );
+    // The thread has called the handler of that name.
+    return (...args: ArgsOf<ArchiveCalls[K]>) => call(args) as Promise<ResultOf<ArchiveCalls[K]>>;
   }
 
   #call<K extends keyof ArchiveCalls>(

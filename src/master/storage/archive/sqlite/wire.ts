@@ -28,6 +28,18 @@ import type { ArchiveOptions } from "./connection.ts";
 import { measureKinds, type Measure } from "../named/measures.ts";
 import type { FilterBits } from "../id-filter.ts";
 
+/** Short reads about one job. Concurrent calls of one of them share a message. */
+export type GatheredRead =
+  | "job"
+  | "jobHead"
+  | "mayBeLinked"
+  | "sharesCallerId"
+  | "steppedTasks"
+  | "steps"
+  | "task"
+  | "inputs"
+  | "endedTasks";
+
 export interface ArchiveCalls
   extends Omit<ArchiveReads, "results">, Pick<Archive, "flush" | "prune"> {
   open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks" | "extent" | "failingTasks">;
@@ -42,6 +54,8 @@ export interface ArchiveCalls
     job: number,
     query: ResultsQuery,
   ): Omit<ResultsPage, "items"> & { readonly bytes: Uint8Array };
+  /** Makes a read once for each list of arguments, and lets other calls in between. */
+  each(read: GatheredRead, calls: readonly (readonly unknown[])[]): readonly unknown[];
   /** A filter of all callers' ids. */
   idFilter(): FilterBits;
   copyStill(path: string): void;
