@@ -312,7 +312,11 @@ async function ask(archive: Archive, step: Step): Promise<unknown> {
     case "prune":
       return [await archive.prune(step), (await archive.usage()).bytes];
     case "jobs":
-      return archive.jobs(step.query);
+      return Promise.all([
+        archive.jobs(step.query),
+        archive.jobHeads(step.query),
+        ...jobNumbers.map((job) => archive.jobHead(job)),
+      ]);
     case "attempts":
       return (await archive.endedAttempts({ of: step.of, terms: [], limit: 1_000 })).items;
     case "summaries":

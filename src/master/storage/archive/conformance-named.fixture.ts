@@ -7,7 +7,8 @@ import { limits } from "../../../protocol/limits.ts";
 import type { ArchiveCase } from "./conformance.fixture.ts";
 import type { Measure } from "./named/measures.ts";
 import type { TaskActivityQuery, TasksMeasured } from "./named/task-activity.ts";
-import { endEvent, jobEvent } from "./job-events.fixture.ts";
+import { endEvent, idOf, jobEvent } from "./job-events.fixture.ts";
+import { headOfJson } from "./job-head.ts";
 import { decodeJob } from "./job-json.ts";
 
 export const noon = 1_700_000_000_000;
@@ -25,6 +26,49 @@ export function queryOf(names: readonly string[], more: Partial<TaskActivityQuer
 }
 
 export const namedCases: readonly ArchiveCase[] = [
+  {
+    name: "a job's head agrees with its JSON, and its relatives are found in any span",
+    async run({ open }) {
+      await using archive = await open();
+      const childOf = { job: idOf(2), task: 0, depth: 1, keeps: false };
+      const owns = new Map<number, object>([
+        [1, { callerId: "a", tenant: "acme", callKey: "k" }],
+        [2, { callerId: "b" }],
+        [3, {}],
+        [70_000, { callerId: "a", retryOf: idOf(1), origin: { seed: "s" } }],
+        [140_000, { childOf }],
+        [140_001, { undoOf: { job: idOf(3), task: 0 } }],
+      ]);
+      const jobs = [...owns.keys()];
+      const events = [...owns].flatMap(([job, own]) => [
+        jobEvent(job, { own }),
+        endEvent(job, "failed", { own }),
+      ]);
+      archive.add(1, noon, [
+        ...events,
+        { kind: "retried", job: 1, by: idOf(70_000) },
+        { kind: "idReused", job: 2, by: "c" },
+        { kind: "replaced", job: 3, by: "d" },
+        { kind: "cancelledLate", job: 3, cancel: { wall: 0 } },
+      ]);
+      for (const { number, id, json } of await archive.jobRows(jobs)) {
+        const head = await archive.jobHead(number);
+        deepEqual(head, headOfJson(decodeJob(json), head?.bytes));
+        deepEqual(await archive.jobHead(id), head);
+      }
+      const task = (await archive.jobHead(1))?.task ?? "";
+      const linked = () => Promise.all(jobs.map((job) => archive.mayBeLinked(job, idOf(job))));
+      deepEqual(await linked(), [true, true, true, false, false, false]);
+      equal(await archive.sharesCallerId(1, { task, id: "a" }), true);
+      equal(await archive.sharesCallerId(1, { task: "other", id: "a" }), false);
+      equal(await archive.sharesCallerId(2, { task, id: "b" }), false);
+      archive.add(2, noon, [{ kind: "deleted", job: 70_000 }]);
+      equal(await archive.jobHead(70_000), undefined);
+      equal(await archive.jobHead(idOf(70_000)), undefined);
+      equal((await linked())[0], false);
+      equal(await archive.sharesCallerId(1, { task, id: "a" }), false);
+    },
+  },
   {
     name: "a late close updates the progress of an ended job, and keeps its link to a later job",
     async run({ open }) {

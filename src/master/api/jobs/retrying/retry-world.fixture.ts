@@ -13,14 +13,18 @@ export let world: ApiWorld;
 
 /** Gives each test of the calling file a new `world`. */
 export function useWorld(): void {
-  beforeEach(async () => {
-    world = await ApiWorld.open();
-    const manifest = manifestOf(["campaign", "post", "ship"]);
-    const tasks = manifest.tasks.map((task) => ({ ...task, undo: task.name === "ship" }));
-    const labels = { [stepsLabel.name]: stepsLabel.value };
-    await world.register("w1", { cpu: 64_000, memory: 1e9 }, { ...manifest, tasks }, labels);
-  });
+  beforeEach(async () => void (await openWorld()));
   afterEach(() => world[Symbol.asyncDispose]());
+}
+
+/** Replaces `world`. */
+export async function openWorld(): Promise<ApiWorld> {
+  world = await ApiWorld.open();
+  const manifest = manifestOf(["campaign", "post", "ship"]);
+  const tasks = manifest.tasks.map((task) => ({ ...task, undo: task.name === "ship" }));
+  const labels = { [stepsLabel.name]: stepsLabel.value };
+  await world.register("w1", { cpu: 64_000, memory: 1e9 }, { ...manifest, tasks }, labels);
+  return world;
 }
 
 export const code = { kind: "app" };
