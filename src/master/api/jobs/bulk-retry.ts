@@ -13,15 +13,16 @@ import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { findHeadInScope } from "./app-scope.ts";
-import { hasRetry, withFindings } from "./bulk-recovery.ts";
+import { hasRetry, plainItem, withFindings } from "./bulk-recovery.ts";
 import { changeAll, countOwn, filterAll, fittingJobs, isUndo, joined, namesValue } from "./bulk.ts";
 import { planned, refusedItem, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { findHead, jobIsGone } from "./lookup.ts";
 import { requireOwnJob } from "./owner.ts";
-import { checkRetry, retry } from "./retry.ts";
+import { checkRetry, retry, type BulkChoices } from "./retry.ts";
 import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
 import { retryInOrder } from "./retrying/in-order.ts";
+import { mayBePlain, planPlain } from "./retrying/plain-retry.ts";
 import type { PlaceInOrder } from "./retrying/submit-retry.ts";
 
 const held: Eligible = { states: liveStates, terms: [fieldIs("asks", "true")] };
@@ -50,13 +51,8 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
   const retriedByOthers = new Set<string>();
   const retryOne = async (job: Match, place: PlaceInOrder) => {
     const onAlreadyRetried = () => void retriedByOthers.add(job.id);
-    if (await hasRetry(context, job)) return onAlreadyRetried() ?? {};
-    if (isWaking(job)) {
-      await propose(context.master, { kind: "wakeUndo", job: job.number });
-      return { job: job.id, isUndo: true } as const;
-    }
     const keyOf = bulkKeyOf(request, job.id);
-    return withFindings(context, job, body, (how) =>
+    const act = (how: BulkChoices) =>
       retry(context, job.number, { ...how, actor, keyOf, trace, place, onAlreadyRetried }).then(
         ({ id, warnings }) => ({ job: id, warnings }),
         (error: unknown) => {
@@ -64,8 +60,19 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
           if (error instanceof SkeinError && thisTry.causesResend(error.code)) place.leave(error);
           throw error;
         },
-      ),
-    );
+      );
+    const { term, mayBe } = await mayBePlain(context.master, job.number);
+    const plain = mayBe && (await context.master.archive.plainFailure(job.number));
+    if (plain) {
+      const loaded = { term, source: plain.job, checked: planPlain(plain) };
+      return plainItem(job, await tried(job, () => act({ isBulk: true, loaded })));
+    }
+    if (await hasRetry(context, job)) return onAlreadyRetried() ?? {};
+    if (isWaking(job)) {
+      await propose(context.master, { kind: "wakeUndo", job: job.number });
+      return { job: job.id, isUndo: true } as const;
+    }
+    return withFindings(context, job, body, act);
   };
   const sequence = new Sequence(({ code }) => thisTry.causesResend(code));
   const all = await retryInOrder(
@@ -90,12 +97,16 @@ async function checkAll(
   jobs: readonly Match[],
   thisTry: BulkTry,
 ): Promise<BulkItem[]> {
-  const items = await changeAll(jobs, (job) =>
-    withFindings(context, job, { ...body, dryRun: true }, async (how) => {
+  const { master } = context;
+  const items = await changeAll(jobs, async (job) => {
+    const { mayBe } = await mayBePlain(master, job.number);
+    if (mayBe && (await master.archive.isPlainFailure(job.number)))
+      return plainItem(job, { id: job.id, ok: true });
+    return withFindings(context, job, { ...body, dryRun: true }, async (how) => {
       const warnings = await checkRetry(context, job.number, how);
       return warnings.length > 0 ? { warnings } : {};
-    }),
-  );
+    });
+  });
   // Without its undos and its key, a job would seem to have none.
   const failure = thisTry.failureIn(items);
   if (failure) throw failure;
@@ -205,5 +216,5 @@ async function selectByIds(
 }
 
 function withoutRetried(context: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
-  return filterAll(jobs, async (job) => !job.retriedBy && !(await hasRetry(context, job)));
+  return filterAll(jobs, async (job) => job.isUnretried || (!job.retriedBy && !(await hasRetry(context, job))));
 }

@@ -1,10 +1,11 @@
 // Compares the change of a part with the changes of its jobs one at a time, on two masters with the same history.
 
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import { bulkSchema, type BulkItem } from "../../../protocol/routes/bulk-view.ts";
 import { jobSchema } from "../../../protocol/views.ts";
-import { fail, succeed, viewOf } from "./flow-world.fixture.ts";
+import { fail, running, succeed, viewOf, w1 } from "./flow-world.fixture.ts";
 import {
   cancel,
   childOf,
@@ -21,6 +22,7 @@ import {
   value,
   world,
 } from "./retrying/retry-world.fixture.ts";
+import { specOfRow } from "./view.ts";
 
 async function enqueue(task: string, options = {}): Promise<string> {
   const { json, text } = await world.post("/v1/enqueue", { jobs: [{ task, ...options }] });
@@ -33,7 +35,19 @@ const ordered = { concurrency: { key: "account", limit: 1, hold: true } };
 
 /** Each leaves jobs that one of the checks is about. */
 const stories: (() => Promise<unknown>)[] = [
-  async () => failed(await enqueue("post", { id: "plain", tenant: "acme" })),
+  async () => failed(await enqueue("post", { id: "plain", tenant: "acme", input: "a" })),
+  async () => failed(await submit("post", [null], { concurrency: { key: "k", limit: 1, hold: true } })),
+  async () => {
+    const id = await enqueue("post");
+    await running(world, id);
+    await world.post(`/v1/jobs/${id}/tasks/0/mark`, { state: "failed" });
+    await world.report(w1, id, [{ task: 0, attempt: 1, code: endReasons.cancelled.code }]);
+  },
+  async () => {
+    const upstream = await enqueue("post");
+    await succeed(world, upstream);
+    await failed(await submit("post", [null], { after: [{ job: upstream, mode: "all" }] }));
+  },
   async () => succeed(world, await enqueue("post", { id: "done" })),
   async () => failed(await enqueue("post"), value("draft")),
   async () => failed((await retry(await failed(await enqueue("post", { id: "twice" })))).id),
@@ -100,13 +114,18 @@ async function outcomeOf(change: () => Promise<readonly BulkItem[]>) {
   const before = await allJobs();
   const items = await change();
   const after = await allJobs();
-  const jobs = after.map(({ id, state, retryOf, retriedBy, callerId, cancelledAfterFailure }) => {
-    return { id, state, retryOf, retriedBy, callerId, isCancelled: Boolean(cancelledAfterFailure) };
-  });
+  const jobs = [];
+  for (const { id, number, state, retriedBy, callerId, cancelledAfterFailure } of after) {
+    const spec = (await world.archive.jobRows([number])).map(specOfRow);
+    const input = Buffer.from((await world.archive.inputs(number, 0, 9)).bytes).toString();
+    const isCancelled = Boolean(cancelledAfterFailure);
+    const made = number > before.length && { spec, input };
+    jobs.push({ id, state, retriedBy, callerId, isCancelled, made });
+  }
   let text = JSON.stringify({ items, jobs });
   for (const { id, number } of [...before, ...after])
     text = text.replaceAll(id, `#${number}`).replaceAll(id.slice(0, 8), `#${number}`);
-  return JSON.parse(text) as { items: BulkItem[]; jobs: typeof jobs };
+  return JSON.parse(text) as { items: BulkItem[]; jobs: unknown[] };
 }
 
 async function inParts(verb: string, body: object, limit: number): Promise<BulkItem[]> {
@@ -128,7 +147,11 @@ describe.each([
     onTestFinished(() => void Object.assign(limits, { finishedJobsMax: usual }));
     Object.assign(limits, { finishedJobsMax });
     const together = await outcomeOf(() => inParts(verb, body, 1_000));
-    const alone = await outcomeOf(() => inParts(verb, body, 1));
+    const alone = await outcomeOf(() => {
+      // Every job then gets all checks.
+      vi.spyOn(world.archive, "isPlainFailure").mockResolvedValue(false);
+      return inParts(verb, body, 1);
+    });
     expect(together.items.filter(({ ok }) => ok).length).toBeGreaterThan(2);
     expect(together.jobs).toEqual(alone.jobs);
     return { together: together.items, alone: alone.items };

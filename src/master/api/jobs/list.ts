@@ -105,6 +105,9 @@ export type Match = Pick<
   readonly tenant?: string | undefined;
   /** It has failed, and was then cancelled. */
   readonly isCancelledLate?: boolean | undefined;
+  readonly isOrdered?: boolean | undefined;
+  /** It had no retry when it was found, which the row of a named job shows. */
+  readonly isUnretried?: boolean;
   /** Its size, if it was found in the archive. */
   readonly bytes?: number | undefined;
 };
@@ -181,11 +184,14 @@ export function matchOf(head: CurrentHead): Match {
   const { id, number, task, tasks, by, callerId, retriedBy, phase, state } = head;
   if (state === null) return { id, number, task, tasks, by, callerId, stage: phase };
   const mayHaveParent = Boolean(head.childOf ?? head.undoOf ?? head.retryOf);
-  const { concurrencyKey, tenant, isCancelledLate, bytes } = head;
+  const { concurrencyKey, isOrdered, tenant, isCancelledLate, bytes } = head;
+  // Only the archive, which alone knows the size, marks a replaced job.
+  const isMarked = bytes !== undefined && head.code === "app" && tasks === 1;
+  const isUnretried = isMarked && !retriedBy && !head.replacedBy;
   // oxfmt-ignore
   return {
     id, number, task, tasks, by, callerId, retriedBy, stage: state,
-    mayHaveParent, concurrencyKey, tenant, isCancelledLate, bytes,
+    mayHaveParent, concurrencyKey, isOrdered, tenant, isCancelledLate, isUnretried, bytes,
   };
 }
 

@@ -28,6 +28,7 @@ import type { JobHead } from "./job-head.ts";
 import type { JobFacts } from "./job-json.ts";
 import type { JobCounts, JobErrors, JobPreview } from "./summary-reads.ts";
 import type { ActivityQuery, QueueActivity } from "./queue-activity.ts";
+import type { PlainFailure } from "./plain-failure.ts";
 import type { RanTask } from "./ran-tasks.ts";
 import type { EventFacts, EventKind, EventLevel } from "../../../protocol/event.ts";
 import type { EventView } from "../../../protocol/views.ts";
@@ -108,6 +109,10 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   mayBeLinked(job: JobNumber, id: JobId): Promise<boolean>;
   /** Whether any other job has, or has had, this caller's id. */
   sharesCallerId(job: JobNumber, caller: CallerRef): Promise<boolean>;
+  /** See `isPlainFailure`. False says nothing. */
+  isPlainFailure(job: JobNumber): Promise<boolean>;
+  /** Returns the job with its input if `isPlainFailure` holds. */
+  plainFailure(job: JobNumber): Promise<PlainFailure | undefined>;
   /** The rows of those of these jobs that it has, before any batch that is added after this call. */
   jobRows(jobs: readonly JobNumber[]): Promise<readonly JobRow[]>;
   /** Unlike `jobs`, it counts nothing, so a page costs the same however many follow. */

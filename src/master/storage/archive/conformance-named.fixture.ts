@@ -4,10 +4,12 @@ import { deepEqual, equal, ok } from "node:assert/strict";
 import { noPhaseCounts } from "../../../core/jobs/phases.ts";
 import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import type { ArchiveCase } from "./conformance.fixture.ts";
 import type { Measure } from "./named/measures.ts";
 import type { TaskActivityQuery, TasksMeasured } from "./named/task-activity.ts";
-import { endEvent, idOf, jobEvent } from "./job-events.fixture.ts";
+import { endEvent, jobEvent } from "./job-events.fixture.ts";
 import { headOfJson } from "./job-head.ts";
 import { decodeJob } from "./job-json.ts";
 
@@ -27,9 +29,43 @@ export function queryOf(names: readonly string[], more: Partial<TaskActivityQuer
 
 export const namedCases: readonly ArchiveCase[] = [
   {
+    name: "a plain failure comes with its input, wherever that and its outcome are stored",
+    async run({ open }) {
+      await using archive = await open();
+      const { error, markedFailed } = endReasons;
+      const record = { type: "value", name: "a", value: "1" } as const;
+      const jobs = [
+        { size: 5, code: error.code, isPlain: true },
+        { size: 5_000, code: error.code, isPlain: true },
+        { size: 5, code: markedFailed.code },
+        { size: 5_000, code: markedFailed.code },
+        { size: 5, code: error.code, records: [record] },
+        { size: 5, code: error.code, own: { unique: "u" } },
+      ];
+      for (const [i, { size, code, records, own = {}, isPlain = false }] of jobs.entries()) {
+        const [job, made] = [i + 1, { app: "shop", own }];
+        const bytes = new TextEncoder().encode(`${"1".repeat(size)}\n`);
+        const outcome = { task: 0, attempt: 1, code, micros: 1, logBytes: 0, value: bytes };
+        archive.add(job, noon, [
+          jobEvent(job, made),
+          { kind: "inputs", job, first: 0, count: 1, bytes },
+          ...(records ? [{ kind: "steps", job, task: 0, first: 1, records } as const] : []),
+          { kind: "outcomes", job, n: 1, worker: "w1", block: encodeOutcomes([outcome]) },
+          endEvent(job, "failed", made),
+        ]);
+        if (i % 2 === 0) await archive.flush();
+        equal(await archive.isPlainFailure(job), isPlain);
+        const found = await archive.plainFailure(job);
+        deepEqual(found && Buffer.from(found.input), isPlain ? Buffer.from(bytes) : undefined);
+        if (found) equal(JSON.stringify(found.job), (await archive.job(job))[0]?.json);
+      }
+    },
+  },
+  {
     name: "a job's head agrees with its JSON, and its relatives are found in any span",
     async run({ open }) {
       await using archive = await open();
+      const idOf = (job: number) => job.toString(16).padEnd(16, "f");
       const childOf = { job: idOf(2), task: 0, depth: 1, keeps: false };
       const owns = new Map<number, object>([
         [1, { callerId: "a", tenant: "acme", callKey: "k" }],
@@ -41,8 +77,8 @@ export const namedCases: readonly ArchiveCase[] = [
       ]);
       const jobs = [...owns.keys()];
       const events = [...owns].flatMap(([job, own]) => [
-        jobEvent(job, { own }),
-        endEvent(job, "failed", { own }),
+        jobEvent(job, { id: idOf(job), own }),
+        endEvent(job, "failed", { id: idOf(job), own }),
       ]);
       archive.add(1, noon, [
         ...events,

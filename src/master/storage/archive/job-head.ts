@@ -20,6 +20,10 @@ export interface JobHead
   readonly app?: string;
   readonly serves?: JobSpec["serves"];
   readonly concurrencyKey?: string;
+  /** Its concurrency key is an ordered key. */
+  readonly isOrdered?: true;
+  readonly isUnique?: true;
+  readonly hasUpstream?: true;
   /** The seed of its step keys, unless that is its id. */
   readonly seed?: string;
   /** It has the label of a flow, without which no parent's retry can need it. */
@@ -39,7 +43,7 @@ export interface HeadSource
     Pick<JobJson, "id" | "number" | "state" | "tasks" | "labels" | "cancelledAfterFailure">,
     Loose<Pick<JobJson, Marks | "children" | "incomplete">> {
   readonly spec: Pick<JobSpec, "task" | "by" | "code" | "retryOf"> &
-    Loose<Pick<JobSpec, "serves" | "origin" | OwnOfSpec> & { concurrency: { key: string } | null }>;
+    Loose<Pick<JobSpec, "serves" | "origin" | "unique" | "after" | OwnOfSpec> & { concurrency: { key: string; hold?: boolean | undefined } | null }>;
   readonly counts: Pick<JobJson["counts"], "succeeded">;
 }
 
@@ -67,6 +71,9 @@ export function headOf(job: HeadSource, createdWall: number, bytes?: number): Jo
   if (spec.undoOf) head.undoOf = spec.undoOf;
   if (spec.serves) head.serves = spec.serves;
   if (spec.concurrency) head.concurrencyKey = spec.concurrency.key;
+  if (spec.concurrency?.hold) head.isOrdered = true;
+  if (spec.unique !== undefined) head.isUnique = true;
+  if (spec.after?.length) head.hasUpstream = true;
   // A command has no step keys, so it shares none.
   if (code.kind !== "command" && spec.origin?.seed) head.seed = spec.origin.seed;
   if ("flow" in labels) head.isInFlow = true;

@@ -135,6 +135,10 @@ export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): n
 }
 
 export function encodeJob(number: number, facts: JobFacts): string {
+  return JSON.stringify(jobOfFacts(number, facts));
+}
+
+export function jobOfFacts(number: number, facts: JobFacts): JobJson {
   // `factsOf` wrote these.
   const {
     callerId = "",
@@ -152,7 +156,7 @@ export function encodeJob(number: number, facts: JobFacts): string {
   const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
   // Spreading the record would take longer than building it.
   const more = { spec, supersededBy, replacedBy, cancelledAfterFailure };
-  return JSON.stringify(Object.assign(record, more) satisfies JobJson);
+  return Object.assign(record, more);
 }
 
 /** Returns what `headOf` needs. It builds much less than `encodeJob` does. */
@@ -165,7 +169,7 @@ export function narrowJob(
   const own = JSON.parse(facts.own) as StoredOwn;
   const progress = JSON.parse(facts.progress) as Progress;
   const { task, by, code, serves, concurrency } = kind;
-  const { childOf, undoOf, retryOf = null, tenant, callKey, origin, key = "" } = own;
+  const { childOf, undoOf, retryOf = null, tenant, callKey, origin, unique, after, key = "" } = own;
   const { callerId, retriedBy, replacedBy, idReusedBy, cancelledAfterFailure } = own;
   const { 0: state, 1: tasks, 7: succeeded, 15: rare } = progress;
   // oxfmt-ignore
@@ -174,8 +178,8 @@ export function narrowJob(
     children: rare?.children, incomplete: rare?.incomplete,
     callerId, retriedBy, replacedBy, idReusedBy, cancelledAfterFailure,
     spec: {
-      task, by, code, serves, childOf, undoOf, retryOf, tenant, callKey, origin,
-      concurrency: concurrency && { key },
+      task, by, code, serves, childOf, undoOf, retryOf, tenant, callKey, origin, unique, after,
+      concurrency: concurrency && { key, hold: concurrency.hold },
     },
   };
 }

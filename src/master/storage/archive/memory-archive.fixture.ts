@@ -41,6 +41,7 @@ import {
   type ActivityQuery,
   type QueueActivity,
 } from "./queue-activity.ts";
+import { isPlainFailure, type PlainFailure } from "./plain-failure.ts";
 import { bytesOfRecords } from "./step-records.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
 
@@ -268,6 +269,19 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       .some(
         ({ row }) => row.number !== job && row.task === task && valueOf(row, "callerId") === id,
       );
+  }
+
+  async isPlainFailure(job: number): Promise<boolean> {
+    const row = this.#jobs.get(job)?.row;
+    const [stepped, { outcome }] = await Promise.all([this.#steps.tasks(job), this.#outcomes.task(job, 0)]);
+    const task = { hasRecords: () => stepped.length > 0, code: () => outcome?.code };
+    return row !== undefined && isPlainFailure(this.#headOf(row), task);
+  }
+
+  async plainFailure(job: number): Promise<PlainFailure | undefined> {
+    const row = this.#jobs.get(job)?.row;
+    const [isPlain, { count, bytes }] = await Promise.all([this.isPlainFailure(job), this.#outcomes.inputs(job, 0, 1)]);
+    return row && isPlain && count === 1 ? { job: decodeJob(row.json), input: bytes } : undefined;
   }
 
   async jobRows(jobs: readonly number[]): Promise<JobRow[]> {

@@ -40,7 +40,7 @@ export interface RetryChecks {
   readonly actor?: Bearer;
   /** Set for a retry by the caller's id. A task may use a producer instead of its pass. */
   readonly caller?: "producer" | "task" | undefined;
-  readonly loaded?: { readonly lineage: Lineage } | undefined;
+  readonly loaded?: { readonly lineage?: Lineage } | undefined;
 }
 
 export interface CheckedRetry {

@@ -65,7 +65,7 @@ async function* inputsOf(
   }
 }
 
-function partOf(lines: readonly Uint8Array[], pieces: readonly string[]): PartInput {
+export function partOf(lines: readonly Uint8Array[], pieces: readonly string[]): PartInput {
   const bytes = new Uint8Array(Buffer.concat(lines));
   const payloads = withFiles(
     [...lines.filter(isReferenceLine).flatMap(storedIn), ...pieces],

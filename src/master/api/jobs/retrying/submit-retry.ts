@@ -13,7 +13,7 @@ import { checkNotDeleted } from "../lookup.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { inputFieldsOf, withStoredFields } from "../stored-fields.ts";
 import { piecesOf } from "../submit-body.ts";
-import { partsOf, type RetryPart } from "./parts.ts";
+import { partOf, partsOf, type RetryPart } from "./parts.ts";
 import { plannedSpec, type RetryPlan } from "./plan.ts";
 
 /** The most parts sent with the submit. Those of ordinary size fit easily into one batch. */
@@ -44,7 +44,9 @@ export async function submitRetry(
   const pieces = piecesOf(request.spec);
   const files = code.kind === "function" ? [code.bundle, ...pieces] : pieces;
   await securePayloads(master, files, { code, environment, retryOf: source.id });
-  const first = await firstOf(partsOf(master, plan, pieces));
+  const first: FirstParts = plan.input
+    ? { items: [{ ...partOf([plan.input], pieces), steps: [], size: plan.input.length }], done: true }
+    : await firstOf(partsOf(master, plan, pieces));
   // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
   const whole = source.spec.after.filter(({ mode }) => mode === "all");
   // A dependency that was pruned from the archive has ended too.
@@ -52,7 +54,7 @@ export async function submitRetry(
   for (const part of first.items) await secure(master, plan, part);
   const parts = await withFields(master, request.spec, first.items);
   // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
-  await checkNotDeleted(context, source.number);
+  if (!plan.input) await checkNotDeleted(context, source.number);
   // If this master fails between two parts, the retry must not succeed without the rest.
   const ifClientGone = first.done ? request.spec.ifClientGone : "cancel";
   const spec = { ...plannedSpec(request.spec, plan), after, ifClientGone };
@@ -97,7 +99,7 @@ export async function resumeRetry(
 interface FirstParts {
   readonly items: readonly RetryPart[];
   readonly done: boolean;
-  readonly rest: AsyncIterable<RetryPart>;
+  readonly rest?: AsyncIterable<RetryPart>;
 }
 
 /** The records of a task with thousands of children make a part larger than usual, and then fewer parts fit. */
@@ -131,7 +133,7 @@ async function addRest(
   let part = items.length;
   context.watch.opened(job);
   const fields = inputFieldsOf(master, { ...plan.source.spec, keysFrom: undefined });
-  for await (const given of rest) {
+  for await (const given of rest ?? []) {
     await secure(master, plan, given);
     const input = await withStoredFields(master, fields, given);
     await propose(master, { kind: "part", job, part: part++, input }, given.size + 256);

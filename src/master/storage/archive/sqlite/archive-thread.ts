@@ -174,6 +174,15 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     return jobs.lacksOld || jobs.hashes.hasLater(id, job);
   },
   sharesCallerId: (job, caller) => withJobsWritten().callers.isShared(job, caller),
+  isPlainFailure: (job) => readable().store.plainRow(job) !== undefined,
+  plainFailure(job) {
+    const { store, reads } = readable();
+    const row = store.plainRow(job);
+    const facts = row && store.jobs.factsOf(row);
+    // An input in the row may be a view of an entire pack.
+    const input = row?.input?.slice() ?? (row && reads.inputs(job, 0, 1).bytes);
+    return facts && input?.length ? { facts, input } : undefined;
+  },
   jobRows: (jobs) => jobs.flatMap((job) => readable().store.jobs.byNumber(job)),
   tenantJobs: async (query) => (await withAllJobs()).lists.ofTenant(query),
   callerJobs: (callers) => withJobsWritten().callers.find(callers),

@@ -68,14 +68,30 @@ export function newRow(number: number, group: number, facts: Omit<JobFacts, "spe
 }
 
 /** The values of a row, in the order of the table's columns. */
-export function valuesOf(row: Row): (number | string | Uint8Array | null)[] {
+export function valuesOf(row: Row) {
   // oxfmt-ignore
   return [
     row.number, row.job_group, row.state, row.created, row.ended, row.error, row.id, row.labels,
     row.own, row.kind, row.retired, row.ended_index, row.bytes, row.failures, row.spilled,
     row.progress, row.lines, row.input, row.block_index, row.block_n, row.block_wall, row.worker,
     row.block,
-  ];
+  ] as const;
+}
+
+export type RowValues = Readonly<ReturnType<typeof valuesOf>>;
+
+/** The driver builds an array several times faster than an object. */
+export function rowOf(values: RowValues): Row {
+  // oxfmt-ignore
+  const [
+    number, job_group, state, created, ended, error, id, labels, own, kind, retired, ended_index,
+    bytes, failures, spilled, progress, lines, input, block_index, block_n, block_wall, worker, block,
+  ] = values;
+  // oxfmt-ignore
+  return {
+    number, job_group, state, created, ended, error, id, labels, own, kind, retired, ended_index,
+    bytes, failures, spilled, progress, lines, input, block_index, block_n, block_wall, worker, block,
+  };
 }
 
 export const columnCount = 23;

@@ -34,13 +34,15 @@ export function prepareAll({ db }: ArchiveConnection) {
     statement.setReturnArrays(true);
     return statement;
   };
+  const byNumber = db.prepare("SELECT * FROM job_rows WHERE number = ?");
+  byNumber.setReturnArrays(true);
   const marks = Array.from({ length: columnCount }, () => "?");
   return {
     removeOne: db.prepare("DELETE FROM job_rows WHERE number = ?"),
     insert: db.prepare(`INSERT OR FAIL INTO job_rows VALUES (${marks.join(", ")})`),
     retire: db.prepare("UPDATE OR FAIL job_rows SET retired = 1 WHERE number = ?"),
     setMeta: db.prepare("UPDATE meta SET value = ? WHERE key = ?"),
-    byNumber: db.prepare("SELECT * FROM job_rows WHERE number = ?"),
+    byNumber,
     head: heads("FROM job_rows WHERE number = ?"),
     heads: heads("FROM json_each(?) AS one CROSS JOIN job_rows ON number = one.value"),
     headWithId: heads(

@@ -19,7 +19,7 @@ import type { JobsKnown, KnownJob } from "../timeline/timeline-builder.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { hashOfId, JobHashes, spanJobs } from "./job-hashes.ts";
 import { prepareAll, type ExpiredJobRow, type HeadRow } from "./job-statements.ts";
-import { newRow, storedStates, valuesOf, type Row } from "./job-row.ts";
+import { newRow, rowOf, storedStates, valuesOf, type Row, type RowValues } from "./job-row.ts";
 import { OldJobs, type OldRow } from "./old-jobs.ts";
 import { InternedTexts } from "./interned-texts.ts";
 import { endStateAt } from "./wire.ts";
@@ -378,7 +378,9 @@ export class JobTable implements JobsKnown {
     if (number > this.#highest) return undefined;
     const held =
       this.#changed.get(number) ?? this.#written.get(number) ?? this.#writtenBefore.get(number);
-    return held ?? (this.#statements.byNumber.get(number) as Row | undefined);
+    if (held) return held;
+    const values = this.#statements.byNumber.get(number) as RowValues | undefined;
+    return values && rowOf(values);
   }
 
   byNumber(number: number): readonly JobRow[] {
@@ -398,12 +400,19 @@ export class JobTable implements JobsKnown {
     return toJobRow(row, { queue, task, by, json });
   }
 
+  /** Undefined for a job that an old version has stored. */
+  factsOf({ id, kind, own, labels, created, progress }: Row): JobFacts | undefined {
+    if (kind === null) return undefined;
+    return { id, spec: this.#kinds.get(kind).text, own, labels, created, progress };
+  }
+
+  headOf({ number, id, kind, own, labels, progress, created, bytes }: Row): JobHead | undefined {
+    return this.#toHead([number, id, kind, own, labels, progress, created, bytes]);
+  }
+
   head(number: number): JobHead | undefined {
     const row = this.#changed.get(number);
-    if (row) {
-      const { id, kind, own, labels, progress, created, bytes } = row;
-      return this.#toHead([number, id, kind, own, labels, progress, created, bytes]);
-    }
+    if (row) return this.headOf(row);
     const found = this.#statements.head.get(number) as HeadRow | undefined;
     return found ? this.#toHead(found) : this.#headOfOld(this.byNumber(number));
   }
@@ -484,10 +493,12 @@ export class JobTable implements JobsKnown {
     return { gone, last };
   }
 
-  /** Deletes one job, and returns its id. */
-  remove(number: number): string | undefined {
+  /** Deletes one job, and returns its id. `onUnique` gets the job if it has a unique name. */
+  remove(number: number, onUnique: (job: JobRow) => void): string | undefined {
     const row = this.#change(number);
     if (!row) return undefined;
+    if (row.own.includes('"unique":') && ownTraits(row.own).unique !== undefined)
+      onUnique(this.#toJobRow(row));
     const { job_group: group, kind, state, bytes, spilled, retired } = row;
     this.#changed.delete(number);
     this.#release([number, group, kind, state, 0, bytes, spilled, retired]);

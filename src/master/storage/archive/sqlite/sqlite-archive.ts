@@ -17,6 +17,8 @@ import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wir
 import type { GatheredRead } from "./wire.ts";
 import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
 import { IdleSamples } from "../named/idle-samples.ts";
+import { jobOfFacts } from "../job-json.ts";
+import type { PlainFailure } from "../plain-failure.ts";
 import { IdFilter } from "../id-filter.ts";
 
 /** An archive that can be copied and replaced. */
@@ -95,7 +97,7 @@ class SqliteArchive implements ArchiveFile {
   readonly neededChildren = this.#remote("neededChildren");
   readonly inputs = this.#gathered("inputs");
   readonly endedTasks = this.#gathered("endedTasks");
-  readonly endedInOrder = this.#remote("endedInOrder");
+  readonly endedInOrder = this.#gathered("endedInOrder");
   readonly taskOutcomes = this.#remote("taskOutcomes");
   readonly ranTasks = this.#remote("ranTasks");
   readonly stream = this.#remote("stream");
@@ -110,6 +112,8 @@ class SqliteArchive implements ArchiveFile {
   readonly jobHeads = this.#remote("jobHeads");
   readonly mayBeLinked = this.#gathered("mayBeLinked");
   readonly sharesCallerId = this.#gathered("sharesCallerId");
+  readonly isPlainFailure = this.#gathered("isPlainFailure");
+  readonly #plainFacts = this.#gathered("plainFailure");
   readonly jobRows = this.#remote("jobRows");
   readonly tenantJobs = this.#remote("tenantJobs");
   readonly callerJobs = this.#remote("callerJobs");
@@ -309,6 +313,11 @@ class SqliteArchive implements ArchiveFile {
     const columns = decodeOutcomes(bytes);
     const items = Array.from({ length: columns.count }, (_, i) => outcomeItem(columns, i));
     return { items, missing, next };
+  }
+
+  async plainFailure(job: number): Promise<PlainFailure | undefined> {
+    const found = await this.#plainFacts(job);
+    return found && { job: jobOfFacts(job, found.facts), input: found.input };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -22,7 +22,9 @@ import { StepTable } from "./step-table.ts";
 import { bytesOfFacts } from "../attempt-facts.ts";
 import type { Backlogs } from "../named/task-activity.ts";
 import { FactTables } from "./fact-tables.ts";
-import { ownTraits } from "../job-traits.ts";
+import { isPlainFailure } from "../plain-failure.ts";
+import type { Row } from "./job-row.ts";
+import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import { supersededBy } from "../namesakes.ts";
 import type { JobRow } from "../archive.ts";
 
@@ -77,6 +79,18 @@ export class ArchiveStore {
     return firstFailure(this.reads.failures(job).blocks())?.group ?? null;
   }
 
+  /** Returns the job's row if `isPlainFailure` holds. Most such jobs have nothing in other tables. */
+  plainRow(job: number): Row | undefined {
+    const row = this.jobs.row(job);
+    const head = row && this.jobs.headOf(row);
+    if (!row || !head) return undefined;
+    const { spilled, block } = row;
+    const hasRecords = () => spilled === 1 && this.steps.tasks(job).length > 0;
+    const code = () =>
+      block ? outcomeItem(decodeOutcomes(block), 0).code : this.reads.task(job, 0).outcome?.code;
+    return isPlainFailure(head, { hasRecords, code }) ? row : undefined;
+  }
+
   get added(): number {
     return this.#added;
   }
@@ -122,13 +136,11 @@ export class ArchiveStore {
 
   /** This comes last in its batch, which may have added rows about these jobs to the timeline. */
   #remove(jobs: readonly number[]): void {
-    const unique = jobs
-      .filter((job) => ownTraits(this.jobs.row(job)?.own ?? "").unique !== undefined)
-      .flatMap((job) => this.jobs.byNumber(job));
+    const unique: JobRow[] = [];
     this.eraser.want();
     this.eraser.overwriting(() => {
       for (const job of jobs) {
-        const id = this.jobs.remove(job);
+        const id = this.jobs.remove(job, (row) => unique.push(row));
         if (id !== undefined) this.timeline.removeJob(id);
       }
     });

@@ -34,6 +34,9 @@ export type GatheredRead =
   | "jobHead"
   | "mayBeLinked"
   | "sharesCallerId"
+  | "isPlainFailure"
+  | "plainFailure"
+  | "endedInOrder"
   | "steppedTasks"
   | "steps"
   | "task"
@@ -41,7 +44,7 @@ export type GatheredRead =
   | "endedTasks";
 
 export interface ArchiveCalls
-  extends Omit<ArchiveReads, "results">, Pick<Archive, "flush" | "prune"> {
+  extends Omit<ArchiveReads, "results" | "plainFailure">, Pick<Archive, "flush" | "prune"> {
   open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks" | "extent" | "failingTasks">;
   /** One-way. */
   add(pack: Pack): void;
@@ -54,6 +57,8 @@ export interface ArchiveCalls
     job: number,
     query: ResultsQuery,
   ): Omit<ResultsPage, "items"> & { readonly bytes: Uint8Array };
+  /** The job travels as its facts, which are much cheaper to clone. */
+  plainFailure(job: number): { readonly facts: JobFacts; readonly input: Uint8Array } | undefined;
   /** Makes a read once for each list of arguments, and lets other calls in between. */
   each(read: GatheredRead, calls: readonly (readonly unknown[])[]): readonly unknown[];
   /** A filter of all callers' ids. */
