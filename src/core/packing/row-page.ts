@@ -22,8 +22,16 @@ import { bytesOfWaiting, writeRow } from "./write-row.ts";
 const recentBytesMax = 2 * 1024 * 1024;
 const bitsPerWord = 32;
 
+/**
+ * The offsets of the rows in the page that was last searched from its start, up to the row that was found. A bulk
+ * change takes the newest job first, and would otherwise search the page again for each.
+ */
+const searched = { page: 0, upTo: 0, offsets: new Uint32Array(jobsPerPage) };
+let pagesCreated = 0;
+
 export class RowPage implements PageRows<Job, PackedJob> {
   size = 0;
+  readonly #serial = ++pagesCreated;
   readonly #state: State;
   readonly #key: number;
   readonly #address: number;
@@ -63,11 +71,29 @@ export class RowPage implements PageRows<Job, PackedJob> {
   find(number: JobNumber): Row | undefined {
     if (!this.has(number)) return undefined;
     const [rows, place] = [this.#read(), number % jobsPerPage];
-    const reader = new ByteReader(rows, place < this.#lastPlace ? 0 : this.#lastOffset);
+    const reader = new ByteReader(
+      rows,
+      place < this.#lastPlace ? this.#offsetOf(rows, number) : this.#lastOffset,
+    );
     let start = reader.offset;
     while (skipRow(reader) < number) start = reader.offset;
     [this.#lastPlace, this.#lastOffset, reader.offset] = [place, start, start];
     return new Row(this.#state, rows, reader);
+  }
+
+  #offsetOf(rows: Uint8Array, number: JobNumber): number {
+    const { offsets } = searched;
+    if (searched.page !== this.#serial || searched.upTo < number) {
+      const reader = new ByteReader(rows, 0);
+      searched.page = 0;
+      for (let found = 0; found < number;) {
+        const start = reader.offset;
+        found = skipRow(reader);
+        offsets[found % jobsPerPage] = start;
+      }
+      [searched.page, searched.upTo] = [this.#serial, number];
+    }
+    return offsets[number % jobsPerPage] ?? 0;
   }
 
   jobs(phases: readonly JobPhase[] = jobPhases): Row[] {

@@ -61,7 +61,7 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
           throw error;
         },
       );
-    const { term, mayBe } = await mayBePlain(context.master, job.number);
+    const { term, mayBe } = await mayBePlain(context.master, job);
     const plain = mayBe && (await context.master.archive.plainFailure(job.number));
     if (plain) {
       const loaded = { term, source: plain.job, checked: planPlain(plain) };
@@ -99,7 +99,7 @@ async function checkAll(
 ): Promise<BulkItem[]> {
   const { master } = context;
   const items = await changeAll(jobs, async (job) => {
-    const { mayBe } = await mayBePlain(master, job.number);
+    const { mayBe } = await mayBePlain(master, job);
     if (mayBe && (await master.archive.isPlainFailure(job.number)))
       return plainItem(job, { id: job.id, ok: true });
     return withFindings(context, job, { ...body, dryRun: true }, async (how) => {
@@ -216,5 +216,8 @@ async function selectByIds(
 }
 
 function withoutRetried(context: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
-  return filterAll(jobs, async (job) => job.isUnretried || (!job.retriedBy && !(await hasRetry(context, job))));
+  return filterAll(
+    jobs,
+    async (job) => job.isUnretried || (!job.retriedBy && !(await hasRetry(context, job))),
+  );
 }

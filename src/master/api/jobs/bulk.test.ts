@@ -36,7 +36,8 @@ const ordered = { concurrency: { key: "account", limit: 1, hold: true } };
 /** Each leaves jobs that one of the checks is about. */
 const stories: (() => Promise<unknown>)[] = [
   async () => failed(await enqueue("post", { id: "plain", tenant: "acme", input: "a" })),
-  async () => failed(await submit("post", [null], { concurrency: { key: "k", limit: 1, hold: true } })),
+  async () =>
+    failed(await submit("post", [null], { concurrency: { key: "k", limit: 1, hold: true } })),
   async () => {
     const id = await enqueue("post");
     await running(world, id);

@@ -115,8 +115,15 @@ export async function* pagesOfTenant(
   archive: Archive,
   target: ErasureTarget,
 ): AsyncGenerator<readonly JobHead[]> {
-  for (const jobs of await numbersOfTenant(archive, target, "all")) {
-    const heads = await Promise.all(jobs.map((job) => archive.jobHead(job)));
+  const pages = await numbersOfTenant(archive, target, "all");
+  const read = (jobs: readonly number[] = []) =>
+    Promise.all(jobs.map((job) => archive.jobHead(job)));
+  let reading = read(pages[0]);
+  for (let next = 1; next <= pages.length; next++) {
+    const heads = await reading;
+    // The archive reads the next page while the caller works on this one.
+    reading = read(pages[next]);
+    reading.catch(() => {}); // It is awaited above, unless the caller has stopped.
     yield heads.filter((head) => head !== undefined);
   }
 }

@@ -43,7 +43,11 @@ export interface HeadSource
     Pick<JobJson, "id" | "number" | "state" | "tasks" | "labels" | "cancelledAfterFailure">,
     Loose<Pick<JobJson, Marks | "children" | "incomplete">> {
   readonly spec: Pick<JobSpec, "task" | "by" | "code" | "retryOf"> &
-    Loose<Pick<JobSpec, "serves" | "origin" | "unique" | "after" | OwnOfSpec> & { concurrency: { key: string; hold?: boolean | undefined } | null }>;
+    Loose<
+      Pick<JobSpec, "serves" | "origin" | "unique" | "after" | OwnOfSpec> & {
+        concurrency: { key: string; hold?: boolean | undefined } | null;
+      }
+    >;
   readonly counts: Pick<JobJson["counts"], "succeeded">;
 }
 

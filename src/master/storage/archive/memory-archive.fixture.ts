@@ -273,14 +273,20 @@ export class MemoryArchive extends MemoryTasks implements Archive {
 
   async isPlainFailure(job: number): Promise<boolean> {
     const row = this.#jobs.get(job)?.row;
-    const [stepped, { outcome }] = await Promise.all([this.#steps.tasks(job), this.#outcomes.task(job, 0)]);
+    const [stepped, { outcome }] = await Promise.all([
+      this.#steps.tasks(job),
+      this.#outcomes.task(job, 0),
+    ]);
     const task = { hasRecords: () => stepped.length > 0, code: () => outcome?.code };
     return row !== undefined && isPlainFailure(this.#headOf(row), task);
   }
 
   async plainFailure(job: number): Promise<PlainFailure | undefined> {
     const row = this.#jobs.get(job)?.row;
-    const [isPlain, { count, bytes }] = await Promise.all([this.isPlainFailure(job), this.#outcomes.inputs(job, 0, 1)]);
+    const [isPlain, { count, bytes }] = await Promise.all([
+      this.isPlainFailure(job),
+      this.#outcomes.inputs(job, 0, 1),
+    ]);
     return row && isPlain && count === 1 ? { job: decodeJob(row.json), input: bytes } : undefined;
   }
 

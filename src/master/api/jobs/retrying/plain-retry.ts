@@ -8,16 +8,17 @@ import { originOfRetry } from "../../../../core/steps/origin.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
 import type { PlainFailure } from "../../../storage/archive/plain-failure.ts";
 import type { Master } from "../../../wiring/parts.ts";
+import type { Match } from "../list.ts";
 import type { CheckedRetry } from "./checks.ts";
 
 /**
  * Returns the term, and whether the state lets the archive decide. A job that has left the state owes no undo, has no
  * attempt that is still stopping, and is not being deleted.
  */
-export function mayBePlain(master: Master, job: number) {
-  const isWhole = master.archive.lacks.length === 0;
+export function mayBePlain(master: Master, { number: job, stage }: Match) {
+  const isCandidate = stage === "failed" && master.archive.lacks.length === 0;
   return readState(master, ({ term, jobs, losses }) => {
-    return { term, mayBe: isWhole && !jobs.has(job) && losses.known.length === 0 };
+    return { term, mayBe: isCandidate && !jobs.has(job) && losses.known.length === 0 };
   });
 }
 

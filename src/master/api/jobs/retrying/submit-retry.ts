@@ -45,7 +45,10 @@ export async function submitRetry(
   const files = code.kind === "function" ? [code.bundle, ...pieces] : pieces;
   await securePayloads(master, files, { code, environment, retryOf: source.id });
   const first: FirstParts = plan.input
-    ? { items: [{ ...partOf([plan.input], pieces), steps: [], size: plan.input.length }], done: true }
+    ? {
+        items: [{ ...partOf([plan.input], pieces), steps: [], size: plan.input.length }],
+        done: true,
+      }
     : await firstOf(partsOf(master, plan, pieces));
   // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
   const whole = source.spec.after.filter(({ mode }) => mode === "all");
