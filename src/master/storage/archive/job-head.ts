@@ -42,7 +42,7 @@ export interface HeadSource
   extends
     Pick<JobJson, "id" | "number" | "state" | "tasks" | "labels" | "cancelledAfterFailure">,
     Loose<Pick<JobJson, Marks | "children" | "incomplete">> {
-  readonly spec: Pick<JobSpec, "task" | "by" | "code" | "retryOf"> &
+  readonly spec: Pick<JobSpec, "task" | "by" | "code"> &
     Loose<
       Pick<JobSpec, "serves" | "origin" | "unique" | "after" | OwnOfSpec> & {
         concurrency: { key: string; hold?: boolean | undefined } | null;
@@ -56,7 +56,7 @@ type Loose<T> = { readonly [Field in keyof T]?: T[Field] | undefined };
 /** Fields that do not apply are absent, because each would have to be sent between threads. */
 export function headOf(job: HeadSource, createdWall: number, bytes?: number): JobHead {
   const { id, number, tasks, spec, labels } = job;
-  const { task, by, retryOf, code } = spec;
+  const { task, by, retryOf = null, code } = spec;
   const state = isEndState(job.state) ? job.state : null;
   const head: { -readonly [Field in keyof JobHead]: JobHead[Field] } =
     // oxfmt-ignore

@@ -169,7 +169,7 @@ export function narrowJob(
   const own = JSON.parse(facts.own) as StoredOwn;
   const progress = JSON.parse(facts.progress) as Progress;
   const { task, by, code, serves, concurrency } = kind;
-  const { childOf, undoOf, retryOf = null, tenant, callKey, origin, unique, after, key = "" } = own;
+  const { childOf, undoOf, retryOf, tenant, callKey, origin, unique, after, key = "" } = own;
   const { callerId, retriedBy, replacedBy, idReusedBy, cancelledAfterFailure } = own;
   const { 0: state, 1: tasks, 7: succeeded, 15: rare } = progress;
   // oxfmt-ignore
