@@ -40,8 +40,8 @@ import { requireOwner } from "./owner.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 
-/** The jobs of a part. Other callers wait for one step of all of them, which takes tens of milliseconds. */
-export const partJobs = 1_000;
+/** The jobs that are under way together. Other callers wait for one step of them all, and more only burden the collector. */
+export const partJobs = 500;
 
 /** A kind of job that a change applies to. */
 export interface Eligible {

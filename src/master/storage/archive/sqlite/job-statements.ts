@@ -9,7 +9,7 @@ import { columnCount } from "./job-row.ts";
 // oxfmt-ignore
 export type ExpiredJobRow = [
   number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
-  spilled: number, retired: number, mayBeChild?: number,
+  spilled: number, retired: number, mayBeChild?: number, id?: string, mayBeUnique?: number,
 ];
 
 // oxfmt-ignore
@@ -19,9 +19,9 @@ export type HeadRow = [
 ];
 
 export function prepareAll({ db }: ArchiveConnection) {
-  const doomed = (where: string) => {
+  const doomed = (where: string, more = "NULL") => {
     const columns = `number, job_group, kind, state, ended, bytes, spilled, retired, instr(labels, '"flow"')`;
-    const statement = db.prepare(`SELECT ${columns} FROM job_rows WHERE ${where}`);
+    const statement = db.prepare(`SELECT ${columns}, ${more} FROM job_rows WHERE ${where}`);
     statement.setReturnArrays(true);
     return statement;
   };
@@ -61,6 +61,7 @@ export function prepareAll({ db }: ArchiveConnection) {
     oldest: doomed(
       "retired = 1 AND ended < ? AND (ended, number) > (?, ?) ORDER BY ended, number LIMIT ?",
     ),
+    one: doomed("number = ?", "id, instr(own, '\"unique\":')"),
     unretired: doomed("number = ? AND retired = 0"),
     from: doomed("number >= ?"),
     remove: db.prepare("DELETE FROM job_rows WHERE number IN (SELECT value FROM json_each(?))"),

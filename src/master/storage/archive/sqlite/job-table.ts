@@ -495,10 +495,17 @@ export class JobTable implements JobsKnown {
 
   /** Deletes one job, and returns its id. `onUnique` gets the job if it has a unique name. */
   remove(number: number, onUnique: (job: JobRow) => void): string | undefined {
+    // Most jobs are deleted without reading their inputs and outcomes.
+    const narrow = this.#changed.has(number)
+      ? undefined
+      : (this.#statements.one.get(number) as ExpiredJobRow | undefined);
+    if (narrow && !narrow[10]) {
+      this.#statements.removeOne.run(this.#release(narrow));
+      return narrow[9];
+    }
     const row = this.#change(number);
     if (!row) return undefined;
-    if (row.own.includes('"unique":') && ownTraits(row.own).unique !== undefined)
-      onUnique(this.#toJobRow(row));
+    if (ownTraits(row.own).unique !== undefined) onUnique(this.#toJobRow(row));
     const { job_group: group, kind, state, bytes, spilled, retired } = row;
     this.#changed.delete(number);
     this.#release([number, group, kind, state, 0, bytes, spilled, retired]);

@@ -63,6 +63,9 @@ const packItemsMax = 512;
 /** A smaller buffer waits this long for more, because waking the thread costs more than a small batch. */
 const gatherMs = 1_000;
 
+/** The jobs of a part take several messages, so that this thread works on one while the archive's reads the next. */
+const readsPerMessage = 64;
+
 class SqliteArchive implements ArchiveFile {
   readonly #file: ArchiveOptions;
   #thread = this.#start();
@@ -253,8 +256,9 @@ class SqliteArchive implements ArchiveFile {
 
   /** A bulk change makes the same read for each job of a part, and a message costs more than such a read. */
   #gathered<K extends GatheredRead>(read: K) {
-    const call = gathered((calls: readonly ArgsOf<ArchiveCalls[K]>[]) =>
-      this.#call("each", read, calls),
+    const call = gathered(
+      (calls: readonly ArgsOf<ArchiveCalls[K]>[]) => this.#call("each", read, calls),
+      readsPerMessage,
     );
     // The thread has called the handler of that name.
     return (...args: ArgsOf<ArchiveCalls[K]>) => call(args) as Promise<ResultOf<ArchiveCalls[K]>>;
