@@ -66,7 +66,7 @@ test("a queue's jobs expire by the clock that doubts a jump, and an idle master 
   const settings = { weight: 1, runningMax: 0, queuedMax: 0, keepMs: hour };
   const queue = { name: "mail", namespace: "", by: "", paused: false, pausedReason: "" };
   applyQueueSet(state, { kind: "queueSet", v: 3, ...queue, settings }, []);
-  const jobs = vi.fn(async (_query: JobsQuery) => ({ items: [] }));
+  const jobs = vi.fn(async (_query: JobsQuery) => []);
   const takeIfWanted = vi.fn<() => void>();
   const prune = async () => ({ jobs: 0, bytes: 0, segments: 0 });
   const retention = new MasterRetention({
@@ -75,7 +75,7 @@ test("a queue's jobs expire by the clock that doubts a jump, and an idle master 
       peek: <T>(see: (of: typeof state) => T) => see(state),
       read: <T>(see: (of: typeof state) => T, then: (seen: T) => void) => then(see(state)),
     },
-    archive: { prune, jobs, extent },
+    archive: { prune, jobHeads: jobs, extent },
     archiveLimit,
     isArchiveCrowded: () => false,
     clock,
