@@ -356,7 +356,7 @@ async function mapAll<Job, Value>(
   jobs: readonly Job[],
   map: (job: Job) => Promise<Value>,
 ): Promise<Value[]> {
-  const values = new Array<Value>(jobs.length);
+  const values: Value[] = [];
   const rest = jobs.entries();
   const lane = async () => {
     for (const [place, job] of rest) values[place] = await map(job);

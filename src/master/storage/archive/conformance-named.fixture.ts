@@ -98,7 +98,11 @@ export const namedCases: readonly ArchiveCase[] = [
       equal(await archive.sharesCallerId(1, { task, id: "a" }), true);
       equal(await archive.sharesCallerId(1, { task: "other", id: "a" }), false);
       equal(await archive.sharesCallerId(2, { task, id: "b" }), false);
-      archive.add(2, noon, [{ kind: "deleted", job: 70_000 }]);
+      archive.add(2, noon, [
+        { kind: "deleted", job: 70_000 },
+        { kind: "retried", job: 2, by: "e" },
+      ]);
+      equal((await archive.jobHead(idOf(2)))?.retriedBy, "e");
       equal(await archive.jobHead(70_000), undefined);
       equal(await archive.jobHead(idOf(70_000)), undefined);
       equal((await linked())[0], false);

@@ -161,10 +161,12 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { lists, store } = await withAllJobs();
     return lists.page(query, (numbers) => numbers.flatMap((job) => store.jobs.byNumber(job)));
   },
-  jobHead: (ref) =>
-    typeof ref === "number"
-      ? readable().store.jobs.head(ref)
-      : withJobsWritten().store.jobs.headWithId(ref),
+  jobHead(ref) {
+    const { jobs } = readable().store;
+    if (typeof ref === "number") return jobs.head(ref);
+    // A bulk retry would otherwise wait for the rows of its last part to be written.
+    return jobs.headWithId(ref) ?? withJobsWritten().store.jobs.headWithId(ref);
+  },
   async jobHeads(query) {
     const { lists, store } = await withAllJobs();
     return lists.items(query, (numbers) => store.jobs.heads(numbers));

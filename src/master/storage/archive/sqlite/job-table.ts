@@ -417,10 +417,10 @@ export class JobTable implements JobsKnown {
     return found ? this.#toHead(found) : this.#headOfOld(this.byNumber(number));
   }
 
-  /** Sees only flushed rows. */
+  /** Finds only a job that has been flushed, but returns it as it is now. */
   headWithId(id: string): JobHead | undefined {
     const found = this.#statements.headWithId.get(hashOfId(id), id) as HeadRow | undefined;
-    if (found) return this.#toHead(found);
+    if (found) return this.#changed.has(found[0]) ? this.head(found[0]) : this.#toHead(found);
     return this.lacksOld ? this.#headOfOld(this.byPrefix(id)) : undefined;
   }
 
