@@ -171,10 +171,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { lists, store } = await withAllJobs();
     return lists.items(query, (numbers) => store.jobs.heads(numbers));
   },
-  mayBeLinked(job, id) {
-    const { jobs } = withJobsWritten().store;
-    return jobs.lacksOld || jobs.hashes.hasLater(id, job);
-  },
+  mayBeLinked: async (job, id) => (await withAllJobs()).store.jobs.hashes.hasLater(id, job),
   sharesCallerId: (job, caller) => withJobsWritten().callers.isShared(job, caller),
   isPlainFailure: (job) => readable().store.plainRow(job) !== undefined,
   plainFailure(job) {
