@@ -65,7 +65,7 @@ export class HostedRunner {
       wake() {},
       isUsedUp: () => false,
     });
-    this.#inspector = beatWhileInspected(outbox);
+    this.#inspector = beatWhileInspected(outbox, () => this.runner.isIdle);
     this.#stopServing = serveProducers(this.runner);
     this.#stopRefusing = refuseAbortedEnqueues(this.runner);
   }

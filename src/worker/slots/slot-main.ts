@@ -85,7 +85,7 @@ const pipes = RealPipes.reusing();
 const census = new ProcessCensus();
 const reader = new SlotFrameReader();
 const producer = new AppProducer(runner);
-const checkInspector = reportInspector(outbox);
+const checkInspector = reportInspector(outbox, () => runner.isIdle);
 let isLeaving = false;
 
 reportSecrets((message) => outbox.send(message));

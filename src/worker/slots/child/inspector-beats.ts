@@ -12,25 +12,31 @@ export interface InspectorBeats extends Disposable {
   readonly tell: (isOpen: boolean) => void;
 }
 
-/** This changes nothing in the process. */
-export function beatWhileInspected(outbox: SlotOutbox): InspectorBeats {
+/** This changes nothing in the process. An idle one is not woken, because it has no timeout for a breakpoint to stop. */
+export function beatWhileInspected(outbox: SlotOutbox, isIdle: () => boolean): InspectorBeats {
   const inspector = process.features.inspector && process.getBuiltinModule("node:inspector");
   let wasOpen = false;
+  let timer: NodeJS.Timeout | undefined;
   const tell = (isOpen: boolean) => {
     if (isOpen || wasOpen) outbox.send({ kind: "inspector", isOpen });
     wasOpen = isOpen;
+    timer ??= setInterval(beat, inspectorBeatMs).unref();
   };
   // SIGUSR1 opens it without any event.
   const check = () => tell(inspector && inspector.url() !== undefined);
-  const timer = setInterval(check, inspectorBeatMs).unref();
-  return { check, tell, [Symbol.dispose]: () => clearInterval(timer) };
+  const stop = () => (timer = void clearInterval(timer));
+  const beat = () => {
+    check();
+    if (!wasOpen && isIdle()) stop();
+  };
+  return { check, tell, [Symbol.dispose]: stop };
 }
 
 /** For a slot's own process. Returns the function `check`. */
-export function reportInspector(outbox: SlotOutbox): () => void {
+export function reportInspector(outbox: SlotOutbox, isIdle: () => boolean): () => void {
   if (!process.features.inspector) return () => {};
   const inspector = process.getBuiltinModule("node:inspector");
-  const { check, tell } = beatWhileInspected(outbox);
+  const { check, tell } = beatWhileInspected(outbox, isIdle);
   // A task may stop at a breakpoint right after it has opened the inspector, or wait for a debugger inside that call.
   const { open } = inspector;
   const openAndTell: typeof open = (...options) => {

@@ -97,6 +97,10 @@ export class Runner implements AttemptHost {
     return this.#running?.seq ?? this.#lastSeq;
   }
 
+  get isIdle(): boolean {
+    return !this.#running && this.#queue.length === 0;
+  }
+
   get running(): RunnerAttempt | undefined {
     return this.#running;
   }
