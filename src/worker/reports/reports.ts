@@ -27,6 +27,8 @@ export interface Spool {
   readonly problem: string | undefined;
   /** No attempt starts while more than this is unrecorded. The default is 80% of `limits.spoolBytesMax`. */
   readonly fullBytes?: number;
+  /** It stores nothing, so the worker need not wake for it. */
+  readonly isAbsent?: true;
   append(reports: readonly WorkerReport[]): void;
   /** Reports up to this number are recorded. */
   recorded(n: number): void;
@@ -256,7 +258,7 @@ export class Reports {
   }
 
   #watch(): void {
-    if (this.#timer) return;
+    if (this.#timer || this.#spool.isAbsent) return;
     this.#timer = this.#clock.after(spoolAfterMs, () => {
       this.#timer = undefined;
       this.#spoolOlderThan(spoolAfterMs);
