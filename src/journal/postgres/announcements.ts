@@ -2,6 +2,7 @@
 // that its age does not depend on the masters' clocks.
 
 import type { Database } from "./database.ts";
+import { poll } from "./polls.ts";
 import { sql } from "./sql.ts";
 
 export interface AnnouncementRow {
@@ -28,8 +29,12 @@ export function announcementTable(database: Database, writer: string): Announcem
   const name = `standby:${writer}`;
   return {
     read: () =>
-      database.read(sql`select substr(text, strpos(text, ' ') + 1) as text, ${age} as "ageMs"
-        from ${memos} where ${isAnnouncement}`),
+      poll(
+        database,
+        "read",
+        sql`select substr(text, strpos(text, ' ') + 1) as text, ${age} as "ageMs"
+        from ${memos} where ${isAnnouncement}`,
+      ),
     async write(text) {
       await database.write(sql`insert into ${memos} values (${name}, ${now} || ' ' || ${text})
         on conflict (name) do update set text = excluded.text`);

@@ -15,6 +15,7 @@ import { openPostgresJournal, withPostgres } from "../../../src/journal/postgres
 import { databaseOf } from "../../../src/journal/postgres/database.ts";
 import { OutboxTable } from "../../../src/journal/postgres/outbox.ts";
 import { partsStore } from "../../../src/journal/postgres/parts.ts";
+import { poll } from "../../../src/journal/postgres/polls.ts";
 import { sql } from "../../../src/journal/postgres/sql.ts";
 import { HandClock } from "../../../src/lib/hand-clock.fixture.ts";
 import { objectStoreCases } from "../../../src/lib/objects/conformance.fixture.ts";
@@ -353,6 +354,22 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     await second();
     expect(relay.traffic.calls).toBe(5);
     expect(relay.traffic.bytes).toBeLessThan(520);
+  });
+
+  test("the polls of one tick share a call, and one that is blocked delays no other", async () => {
+    using relay = await appendRelay(postgres.port);
+    const { database, schema } = await opened({ port: relay.port });
+    const outbox = new OutboxTable(database);
+    const both = () => [poll(database, "read", sql`select 1::bigint as n`), outbox.hasRows()];
+    await Promise.all(both());
+    relay.traffic.calls = 0;
+    expect(await Promise.all(both())).toEqual([[{ n: 1 }], false]);
+    expect(relay.traffic.calls).toBe(1);
+    const locker = await session(`begin; lock table ${schema}.outbox`);
+    const [other, blocked] = both();
+    expect(await other).toEqual([{ n: 1 }]);
+    await locker.query("commit");
+    expect(await blocked).toBe(false);
   });
 
   test("a reader that expects a renewal still finds more batches, a trim and a lost batch", async () => {

@@ -105,8 +105,10 @@ export class OutboxDrain {
     this.#isInRound = true;
     const restMs = await this.#turn();
     this.#isInRound = false;
-    if (this.#ports.loop.leads) this.#next.within(restMs);
-    else this.#refused = this.#failure = undefined;
+    if (!this.#ports.loop.leads) this.#refused = this.#failure = undefined;
+    // On the tick, the poll shares a statement with the others.
+    else if (restMs === restTickMs && !this.#failure) this.#next.byTick(restMs);
+    else this.#next.within(restMs);
     for (const resolve of this.#awaiting.splice(0)) resolve();
   }
 

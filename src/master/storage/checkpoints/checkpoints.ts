@@ -9,6 +9,7 @@ import { readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
 import { delay, unlessAborted } from "../../../lib/abort.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { systemClock } from "../../../lib/clock.ts";
+import { nextTick, restTickMs } from "../../../lib/deadline.ts";
 import type { SavedClock } from "../../../lib/conservative-clock.ts";
 import type { StorePlace } from "../../../lib/objects/object-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -65,6 +66,8 @@ interface Leader {
 }
 
 const lookMs = 250;
+/** While the journal grows by less than this between two looks, they come only on the ticks of a resting master. */
+const calmBytesMax = 16 * 1024;
 const retryMs = { first: 1_000, max: 300_000 };
 const memosMs = 60_000;
 
@@ -155,8 +158,13 @@ export class Checkpoints {
     const { loop } = leader;
     const { signal } = this.#ending;
     let [pauseMs, dueAt] = [retryMs.first, 0];
+    let appendedBytes = -Infinity;
     for (;;) {
-      await delay(lookMs, signal);
+      const { snapshots, isEager } = this.#options;
+      const isCalm = !isEager && snapshots.appendedBytes - appendedBytes < calmBytesMax;
+      ({ appendedBytes } = snapshots);
+      const lookAt = nextTick(systemClock, isCalm ? restTickMs : lookMs);
+      await delay(Math.ceil(lookAt - systemClock.now()), signal);
       if (!loop.leads) [pauseMs, dueAt, this.#failure] = [retryMs.first, 0, undefined];
       if (systemClock.now() < dueAt) continue;
       try {

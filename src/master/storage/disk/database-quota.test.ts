@@ -76,6 +76,14 @@ async function roomWith(given: Partial<typeof empty & typeof idle>, quota = 100)
   return { room, now, seen, pass, said: () => ofDatabase(room)[0] };
 }
 
+test("a trickle of jobs is measured every 10 s, and a burst at the next look", async () => {
+  const { now, seen, pass } = await roomWith({}, 10_000);
+  await pass(30, () => (now.content += 0.001), 1_000);
+  expect(seen.measures).toBe(4);
+  await pass(2, () => (now.content += 10), 1_000);
+  expect(seen.measures).toBe(6);
+});
+
 test.each([
   [20, 30, 40],
   [45, 5, 15],

@@ -59,6 +59,8 @@ const idleLookMs = 60_000;
 const pauseFactor = 50;
 /** For this long after a checkpoint was due, there is no such pause, because the tables may be filling quickly. */
 const busyMs = 60_000;
+/** Jobs that change by less than this share of the limit, while less than `share` is used, are measured rarely. */
+const trickle = { changeShare: 1e-4, share: 0.5 };
 const sampleMs = 60_000;
 const samples = { least: 30, most: 180 };
 /** New checkpoints must promise to free this share of the limit. */
@@ -81,6 +83,8 @@ export class DatabaseQuota {
   readonly #measurements: IdleBackoff;
   /** The sizes at the last look. They leave out the journal, which renewals grow even at rest. */
   #sizes = "";
+  /** The time and the sizes of the last measurement. */
+  #measured = { at: -Infinity, jobBytes: 0, others: "" };
   #cancel: CancelTimer | undefined;
   #hasFailed = false;
   #isStopped = false;
@@ -119,10 +123,12 @@ export class DatabaseQuota {
     const began = clock.now();
     try {
       if (!this.#isIdle()) this.#measurements.reset();
-      if (this.#measurements.isDue) {
+      if (this.#measurements.isDue && !this.#isTrickling()) {
+        const size = this.#size();
         const tables = await measure();
         if (!this.#isStopped) this.#judge(tables);
         this.#measurements.polled();
+        this.#measured = { at: began, ...size };
       }
       this.#hasFailed = false;
     } catch (error) {
@@ -155,6 +161,23 @@ export class DatabaseQuota {
     this.#sizes = [...own, objectBytes, logBytes, leads()].join();
     const isBusy = clock.now() - this.#checkpointAt < busyMs;
     return this.#sizes === before && !isBusy && this.share < limits.refuseSubmitsAt;
+  }
+
+  /** Whether a few jobs are all that has changed, and the limit is far. */
+  #isTrickling(): boolean {
+    const { clock, bytesMax } = this.#ports;
+    const [before, now] = [this.#measured, clock.now()];
+    if (now - before.at >= lookMs.most || now - this.#checkpointAt < busyMs) return false;
+    const { jobBytes, others } = this.#size();
+    const change = Math.abs(jobBytes - before.jobBytes);
+    const isSmall = change > 0 && change < bytesMax * trickle.changeShare;
+    return isSmall && others === before.others && this.share < trickle.share;
+  }
+
+  #size() {
+    const { valueBytes, checkpointBytes, stateBytes, archive } = this.#ports.content();
+    const others = [valueBytes, checkpointBytes, this.#ports.leads()].join();
+    return { jobBytes: stateBytes + archive.bytes, others };
   }
 
   #judge({ freshBytes, trimmableBytes, ...tables }: MeasuredTables): void {
