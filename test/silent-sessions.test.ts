@@ -16,7 +16,7 @@ async function networkTo({ port }: ApiWorld) {
   let stallsNew = false;
   const server = createServer((near) => {
     const far = connect(port, "127.0.0.1");
-    for (const socket of [near, far]) socket.on("error", () => socket.destroy());
+    for (const socket of [near, far]) socket.setNoDelay().on("error", () => socket.destroy());
     near.pipe(far);
     if (!stallsNew) far.pipe(near);
     pairs.push({ near, far });
@@ -36,8 +36,7 @@ async function networkTo({ port }: ApiWorld) {
   };
 }
 
-/** A registered worker, whose master has sent it an order just after the network stalled. */
-async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
+async function registered(world: ApiWorld) {
   const network = await networkTo(world);
   const url = `http://${network.address}`;
   const info = { ...workerInfo("w1", { cpu: 1_000 }), address: network.address };
@@ -68,6 +67,12 @@ async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
   onTestFinished(() => sessions.stop("the test is over"));
   sessions.start();
   await expect.poll(() => told).toEqual(["verdict 1"]);
+  return { network, told };
+}
+
+/** A registered worker, whose master has sent it an order just after the network stalled. */
+async function orderedInSilence(world: ApiWorld, stallsNew: boolean) {
+  const { network, told } = await registered(world);
   network.stall(stallsNew);
   const job = await world.submit([1]);
   await world.pass(limits.suspectAfterMs + 1_500);
@@ -91,4 +96,26 @@ test("a silent session that recovers before its replacement delivers its order, 
   await expect.poll(() => told).toEqual(["verdict 1", "start 1"]);
   await world.pass(limits.lostAfterMs);
   expect([told, attempts()]).toEqual([["verdict 1", "start 1"], [1]]);
+});
+
+test("a resting session stays open, and its order is taken back while the network stalls", async () => {
+  await using world = await ApiWorld.open();
+  const { network, told } = await registered(world);
+  await world.pass(5 * limits.restMs + 2_000 - (world.clock.now() % limits.restMs));
+  network.stall(true);
+  const job = await world.submit([1]);
+  await world.pass(limits.wakeMs + 200);
+  await expect.poll(() => world.assigned(1, job)).toEqual([]);
+  network.healFirst();
+  await expect.poll(() => told).toEqual(["verdict 1", "start 1"]);
+  expect(world.assigned(1, job)).toMatchObject([{ attempt: 2 }]);
+});
+
+test("a resting worker replaces a session whose master has fallen silent", async () => {
+  await using world = await ApiWorld.open();
+  const { network, told } = await registered(world);
+  await world.pass(2 * limits.restMs + 500 - (world.clock.now() % limits.restMs));
+  network.stall(false);
+  await world.pass(limits.restMs + limits.suspectAfterMs - limits.pingMs);
+  await expect.poll(() => told).toEqual(["verdict 1", "closed 1", "verdict 2"]);
 });

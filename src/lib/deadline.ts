@@ -74,7 +74,7 @@ export class IdleTimer {
 
 /**
  * A timer that fires at the earliest time that was asked for, and says how late it is. Lateness is a stall of this
- * process, which its owner must not blame on others. A pending time is never postponed, since that would hide a stall.
+ * process, which its owner must not blame on others. `within` never postpones a pending time, since that would hide a stall.
  */
 export class Deadline {
   readonly #clock: Clock;
@@ -97,6 +97,12 @@ export class Deadline {
       this.#dueAt = Infinity;
       this.#fire(Math.max(0, this.#clock.now() - dueAt));
     });
+  }
+
+  /** Replaces a pending time. Call this only after an event that makes an earlier stall irrelevant. */
+  restart(ms: number): void {
+    if (this.#dueAt > -Infinity) this.#dueAt = Infinity;
+    this.within(ms);
   }
 
   /** Fires once, on the next tick at the latest. */

@@ -6,12 +6,13 @@
 import { canReleaseBrake } from "../../core/workers/brake.ts";
 import { isSilent, type StartedAttempt } from "../../core/workers/worker.ts";
 import { brakeText } from "../../core/explain/silence.ts";
+import type { Returned } from "../../core/jobs/give-back.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";
 import { Deadline, restTickMs } from "../../lib/deadline.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { LossCause } from "../../protocol/model/workers.ts";
-import type { SessionsPorts } from "./session-ports.ts";
+import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
 /** The calls back into sessions.ts. */
 interface BoundSessions {
@@ -25,6 +26,7 @@ interface BoundSessions {
 
 /** The leader's record of whether a worker is alive. */
 interface Watch {
+  /** It is in the future while a resting worker owes no frame. */
   heardAt: number;
   silent: boolean;
   losing: boolean;
@@ -79,13 +81,33 @@ export class WorkerLiveness {
     return this.#watches.get(worker)?.silent === true;
   }
 
-  heard(worker: number, incarnation: string): void {
+  /** Its silence will count from `heardAt`. */
+  heard(worker: number, incarnation: string, heardAt: number): void {
     const watch = this.#watches.get(worker);
     if (!watch) return;
-    watch.heardAt = this.#ports.clock.now();
+    watch.heardAt = heardAt;
     if (!watch.silent) return;
     watch.silent = false;
     this.#news(worker, incarnation, "heard");
+  }
+
+  restEnded(worker: number): void {
+    const watch = this.#watches.get(worker);
+    if (watch) watch.heardAt = Math.min(watch.heardAt, this.#ports.clock.now());
+  }
+
+  /** A resting worker has not woken. It is suspect, and the attempts that it was not sent are taken back (W19). */
+  overslept({ worker, incarnation, connection }: WorkerSession, unsent: readonly Returned[]): void {
+    const { clock, loop } = this.#ports;
+    const watch = this.#watches.get(worker);
+    if (!watch) return;
+    watch.heardAt = Math.min(watch.heardAt, clock.now() - limits.suspectAfterMs);
+    watch.silent = true;
+    const request = { kind: "workerNews", worker, incarnation, news: "silent", unsent } as const;
+    loop.request(request, 64 * (1 + unsent.length), (answer) => {
+      // The attempts are still assigned to the worker, and only a registration sends them again.
+      if (!answer.ok && unsent.length > 0) connection.close(answer.message);
+    });
   }
 
   /** Extends the deadline without an entry, because the worker's registration is in flight. */

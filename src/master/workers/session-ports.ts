@@ -18,10 +18,13 @@ import type { Loop } from "../deciding/loop/loop.ts";
 import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts";
 import type { ReplicaWork } from "./busy-replicas.ts";
 import type { OrderSecrets } from "./orders.ts";
+import type { SessionRest } from "./rest.ts";
 
 /** One connection of a worker. It hides frames, acks and pings. */
 export interface WorkerConnection {
   readonly remote: string;
+  /** It has come through the public port (D21). */
+  readonly isPublic?: true;
   /** The messages may wait for `waitMs` to share a frame with later ones. The order is kept. */
   send(messages: readonly SentMessage[], waitMs?: number): void;
   /** Writes what was sent at once, instead of after the rest of this turn. */
@@ -93,7 +96,9 @@ export interface WorkerSession {
   /** Messages that arrived behind a registration that is not decided yet. */
   readonly early: WorkerMessage[];
   readonly openedAt: number;
+  /** It is in the future while a resting worker owes no frame. */
   heardAt: number;
+  readonly rest: SessionRest;
   /** The last report that was not allowed to wait for another batch. */
   urgentReport?: number;
 }

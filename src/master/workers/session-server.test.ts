@@ -36,6 +36,7 @@ beforeEach(async () => {
     invalid() {},
     opened: (opened: WorkerConnection) => (connection = opened),
     heard() {},
+    rests: () => false,
     received: (_wire: unknown, message: WorkerMessage) => received.push(message),
     closed() {},
   } as unknown as WorkerSessions;

@@ -39,8 +39,7 @@ export interface SessionServerOptions {
   readonly isIsolated?: () => boolean;
 }
 
-/** Both sides send a frame at least this often. */
-const pingMs = 1_000;
+const { pingMs } = limits;
 /** The socket is closed after this many unanswered pings. A stall of this process counts as only one. */
 const quietMax = limits.lostAfterMs / pingMs;
 
@@ -76,6 +75,7 @@ export function servePublicSessions(options: SessionServerOptions, lead: Lead): 
       );
       const connection: WorkerConnection = {
         ...translated(wire, toPublicWorker),
+        isPublic: true,
         ping: (withinMs, done) => wire.ping(withinMs, done),
         onDeposed: () => wire.close("it is no longer the leader", closeCodes.goingAway),
       };
@@ -134,8 +134,9 @@ function serve(
   const stop = onEveryTick(clock, pingMs, () => {
     // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
     if (request.socket.bytesRead > bytesRead) heard();
-    if (++quiet > quietMax) socket.terminate();
-    else wire.send(hasSaidHello ? isolationNews() : []);
+    if (++quiet > quietMax) return socket.terminate();
+    const news = hasSaidHello ? isolationNews() : [];
+    if (!sessions.rests(connection) || news.length > 0) wire.send(news);
   });
   listenTo(socket, wire, {
     received(taken) {

@@ -2,7 +2,7 @@
 // code.
 //
 // Owns: sessions, the sending of orders, and hints (started, progress, load).
-// Does not own: task state (core/), when a worker is lost (liveness.ts), sockets (session-server.ts).
+// Does not own: task state (core/), when a worker is lost (liveness.ts), rests (rest.ts), sockets (session-server.ts).
 //
 // - Orders go only to a session that has completed its registration in this term. The verdict resends
 //   whatever was decided earlier (W3), so no order is lost.
@@ -36,6 +36,7 @@ import { newOrderMessages, type AssignedRange } from "./orders.ts";
 import { takeOverdue } from "./overdue-attempts.ts";
 import { Reach } from "./reach.ts";
 import { Recalls } from "./recalls.ts";
+import { restPeriodMs, SessionRest } from "./rest.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { WorkersAhead } from "./workers-ahead.ts";
@@ -125,7 +126,7 @@ export class WorkerSessions {
   sendTo(worker: number, message: SentMessage, waitMs?: number): boolean {
     const session = this.#bound.get(worker);
     if (session?.phase !== "active") return false;
-    session.connection.send([message], waitMs);
+    session.rest.send([message], waitMs);
     return true;
   }
 
@@ -142,6 +143,7 @@ export class WorkerSessions {
     for (const session of this.#sessions.values()) {
       if (session.hello === null) continue;
       session.phase = "greeted";
+      session.rest.reset();
       this.#strangers.lead(session, term);
     }
   }
@@ -159,6 +161,7 @@ export class WorkerSessions {
     for (const session of this.#sessions.values()) {
       if (session.hello !== null) session.phase = "greeted";
       session.early.length = 0;
+      session.rest.dropOrders();
       session.connection.onDeposed?.();
     }
   }
@@ -205,6 +208,12 @@ export class WorkerSessions {
     const heard = [...this.#sessions.values()].filter(({ heardAt }) => heardAt >= since);
     const ids = new Set(heard.map(({ hello }) => hello?.id ?? ""));
     return workers.filter((worker) => ids.has(state.workers.get(worker)?.info.id ?? ""));
+  }
+
+  /** Wakes the resting workers that will get orders once this batch is durable. */
+  deciding(effects: readonly Effect[]): void {
+    for (const effect of effects)
+      if (effect.kind === "start") this.#bound.get(effect.worker)?.rest.expectOrder();
   }
 
   /** Sends the orders of a durable batch, in order. */
@@ -254,7 +263,7 @@ export class WorkerSessions {
   #flush(state: State, starts: Map<WorkerSession, AssignedRange[]>): void {
     for (const [session, list] of starts) {
       const worker = state.workers.get(session.worker);
-      if (worker) session.connection.send(newOrderMessages(state, worker, list, this.#ports));
+      if (worker) session.rest.order(newOrderMessages(state, worker, list, this.#ports), list);
     }
     starts.clear();
   }
@@ -268,7 +277,20 @@ export class WorkerSessions {
   // ── messages from workers ──────────────────────────────────────────────────────────────
 
   opened(connection: WorkerConnection, token?: string): void {
-    this.#sessions.set(connection, {
+    const { clock } = this.#ports;
+    const isBound = () => this.#bound.get(session.worker) === session;
+    const rest = new SessionRest({
+      clock,
+      send: (messages, waitMs) => connection.send(messages, waitMs),
+      onEnd: () => {
+        session.heardAt = Math.min(session.heardAt, clock.now());
+        if (isBound()) this.liveness.restEnded(session.worker);
+      },
+      onSlow: () => this.#bound.forEach((other) => other.rest.wake()),
+      // Once another session is bound, its verdict has sent the same attempts.
+      onOverdue: (unsent) => void (isBound() && this.liveness.overslept(session, unsent)),
+    });
+    const session: WorkerSession = {
       connection,
       token,
       hello: null,
@@ -276,9 +298,21 @@ export class WorkerSessions {
       incarnation: "",
       phase: "dialled",
       early: [],
-      openedAt: this.#ports.clock.now(),
-      heardAt: this.#ports.clock.now(),
-    });
+      openedAt: clock.now(),
+      heardAt: clock.now(),
+      rest,
+    };
+    this.#sessions.set(connection, session);
+  }
+
+  /** Call this on every tick of `limits.pingMs`. Returns whether the session rests, and so needs no ping. */
+  rests(connection: WorkerConnection): boolean {
+    const session = this.#sessions.get(connection);
+    if (session?.hello?.mayRest !== true) return false;
+    const { loop } = this.#ports;
+    const facts = { id: session.hello.id, leads: loop.leads, isPublic: !!connection.isPublic };
+    const isSettled = session.phase === (loop.leads ? "active" : "greeted");
+    return session.rest.tick(isSettled ? loop.peek((state) => restPeriodMs(state, facts)) : 0);
   }
 
   /** Any frame, even a ping or one during registration, is a sign of life. */
@@ -286,12 +320,12 @@ export class WorkerSessions {
     const session = this.#sessions.get(connection);
     if (!session) return;
     if (session.token !== undefined) this.#cutIfSpent(session);
-    session.heardAt = this.#ports.clock.now();
+    session.heardAt = session.rest.heard();
     if (session.phase === "registering") {
       const look = (state: State) => numberOf(state, session.hello?.id ?? "", session.incarnation);
       this.liveness.heardRegistering(this.#ports.loop.peek(look));
     } else if (session.worker !== 0 && this.#bound.get(session.worker) === session) {
-      this.liveness.heard(session.worker, session.incarnation);
+      this.liveness.heard(session.worker, session.incarnation, session.heardAt);
     }
   }
 
@@ -332,6 +366,7 @@ export class WorkerSessions {
     if (!session) return;
     this.#sessions.delete(connection);
     session.phase = "closed";
+    session.rest.closed();
     this.#ports.blobs?.term?.closed(connection);
     const { worker } = session;
     if (worker === 0 || this.#bound.get(worker) !== session) return;
@@ -384,6 +419,7 @@ export class WorkerSessions {
       !this.#clones.isMute(other);
     this.#clones.registers(session, other);
     session.phase = "registering";
+    session.rest.reset();
     const enrolment = this.#ports.blobs?.term?.enrolment;
     enrolment?.registers(session.connection, message);
     session.early.length = 0;
@@ -434,6 +470,7 @@ export class WorkerSessions {
     const before = this.#bound.get(worker);
     if (before && before !== session) {
       before.phase = "closed";
+      before.rest.reset();
       before.connection.close("replaced by a newer session from the same worker");
       // The old session may never have ended on this side, and readers of logs are still waiting on it.
       this.#ports.onWorkerGone(worker);

@@ -7,6 +7,22 @@ export const workerLimits = {
   // Workers
 
   /**
+   * Interval between the frames of a session that does not rest.
+   * @reached A ping is sent.
+   */
+  pingMs: 1_000,
+  /**
+   * Longest interval between the frames of an idle worker's session. A longer one would delay its search for a master
+   * that has replaced the only one.
+   * @reached The master asks for a response.
+   */
+  restMs: 4_000,
+  /**
+   * How long a resting worker may take to respond before it gets an order.
+   * @reached The worker is marked suspect, and the order goes to another.
+   */
+  wakeMs: 1_200,
+  /**
    * How long a worker can be unresponsive before it is marked suspect. This equals three missed pings.
    * @reached The worker gets no new work and reconnects.
    */

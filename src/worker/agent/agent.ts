@@ -125,6 +125,7 @@ export class Agent {
     this.#hints = new ProgressHints({
       clock,
       load: () => this.#load(),
+      isIdle: () => this.#attempts.held === 0,
       takeActive: () => this.#attempts.takeActive(),
       send: (message) => {
         if (this.#leader !== undefined) ports.send(this.#leader, [message]);
@@ -216,6 +217,9 @@ export class Agent {
         return this.#ports.blobs?.obey(session, message);
       case "warning":
         return this.#warn(message);
+      case "rest":
+        return session === this.#leader ? this.#hints.rest(message.ms) : undefined;
+      case "wake":
       case "welcome":
       case "masters":
       case "isolation":

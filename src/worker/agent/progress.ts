@@ -12,6 +12,8 @@ import { RangeList } from "../reports/ranges.ts";
 const frameMs = 100;
 const taskMs = 250;
 const loadMs = 5_000;
+/** A resting worker sends its load with the first response after this time. The leader believes it for 15 s. */
+const restingLoadMs = 7_500;
 /** The maximum number of tracked tasks. Notices for further tasks are dropped. */
 const tasksMax = 10_000;
 /** The maximum number of long steps per frame. Their slots report the others again. */
@@ -28,6 +30,8 @@ type ActiveAttempts = Pick<WorkerProgress, "active" | "advanced">;
 export interface ProgressPorts {
   readonly clock: Clock;
   readonly load: () => WorkerLoad;
+  /** Whether the worker has no attempts. */
+  readonly isIdle: () => boolean;
   readonly takeActive: () => ActiveAttempts;
   readonly send: (message: WorkerProgress) => void;
 }
@@ -41,6 +45,8 @@ export class ProgressHints {
   #timer: CancelTimer | undefined;
   #loadTimer: CancelTimer | undefined;
   #isLoadDue = false;
+  #toldAt = -Infinity;
+  #hasRested = false;
 
   constructor(ports: ProgressPorts) {
     this.#clock = ports.clock;
@@ -64,11 +70,26 @@ export class ProgressHints {
     this.end();
     // A new leader can recognize a higher percentage only if it knows the previous one.
     for (const [key, { latest }] of this.#tasks) this.#tasks.set(key, unsent(latest));
-    const tell = (): void => {
-      this.#loadTimer = this.#clock.after(loadMs, tell);
-      this.#flush(true, this.#ports.takeActive());
-    };
-    this.#loadTimer = this.#clock.after(0, tell);
+    this.#tellIn(0);
+  }
+
+  /** The leader asks again within `periodMs`. The load travels with a response, so that it needs no wake-up of its own. */
+  rest(periodMs: number): void {
+    if (!this.#loadTimer) return;
+    this.#hasRested = true;
+    if (this.#clock.now() - this.#toldAt >= restingLoadMs) this.#tellLoad();
+    else this.#tellIn(Math.min(loadMs, 2 * periodMs));
+  }
+
+  #tellIn(ms: number): void {
+    this.#loadTimer?.();
+    this.#loadTimer = this.#clock.after(ms, () => this.#tellLoad());
+  }
+
+  #tellLoad(): void {
+    this.#toldAt = this.#clock.now();
+    this.#tellIn(loadMs);
+    this.#flush(true, this.#ports.takeActive());
   }
 
   /** Stops sending and discards pending updates, except the progress of running attempts. */
@@ -109,6 +130,8 @@ export class ProgressHints {
   #arm(): void {
     this.#timer ??= this.#clock.after(frameMs, () => {
       this.#timer = undefined;
+      // On a quiet cluster, the start of a job that has already ended would wake the leader for nothing.
+      if (this.#hasRested && this.#ports.isIdle()) this.#started.take();
       this.#flush(this.#isLoadDue);
     });
   }

@@ -340,6 +340,8 @@ const checks: { readonly [kind in SentMessage["kind"]]: Check } = {
   }),
   logStop: fields({ request: isCount }),
   isolation: fields({ isIsolated: isBoolean }),
+  rest: fields({ ms: isCount }),
+  wake: fields({}),
   warning: fields({ message: isString, id: maybe(isString) }),
   refuse: fields({ code: isString, message: isString }),
   fetch: fields({
