@@ -77,6 +77,10 @@ export class Checker {
     this.shadow = createState(world.store.journalId);
   }
 
+  get isRewound(): boolean {
+    return this.#isRewound;
+  }
+
   /** Saves the checker's knowledge, and returns a function that restores it. */
   copy(): () => void {
     const state = structuredClone(encodeState(this.shadow));
@@ -135,6 +139,7 @@ export class Checker {
       this.#world.services?.checker.before(entry, entries);
       this.#world.work?.checker.before(entry, entries);
       this.#world.hosts?.checker.before(entry);
+      this.#world.rests?.before(entry);
       const wrong =
         this.#world.troubles?.before(shadow, entry) ?? this.#placement.before(shadow, entry);
       if (wrong) this.#world.fail(wrong);

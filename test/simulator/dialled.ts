@@ -5,6 +5,7 @@ import { limits } from "../../src/protocol/limits.ts";
 import { protocolVersion, protocolVersionMin } from "../../src/protocol/messages.ts";
 import type { MasterMessage, WorkerHello, WorkerMessage } from "../../src/protocol/messages.ts";
 import { decodeFrame, encodeFrame } from "../../src/worker/sessions/frames.ts";
+import { restAfter } from "../../src/worker/sessions/rest.ts";
 import type { SimMaster } from "./master.ts";
 import { checkMs, dial, dialMs, pingMs, type Link, type Place } from "./network.ts";
 import type { Process } from "./process.ts";
@@ -29,6 +30,7 @@ export class Dialled {
   readonly master: SimMaster;
   readonly #world: World;
   readonly #process: Process;
+  readonly #node: string;
   readonly #events: DialledEvents;
   readonly #abort: (how: "drop" | "vanish") => void;
   #link: Link | undefined;
@@ -37,12 +39,14 @@ export class Dialled {
   #heardAt: number;
   #spokeAt: number;
   #checkedAt: number;
+  #restMs = 0;
   #welcomed = false;
   #ended = false;
 
   constructor(world: World, life: Dialler, master: SimMaster, events: DialledEvents) {
     this.#world = world;
     this.#process = life.process;
+    this.#node = life.node;
     this.master = master;
     this.#events = events;
     this.#heardAt = this.#spokeAt = this.#checkedAt = this.#process.clock.now();
@@ -68,7 +72,7 @@ export class Dialled {
     const { id, incarnation } = life;
     const { journalId } = this.#world.store;
     const hello = { protocol, version: "0.0.0", id, incarnation, journalId, ...life.seen };
-    this.send([{ kind: "hello", ...hello }]);
+    this.send([{ kind: "hello", ...hello, ...(this.#world.rests && { mayRest: true }) }]);
   }
 
   send(messages: readonly WorkerMessage[]): void {
@@ -90,7 +94,12 @@ export class Dialled {
       this.#events.onWelcome();
       rest = messages.slice(1);
     }
+    const { periodMs, mustRespond } = restAfter(this.#restMs, messages);
+    this.#restMs = periodMs;
+    if (mustRespond) this.#world.rests?.responds(this.#node, this.master.node, messages);
+    const sent = this.#sent;
     if (rest.length > 0) this.#events.onMessages(rest);
+    if (mustRespond && this.#sent === sent) this.send([]);
   }
 
   #check(): void {
@@ -99,9 +108,11 @@ export class Dialled {
     const stalled = now - this.#checkedAt - checkMs;
     if (stalled > checkMs) this.#heardAt += stalled;
     this.#checkedAt = now;
-    if (this.#link && now - this.#heardAt > limits.suspectAfterMs) return this.end("nothing heard");
+    const silentMs = now - this.#heardAt - Math.max(0, this.#restMs - pingMs);
+    if (this.#link && silentMs > limits.suspectAfterMs) return this.end("nothing heard");
     this.#process.clock.after(checkMs, () => this.#check());
-    if (this.#welcomed && now - this.#spokeAt > pingMs - checkMs) this.send([]);
+    if (this.#welcomed && this.#restMs === 0 && now - this.#spokeAt > pingMs - checkMs)
+      this.send([]);
   }
 
   end(reason: string, refusal?: string): void {

@@ -26,6 +26,7 @@ const names: Record<Exclude<ListedMutant["workload"], "combinations">, string> =
   "ordered keys": "ordered key: it is released when its job ends",
   "the store": "a payload that the store lacks is admitted",
   "hosted workers": "the leader keeps a hosted worker's first limits",
+  "resting workers": "rest: a worker that wakes late gets the orders that were taken back",
   steps: "a drain holds no step",
 };
 

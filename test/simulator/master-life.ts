@@ -1,6 +1,7 @@
 // One incarnation of a master: its start, its end, and its incoming connections.
 
 import { levelsWith } from "../../src/core/masters/feature-level.ts";
+import { onNextTick } from "../../src/lib/deadline.ts";
 import type {
   LoadedState,
   MasterIdentity,
@@ -138,10 +139,15 @@ class WorkerEnd implements WorkerConnection {
   }
 
   #ping(): void {
-    this.#cancelPing = this.#life.process.clock.after(pingMs, () => {
-      this.#framed.send([]);
+    const { clock } = this.#life.process;
+    const ping = () => {
+      if (!this.#parts.sessions.rests(this)) this.#framed.send([]);
       this.#ping();
-    });
+    };
+    // Rests need the ticks of a real master. The other seeds keep the timing with which they were recorded.
+    this.#cancelPing = this.#world.rests
+      ? onNextTick(clock, pingMs, ping)
+      : clock.after(pingMs, ping);
   }
 
   send(messages: readonly SentMessage[]): void {

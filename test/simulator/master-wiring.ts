@@ -192,6 +192,7 @@ function createLoop(
       }),
     read: (index, done) => journal.read(index, done),
     appending: (index, isRenewal) => parts().peers.appending(index, isRenewal),
+    deciding: (effects) => parts().sessions.deciding(effects),
     look: (done) => parts().tail.look(done),
     defer: (fire) => process.later(0, "turn", fire),
     newBatchId: () => world.random.ids.hex(32),

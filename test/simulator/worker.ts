@@ -286,6 +286,7 @@ export class WorkerLife {
     if (session === this.agent.leader) this.#seen.follow(this.agent.term, messages);
     this.data?.beforeReceiving(messages);
     this.#world.obedience.receive(this, messages, () => this.agent.receive(session, messages));
+    this.#world.rests?.received(this, messages);
   }
 }
 

@@ -15,6 +15,7 @@ import {
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import { firstHostedSeed } from "./hosted/knobs.ts";
 import { firstObjectSeed } from "./objects/knobs.ts";
+import { firstRestSeed } from "./rests.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
 import { firstSharingSeed } from "./sharing/sharing.ts";
 import { firstStallSeed } from "./stalls/stalls.ts";
@@ -48,6 +49,7 @@ export const firstSeeds = {
   "waits for room": firstRoomSeed,
   "the store": firstObjectSeed,
   "hosted workers": firstHostedSeed,
+  "resting workers": firstRestSeed,
 };
 
 export type Workload = keyof typeof firstSeeds;

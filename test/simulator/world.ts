@@ -50,6 +50,7 @@ import { SimServices } from "./services/services.ts";
 import { firstSharingSeed, SimSharing, withSharing } from "./sharing/sharing.ts";
 import { lookAtProgress } from "./stalls/progress.ts";
 import { firstStallSeed, SimStalls } from "./stalls/stalls.ts";
+import { firstRestSeed, hasRests, SimRests, withRests } from "./rests.ts";
 import { SimStore } from "./store.ts";
 import { withStream } from "./stream.ts";
 import { Timeline } from "./timeline.ts";
@@ -139,6 +140,8 @@ export class World {
   readonly hosts: SimHosts | undefined;
   /** Set in the seeds that have a store. */
   readonly objects: SimObjects | undefined;
+  /** Set in the seeds whose workers rest. Those of the other seeds ping, like workers of 0.11.0. */
+  readonly rests: SimRests | undefined;
   /** The first violation. One that is thrown inside a promise may be caught by the code under test. */
   failure: Error | undefined;
   /** Set in the seeds whose masters watch for troubles. */
@@ -187,6 +190,7 @@ export class World {
     if (hasHosts) this.knobs = withHosted(this.knobs, this.random.hosted);
     if (hasRooms) this.knobs = withRooms(this.knobs, this.random.apps);
     if (hasTopics) this.knobs = withTopics(this.knobs, this.random.apps);
+    if (seed >= firstRestSeed) this.knobs = withRests(this.knobs, seed);
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
     this.network = new Network(this);
@@ -215,6 +219,7 @@ export class World {
     if (this.apps) varyApp(this.apps, seed);
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
+    this.rests = hasRests(seed) ? new SimRests(this) : undefined;
     this.stalls = hasTroubles && seed >= firstStallSeed ? new SimStalls(this) : undefined;
   }
 

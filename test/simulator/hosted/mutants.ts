@@ -36,6 +36,27 @@ export const hostedMutants: readonly Mutant[] = [
     "src/worker/agent/agent.ts",
     "    this.#attempts.setPlaces(hosted);\n",
     "",
-    8_000_008,
+    8_000_014,
+  ),
+  one(
+    "rest: a worker that wakes late gets the orders that were taken back",
+    "src/master/workers/rest.ts",
+    'waking.messages.splice(0).filter(({ kind }) => kind !== "run")',
+    "waking.messages.splice(0)",
+    8_500_001,
+  ),
+  one(
+    "rest: a worker that wakes in time does not get its orders",
+    "src/master/workers/rest.ts",
+    "    if (withheld.length > 0) this.#ports.send(withheld);\n",
+    "    void withheld;\n",
+    8_500_005,
+  ),
+  one(
+    "rest: it counts as silence",
+    "src/master/workers/rest.ts",
+    "this.#periodMs === 0 ? now : Math.max(now, this.#nextAt - limits.pingMs)",
+    "now",
+    8_500_019,
   ),
 ];
