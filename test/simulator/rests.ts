@@ -66,7 +66,8 @@ export class SimRests {
   #check(life: WorkerLife, job: number, task: number, attempt: number): void {
     const key = keyOf(life, job, task, attempt);
     if (!this.#unassigned.has(key) || this.#world.checker.isRewound) return;
-    const holds = life.agent.attempts.holds(job, task, attempt);
+    const id = this.#world.checker.jobs.get(job)?.id ?? "";
+    const holds = life.agent.attempts.holds(id, task, attempt);
     this.#world.check(!holds, `W19: ${life.node} holds ${key}, which was taken back`);
   }
 }

@@ -210,7 +210,7 @@ export class OutboxTable {
 
   /** Cheaper than a `read` that finds nothing, for which the server still describes every column. */
   async hasRows(): Promise<boolean> {
-    return (await poll(this.#database, "bulk", sql`select 1 ${this.#due} limit 1`)).length > 0;
+    return (await poll(this.#database, "bulk", sql`select ${this.#due} limit 1`)).length > 0;
   }
 
   /** Reads the rows of one round. New rows go before those that were refused (I9). */
