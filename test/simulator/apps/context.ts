@@ -110,6 +110,12 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
   const reads: Partial<Archive> = {
     job: (ref) => read((archive) => archive.job(ref)),
     jobs: (query) => read((archive) => archive.jobs(query)),
+    jobHead: (ref) => read((archive) => archive.jobHead(ref)),
+    jobHeads: (query) => read((archive) => archive.jobHeads(query)),
+    mayBeLinked: (job, id) => read((archive) => archive.mayBeLinked(job, id)),
+    sharesCallerId: (job, caller) => read((archive) => archive.sharesCallerId(job, caller)),
+    isPlainFailure: (job) => read((archive) => archive.isPlainFailure(job)),
+    plainFailure: (job) => read((archive) => archive.plainFailure(job)),
     jobRows: (jobs) => read((archive) => archive.jobRows(jobs)),
     tenantJobs: (query) => read((archive) => archive.tenantJobs(query)),
     task: (job, task) => read((archive) => archive.task(job, task)),
