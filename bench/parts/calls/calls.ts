@@ -48,8 +48,13 @@ async function measureRound(sides: Sides, { jobs, shortRounds }: Size) {
   const expectAll = async (census: Census) => {
     for (const caller of callers) assert.deepEqual(await caller.call("census"), census);
   };
-  const once = async (what: string, call: TimedCall) =>
-    rows.set(what, await inQuietTurns(sides, 1, (one) => one.call("time", call, [jobs])));
+  const once = async (what: string, call: TimedCall) => {
+    const samples = await inQuietTurns(sides, 1, (one) => one.call("time", call, [jobs]));
+    rows.set(what, samples);
+    // Such a round takes minutes.
+    if (jobs > warmUp.jobs)
+      console.error(`${what}: ${Object.values(samples).flat().map(figure).join("; ")} ms`);
+  };
   /** Each round of a system gets its own number. */
   const often = async (what: string, call: TimedCall, numbersOf: (round: number) => number[]) => {
     const next = new Map(callers.map((one) => [one, numbersTo(shortRounds).map(numbersOf)]));

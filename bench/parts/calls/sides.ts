@@ -28,7 +28,7 @@ export function inQuietTurns(sides: Sides, rounds: number, run: (one: Caller) =>
     name,
     async () => {
       const ms = await run(caller);
-      if (ms > 100) await quiet(pids);
+      if (ms > 100) await quiet(pids, Math.min(ms, 3_000));
       return ms;
     },
   ]);
