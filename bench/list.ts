@@ -67,7 +67,7 @@ export const parts: readonly Part[] = [
   },
   {
     name: "calls",
-    minutes: 3,
+    minutes: 4,
     purpose: "reads and bulk changes of 1,000 and 100,000 jobs",
     needs: ["BullMQ", "Redis", "previous release"],
     load: async () => (await import("./parts/calls/calls.ts")).jobCalls,
