@@ -43,7 +43,7 @@ export const hostedMutants: readonly Mutant[] = [
     "src/master/workers/rest.ts",
     'waking.messages.splice(0).filter(({ kind }) => kind !== "run")',
     "waking.messages.splice(0)",
-    8_500_005,
+    8_500_006,
   ),
   one(
     "rest: a worker that wakes in time does not get its orders",
