@@ -49,6 +49,7 @@ await Promise.all([
   bundleCommands([]),
   ...[...commands, ...daemons].map(bundleCommands),
   ...children.map(bundleChild),
+  bundleProducer(),
   bundleCommonjs(),
 ]);
 // list-licenses.mjs reads this.
@@ -112,6 +113,12 @@ const require = process.getBuiltinModule("node:module").createRequire(__filename
     external: installed,
     banner: { js },
   });
+}
+
+/** Node loads this for `skein/producer`. An application's bundler takes the modules, through the condition "module". */
+function bundleProducer() {
+  const entryPoints = [join(root, "dist/producer/node.js")];
+  return bundle(join(root, "dist/producer/node.mjs"), { entryPoints, format: "esm", banner: {}, ...compact });
 }
 
 /** Leaves out the other commands of the command tree. The overview has no command, and needs no client. */
