@@ -17,8 +17,8 @@ import { SharedPort } from "../src/lib/port/shared-port.ts";
 import { certificateFor, newKey, pinOf } from "../src/lib/tls/certificate.ts";
 import { Dialer } from "../src/lib/tls/dialer.ts";
 import { unpinnedSockets } from "../src/lib/tls/opening.ts";
-import { heartbeatMs, Link, type LinkRequest } from "../src/link/link.ts";
-import { Links } from "../src/link/links.ts";
+import { Channel, heartbeatMs, type LinkRequest } from "../src/link/channel.ts";
+import { Link } from "../src/link/link.ts";
 import { nodeTransport } from "../src/link/node-transport.ts";
 import { openRequestsMax } from "../src/master/api/link/link-server.ts";
 import { ApiWorld, token as ownToken } from "../src/master/api/api-world.fixture.ts";
@@ -85,6 +85,15 @@ function enqueueRequest(onSent: (id: number) => void = () => {}): LinkRequest {
   };
 }
 
+const noOwner = { clockMs: 0, onChange() {}, onResponse() {} };
+
+function openChannel(): Channel {
+  const channel = new Channel(place.url);
+  onTestFinished(() => channel.close());
+  channel.offered();
+  return channel;
+}
+
 /** Repeats a call until it has bypassed HTTP. */
 async function untilLinked(call: () => Promise<unknown>): Promise<void> {
   await vi.waitUntil(async () => {
@@ -139,6 +148,29 @@ test.for(Object.entries(senders))(
     expect(created()).toEqual(upTo(calls.length));
   },
 );
+
+test.for(Object.entries(senders))(
+  "%s reads and changes a job without HTTP, and a cancel takes one batch",
+  async ([, create]) => {
+    const jobs = await linked(create());
+    const { jobId } = await jobs.enqueue("echo", 1, { id: "a/é?", delay: "1h" });
+    const job = jobs.job("echo", "a/é?");
+    await job.change({ priority: 3 });
+    expect(await job.send("paid", 1)).toBe("accepted");
+    expect(await job.view()).toMatchObject({ id: jobId, priority: 3 });
+    const proposed = vi.spyOn(world.master.loop, "request");
+    expect(await job.cancel()).toMatchObject({ state: "cancelled" });
+    expect([proposed.mock.calls.length, overHttp]).toEqual([1, 0]);
+  },
+);
+
+test("a master of 0.11.0 gets the calls about one job over HTTP", async () => {
+  vi.spyOn(world.api.links, "header").mockReturnValue(`${linkHeader}: direct`);
+  const jobs = await linked(createProducer(place));
+  await jobs.enqueue("echo", 1, { id: "a" });
+  await jobs.job("echo", "a").view();
+  expect([overHttp, relay.seen.upgrades]).toEqual([1, 1]);
+});
 
 const waitedFor = () => world.master.hub.size;
 
@@ -374,7 +406,7 @@ test.for(Object.entries(customizations))(
 );
 
 test("a load balancer that keeps choosing standbys does not put the link off for long", async () => {
-  const [links, start] = [new Links(place.url), performance.now()];
+  const [links, start] = [new Channel(place.url), performance.now()];
   onTestFinished(() => links.close());
   const now = vi.spyOn(performance, "now");
   const refusal = vi.spyOn(world.api.links, "refusal");
@@ -392,7 +424,11 @@ test("a link responds to a close frame with the same status", async () => {
   const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
   onTestFinished(() => server.close());
   await once(server, "listening");
-  const link = new Link(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, "Bearer a");
+  const link = new Link(
+    noOwner,
+    `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    "Bearer a",
+  );
   const [socket] = await once(server, "connection");
   await vi.waitUntil(() => link.state === "open", waiting);
   socket.close(4_001);
@@ -400,15 +436,34 @@ test("a link responds to a close frame with the same status", async () => {
   expect([status, link.state]).toEqual([4_001, "closed"]);
 });
 
-test("a request does not follow one that is in flight on another link", async () => {
-  const open = () => new Link(place.url, `Bearer ${place.token}`);
-  const [older, newer] = [open(), open()];
-  onTestFinished(() => [older, newer].forEach((link) => link.close()));
-  await vi.waitUntil(() => older.takes(undefined) && newer.takes(undefined), waiting);
-  let id = 0;
-  const first = newer.send(enqueueRequest((sent) => (id = sent)));
-  expect([older.takes(id), newer.takes(id)]).toEqual([false, true]);
-  await first;
+test("a request does not follow one that is in flight on another channel", async () => {
+  const [one, other] = [openChannel(), openChannel()];
+  await Promise.all([one.send(enqueueRequest()), other.send(enqueueRequest())]);
+  let after = 0;
+  const first = one.send(enqueueRequest((sent) => (after = sent)));
+  const next = { ...enqueueRequest(), order: { after, onSent() {} } };
+  const [refused, accepted] = [other.send(next), one.send(next)];
+  await expect(refused).rejects.toMatchObject({ code: "overloaded" });
+  expect([(await first)?.status, (await accepted)?.status]).toEqual([200, 200]);
+});
+
+test("a channel resends its open messages in order on the next link, but only once", async () => {
+  // The clock of the channel stands still, so a slow machine cannot outlast the reconnect.
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const channel = openChannel();
+  await channel.send(enqueueRequest());
+  relay.cutAt = () => (relay.seen.cuts === 0 ? 1 : undefined);
+  let after: number | undefined;
+  const sent = upTo(3).map(async (id) => {
+    const order = { after, onSent: (own: number) => void (after = own) };
+    const body = JSON.stringify({ jobs: [{ task: "echo", id }] });
+    return (await channel.send({ ...enqueueRequest(), body, order }))?.status;
+  });
+  expect([await Promise.all(sent), created()]).toEqual([[200, 200, 200], upTo(3)]);
+  relay.cutAt = () => 1;
+  await expect(channel.send(enqueueRequest())).rejects.toThrow();
+  expect([relay.seen.upgrades, overHttp]).toEqual([3, 0]);
 });
 
 test.for(["rejects", "swallows"] as const)(
@@ -532,15 +587,12 @@ test("a wait gets heartbeats on a link, and over HTTP only if it accepts them", 
   const { jobId } = await createProducer(place).enqueue("echo", 1, { id: "a" });
   const [path, body] = ["/v1/jobs:wait?wait=25000", '{"jobs":[{"task":"echo","id":"a"}]}'];
   const headers = { authorization: `Bearer ${place.token}`, "content-type": "application/json" };
-  const link = new Link(place.url, headers.authorization);
-  onTestFinished(() => link.close());
-  await vi.waitUntil(() => link.takes(undefined), waiting);
-  const first = await link.send({ path, headers, body, signal: undefined });
+  const first = await openChannel().send({ path, headers, body, signal: undefined });
   const accepting = (accept: string) =>
     fetch(place.url + path, { method: "POST", headers: { ...headers, accept }, body });
   const [pulsed, plain] = [await accepting(pulsedLinesType), await accepting("*/*")];
   world.clock.pass(pulseMs);
-  expect((await first.next)?.text).toBe(" ");
+  expect((await first?.next)?.text).toBe(" ");
   await succeed(world, jobId);
   expect([pulsed, plain].map((one) => one.headers.has(pulseHeader))).toEqual([true, false]);
   expect(await pulsed.text()).toContain("\n ");
@@ -551,7 +603,7 @@ test("a link is not trusted after a long pause, as in a thawed function", async 
   const jobs = await linked(createProducer(place));
   relay.silenceAll();
   skipAhead(2 * heartbeatMs);
-  const send = vi.spyOn(Link.prototype, "send");
+  const send = vi.spyOn(Link.prototype, "request");
   await jobs.enqueue("echo");
   expect([overHttp, relay.seen.upgrades, send.mock.calls.length]).toEqual([0, 2, 1]);
 });
@@ -559,20 +611,19 @@ test("a link is not trusted after a long pause, as in a thawed function", async 
 test("heartbeats keep an idle link open at both ends, until it has been unused for an hour", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] });
   onTestFinished(() => void vi.useRealTimers());
-  const link = new Link(place.url, `Bearer ${place.token}`);
-  onTestFinished(() => link.close());
-  while (link.state === "opening") await nextTurn();
+  const [channel, closed] = [openChannel(), vi.spyOn(Link.prototype, "close")];
+  await channel.send(enqueueRequest());
   for (let beats = 0; beats < 10; beats++) {
     const { pings } = relay.seen;
-    while (relay.seen.pings < pings + 2 && link.state === "open") {
+    while (relay.seen.pings < pings + 2 && closed.mock.calls.length === 0) {
       if (relay.seen.pings === pings) vi.advanceTimersToNextTimer();
       await sleep(5);
     }
     world.clock.pass(heartbeatMs);
   }
-  expect((await link.send(enqueueRequest())).status).toBe(200);
+  expect([(await channel.send(enqueueRequest()))?.status, relay.seen.upgrades]).toEqual([200, 1]);
   vi.advanceTimersByTime(unusedMsMax + heartbeatMs);
-  expect(link.state).toBe("closed");
+  expect(closed).toHaveBeenCalled();
 });
 
 test("a revoked token fails with its reason", async () => {
@@ -593,7 +644,8 @@ test("steps travel on a link, and one whose response is cut is recorded once", a
     if (after === 3) relay.cutAt = (length, from) => (from === "master" ? length - 1 : undefined);
     await client.attemptSteps({ after, request: after + 1, add: [step] });
   }
-  expect([overHttp, relay.seen.cuts]).toEqual([1, 1]);
+  // The response to the resend is cut too.
+  expect([overHttp, relay.seen.cuts]).toEqual([1, 2]);
   expect((await client.attemptSteps({ after: 0, wait: 0 })).records).toEqual(steps);
 });
 
@@ -632,7 +684,7 @@ test("over TLS, a link opens only to the owner of the pinned key", async () => {
   const stateWith = async (pin: string | undefined) => {
     const dialer = new Dialer({ pin });
     const connect = pin === undefined ? undefined : (target: URL) => dialer.dial(target);
-    const link = new Link(origin, `Bearer ${ownToken}`, connect);
+    const link = new Link(noOwner, origin, `Bearer ${ownToken}`, connect);
     await vi.waitUntil(() => link.state !== "opening", waiting);
     const { state } = link;
     link.close();

@@ -22,8 +22,8 @@ export interface Connect {
 
 export interface Upgraded {
   readonly socket: Socket;
-  /** A `LinkWay`, unless a router has removed the header. */
-  readonly way: string | undefined;
+  /** The words of `linkHeader`, unless a router has removed it. */
+  readonly words: readonly string[];
 }
 
 const acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -59,9 +59,9 @@ export async function handshake(
   const head = await readHead(socket);
   const status = Number(head.split(" ")[1]);
   const accept = /^sec-websocket-accept:\s*(\S+)/im.exec(head)?.[1];
-  const way = new RegExp(`^${linkHeader}:\\s*(\\S+)`, "im").exec(head)?.[1];
+  const words = new RegExp(`^${linkHeader}:(.*)`, "im").exec(head)?.[1]?.split(" ") ?? [];
   if (status === 101 && accept === hash("sha1", key + acceptSuffix, "base64"))
-    return { socket: socket.setNoDelay(true), way };
+    return { socket: socket.setNoDelay(true), words };
   socket.destroy();
   return status;
 }

@@ -13,6 +13,15 @@ export function isFetchDirect(): boolean {
   return dispatcherKeys.every((key) => isDefault(Reflect.get(globalThis, key)));
 }
 
+/**
+ * Whether `fetch` is Node's own, and has not been loaded yet. Loading it takes longer than the rest of a short program.
+ * The source of the function shows a replacement of any age, because only Node's own can load an internal module.
+ */
+export function isFetchUnused(): boolean {
+  if (dispatcherKeys.some((key) => key in globalThis)) return false;
+  return String(globalThis.fetch).includes("internal/deps/undici");
+}
+
 function isDefault(dispatcher: object | undefined): boolean {
   // The wrapper only adapts the dispatcher of the newer key.
   if (!dispatcher || dispatcher.constructor.name === "Dispatcher1Wrapper") return true;

@@ -1,12 +1,12 @@
 // `skein/producer` under the export condition "node". It is the same producer, whose enqueues also use a link.
 // Bundles for browsers and edge runtimes get index.ts, and so none of the link's code.
 
-import { chunksOf } from "../link/link.ts";
-import { linkKey, sharedLinks } from "../link/shared-links.ts";
+import { chunksOf } from "../link/channel.ts";
+import { channelKey, sharedChannel } from "../link/shared-channels.ts";
 import { checkCall } from "../protocol/calls/check-call.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
 import { byFetch, type Exchange } from "./fetch-send.ts";
-import { isFetchDirect } from "./direct-fetch.ts";
+import { isFetchDirect, isFetchUnused } from "./direct-fetch.ts";
 import { producerNames, producerOver, type Producer, type ProducerOptions } from "./producer.ts";
 
 export { defineTopic } from "../protocol/topics/topic.ts";
@@ -26,18 +26,21 @@ function isNode(): boolean {
 }
 
 const byLink: Exchange = async (origin, request, headers, signal, sending) => {
-  const { path, body = "" } = request;
+  const { method, path, body = "" } = request;
   // A request that follows another must stay on that one's link.
   const mayLink = sending.order?.after || isFetchDirect();
-  const key = linkKey(origin, headers["authorization"] ?? "");
-  const links = mayLink ? sharedLinks(key, origin) : undefined;
-  if (links) links.users = Infinity;
-  const onLink = { path, headers, body, signal, ...sending };
-  const sent = links?.send(onLink);
+  const key = channelKey(origin, headers["authorization"] ?? "");
+  const channel = mayLink ? sharedChannel(key, origin) : undefined;
+  if (channel && channel.users < Infinity) {
+    channel.users = Infinity;
+    if (isFetchUnused()) channel.offered();
+  }
+  const onLink = { method, path, headers, body, signal, ...sending };
+  const sent = channel?.send(onLink);
   const response = sent && (await sent);
   if (!response) {
     const fetched = await byFetch(origin, request, headers, signal, sending);
-    if (fetched.status < 300 && fetched.headers.get(linkHeader)) links?.offered(onLink);
+    if (fetched.status < 300 && fetched.headers.get(linkHeader)) channel?.offered(onLink);
     return fetched;
   }
   const chunks = chunksOf(response);

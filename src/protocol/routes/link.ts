@@ -18,9 +18,14 @@ export type LinkWay = "direct" | "proxied";
 /** Both sides close a link that has carried no request for this long. */
 export const unusedMsMax = 3_600_000;
 
-export type LinkedRoute = "enqueue" | "attemptSteps" | "waitJobs";
+/** Masters since 0.12.0 add this word to the `LinkWay`. They also serve each `JobRoute`. */
+export const jobsWord = "jobs";
 
-/** These are POST requests without a query, so none of them is a long poll. */
+/** The reads and changes of one named job. A retry may wait for minutes, and stays on HTTP. */
+export type JobRoute = "namedJob" | "changeNamedJob" | "cancelNamedJob" | "sendNamedEvent";
+export type LinkedRoute = "enqueue" | "attemptSteps" | "waitJobs" | JobRoute;
+
+/** The routes whose requests are POSTs to a constant path. */
 export const linkedRoutes: ReadonlyMap<string, LinkedRoute> = new Map<string, LinkedRoute>([
   ["/v1/enqueue", "enqueue"],
   ["/v1/attempt/steps", "attemptSteps"],
@@ -31,15 +36,34 @@ export function isWaitPath(path: string): boolean {
   return /^\/v1\/(jobs:wait|attempt\/steps)\?wait=\d+$/.test(path);
 }
 
-export function linkedRouteOf(path: string): LinkedRoute | undefined {
+/** Its groups are the task, the id, the rest of the path and the name of an event. */
+export const jobPathPattern =
+  /^\/v1\/tasks\/([^/?]+)\/jobs\/([^/?]+)(|\?strong=true(?:&atLeast=\d{1,15})?|\/cancel|\/events\/([^/?]+))$/;
+/** A longer path might not fit into a head. */
+const pathLengthMax = 1_024;
+
+export function linkedRouteOf(path: string, method = "POST"): LinkedRoute | undefined {
+  if (path.startsWith("/v1/tasks/")) return jobRouteOf(path, method);
+  if (method !== "POST") return undefined;
   const route = linkedRoutes.get(path);
   if (route || !isWaitPath(path)) return route;
   return path.startsWith("/v1/jobs:wait") ? "waitJobs" : "attemptSteps";
 }
 
+export function jobRouteOf(path: string, method = "POST"): JobRoute | undefined {
+  const rest = path.length > pathLengthMax ? undefined : jobPathPattern.exec(path)?.[3];
+  if (rest === undefined) return undefined;
+  if (rest === "") return method === "PATCH" ? "changeNamedJob" : undefined;
+  if (rest.startsWith("?")) return method === "GET" ? "namedJob" : undefined;
+  if (method !== "POST") return undefined;
+  return rest === "/cancel" ? "cancelNamedJob" : "sendNamedEvent";
+}
+
 export interface RequestHead {
   /** It increases with each request of a link. */
   readonly id: number;
+  /** Defaults to POST. */
+  readonly method?: string | undefined;
   readonly path: string;
   /** Each request has its own token, because the attempts of a slot share a link. */
   readonly headers: Readonly<Record<string, string>>;

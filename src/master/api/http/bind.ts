@@ -10,9 +10,10 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
 import { receiptsHeader } from "../../../protocol/headers/own-headers.ts";
-import { linkedRoutes, linkHeader } from "../../../protocol/routes/link.ts";
-import { bearerOf, type Access } from "../../access/bearer.ts";
-import { sentKeyOf } from "../resends/receipts.ts";
+import { jobRouteOf, linkedRoutes, linkHeader } from "../../../protocol/routes/link.ts";
+import { may } from "../../../protocol/access/may.ts";
+import { bearerOf, isAmong, type Access } from "../../access/bearer.ts";
+import { sentKeyOf, type Try } from "../resends/receipts.ts";
 import { checkNotRefused } from "./failing-journal.ts";
 import { asLeader, dependsOnState } from "./final-answers.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
@@ -128,7 +129,7 @@ export function bindRoutes(
   addParsers(app, context);
   app.addHook("onSend", (request, reply, _payload, done) => {
     reply.headers(context.reads.headers()).header(receiptsHeader, "1");
-    if (linkedRoutes.has(request.url)) reply.header(linkHeader, "1");
+    if (offersLink(request, reply)) reply.header(linkHeader, "1");
     done();
   });
   // The cast is safe: the table's keys are the route names.
@@ -156,6 +157,14 @@ export function bindRoutes(
             ),
     });
   }
+}
+
+/** A viewer may read a job, but may not open a link. */
+function offersLink({ method, url, raw }: FastifyRequest, { statusCode }: FastifyReply): boolean {
+  if (linkedRoutes.has(url)) return true;
+  return (
+    statusCode < 300 && Boolean(jobRouteOf(url, method)) && isAmong(bearerOf(raw), may.produce)
+  );
 }
 
 export function accessTo(name: RouteName): Access {
@@ -232,15 +241,11 @@ async function serveRoute(
   context.reads.checkArchive(route.path);
   const query = parse(route.query, ownQuery(route, request, reply), "The query");
   const fields = chosenFields(route, query);
-  const isRaw = rawRoutes.some((raw) => raw === name);
   const call = {
     bearer: bearerOf(request.raw),
     params: parse(route.params, request.params, "The address"),
     query,
-    body:
-      isRaw || !route.body
-        ? undefined
-        : parseBody(route.body, parseJson(bytes, claim, valueLevels[name])),
+    body: bodyOf(name, bytes, claim),
     bytes,
     claim,
     request,
@@ -253,9 +258,7 @@ async function serveRoute(
       ? handlers.atMoment(context, moment, typed)
       : (handlers[name] as Handler<RouteName>)(context, typed);
   const run = () => runHandler(context, handlers, name, call, serve);
-  const answer = await (sentKeyOf(typed) && hasReceipts(name)
-    ? runOnce(context, typed, run)
-    : run());
+  const answer = await runOnce(context, name, typed, run);
   if (answer === answered) return reply;
   const status = answer instanceof JsonText ? answer.status : undefined;
   reply.code(status ?? route.status ?? 200).header("content-type", jsonType);
@@ -264,17 +267,26 @@ async function serveRoute(
   return route.method === "GET" && isUnchanged(request, reply, text) ? reply.send() : text;
 }
 
+export function bodyOf(name: RouteName, bytes: Uint8Array, claim: MemoryClaim): unknown {
+  const { body }: Route = routes[name];
+  if (!body || rawRoutes.some((raw) => raw === name)) return undefined;
+  return parseBody(body, parseJson(bytes, claim, valueLevels[name]));
+}
+
 export function hasReceipts(name: RouteName): boolean {
   return routes[name].method !== "GET" && !unconfirmed.has(name) && !withoutReceipts.has(name);
 }
 
-async function runOnce(
+/** Calls `run`, unless an earlier try of the request has left a receipt (K16). */
+export function runOnce(
   { receipts }: ApiContext,
-  call: Call<RouteName>,
+  name: RouteName,
+  call: Try,
   run: () => Promise<unknown>,
-) {
+): Promise<unknown> {
+  if (!sentKeyOf(call) || !hasReceipts(name)) return run();
   const respond = async () => JSON.stringify(await run());
-  return new JsonText(await receipts.once(call, respond, dependsOnState));
+  return receipts.once(call, respond, dependsOnState).then((text) => new JsonText(text));
 }
 
 /** Calls `serve` under the rules that apply to a valid request, whether it came over HTTP or on a link. */

@@ -74,10 +74,7 @@ export interface Call<Name extends RouteName> {
 }
 
 /** The call of a route that is also served on links, where a handler cannot send the response itself. */
-export interface LinkedCall<Name extends LinkedRoute> extends Omit<
-  Call<Name>,
-  "request" | "reply"
-> {
+export interface LinkedCall<Name extends RouteName> extends Omit<Call<Name>, "request" | "reply"> {
   readonly request: BareRequest;
   readonly reply?: FastifyReply;
   /** Lets the link's next request begin before this one has ended. Call it once all changes are in the inbox. */

@@ -4,7 +4,8 @@ import { hasUnlimitedAttempts } from "../../../core/apps/policy.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { wholeJob } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import type { ApiContext, Call } from "../http/handler.ts";
+import type { JobRow } from "../../storage/archive/archive.ts";
+import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { withProgress } from "./progress.ts";
@@ -13,16 +14,25 @@ import { wholeJobView, wholeViewOfRow } from "./view.ts";
 import { noteWaiting } from "./waiter.ts";
 import { undosOfJob } from "../records/undo-views.ts";
 
-export async function handleJob(context: ApiContext, call: Call<"job">): Promise<JobView> {
-  const number = await findJob(context, call.params.job);
+export async function handleJob(context: ApiContext, call: LinkedCall<"job">): Promise<JobView> {
+  return viewJob(context, call, await findJob(context, call.params.job));
+}
+
+/** `retired` is the job's row, if the caller has just read it. */
+export async function viewJob(
+  context: ApiContext,
+  call: Pick<LinkedCall<"job">, "bearer" | "query" | "reply">,
+  number: number,
+  retired?: JobRow,
+): Promise<JobView> {
   noteWaiting(context.master, call, number);
   const ms = call.query.wait ?? 0;
-  const see = () => viewWithDetails(context, number, call.query);
+  const see = () => viewWithDetails(context, number, call.query, retired);
   if (ms === 0) return see();
   // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};
   const over = new Promise<void>((resolve) => {
-    const wait = { job: number, ms, response: call.reply.raw };
+    const wait = { job: number, ms, response: call.reply?.raw };
     stop = awaitEnd(context, wait, () => resolve());
   });
   const release = context.watch.hold(number);
@@ -42,9 +52,12 @@ async function viewWithDetails(
   context: ApiContext,
   number: number,
   query: Call<"job">["query"],
+  retired?: JobRow,
 ): Promise<JobView> {
   const { master } = context;
-  const found = await seeJob(context, number, liveView, wholeViewOfRow);
+  const found = retired
+    ? wholeViewOfRow(retired)
+    : await seeJob(context, number, liveView, wholeViewOfRow);
   const index = master.loop.durableIndex;
   const { progress } = await withProgress(master, found);
   const details = {

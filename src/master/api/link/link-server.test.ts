@@ -33,7 +33,12 @@ afterEach(async () => {
 });
 
 type Response = ResponseHead & { readonly json: Record<string, unknown> };
-type Sending = { readonly by?: Holder; readonly after?: number; readonly path?: string };
+type Sending = {
+  readonly by?: Holder;
+  readonly after?: number;
+  readonly path?: string;
+  readonly method?: string;
+};
 
 async function open(opener = web) {
   const { socket } = await upgrade(world, linkPath, opener);
@@ -46,10 +51,13 @@ async function open(opener = web) {
       .map((line) => JSON.parse(line));
     takers.get(head.id)?.({ ...head, json });
   });
-  const send = (body: unknown, { by = opener, after, path = "/v1/enqueue" }: Sending = {}) => {
+  const send = (
+    body: unknown,
+    { by = opener, after, path = "/v1/enqueue", method }: Sending = {},
+  ) => {
     const id = takers.size + 1;
     const text = typeof body === "string" ? body : JSON.stringify(body);
-    socket.send(linkMessage({ id, path, headers: by.headers, after }, text));
+    socket.send(linkMessage({ id, method, path, headers: by.headers, after }, text));
     return new Promise<Response>((resolve) => takers.set(id, resolve));
   };
   /** Resolves when the master has read all that was sent. */
@@ -117,6 +125,31 @@ test("a request gets the same response, log line and metric as over HTTP", async
     expect(linked).toEqual(outcome(await world.call("POST", path, { ...by, body })));
   }
   expect(created()).toEqual(["known"]);
+});
+
+test("a read or a change of one job gets the same response as over HTTP", async () => {
+  const { send } = await open();
+  await send(order("a/é"));
+  const [viewer, app] = [await holder(world, "viewer", "vic"), await holder(world, "app", "other")];
+  const path = `/v1/tasks/order/jobs/${encodeURIComponent("a/é")}`;
+  const cases: [method: string, path: string, body: string, by: Holder, status: number][] = [
+    ["GET", `${path}?strong=true&atLeast=1`, "", viewer, 200],
+    ["GET", `${path}?strong=true`, "", stranger(), 401],
+    ["GET", `${path}?strong=true`, "", app, 403],
+    ["GET", "/v1/tasks/order/jobs/missing?strong=true", "", web, 404],
+    ["GET", "/v1/tasks/order/jobs/%E0?strong=true", "", web, 400],
+    ["PATCH", path, '{"colour":1}', web, 422],
+    ["POST", `${path}/events/paid`, "{}", viewer, 403],
+    ["POST", `${path}/cancel`, "{}", viewer, 403],
+    ["POST", `${path}/cancel`, "{}", app, 403],
+    ["POST", `${path}/cancel`, "{}", web, 200],
+  ];
+  for (const [method, to, body, by, status] of cases) {
+    const linked = await send(body, { by, method, path: to });
+    const plain = await world.call(method, to, { ...by, ...(body && { body }) });
+    expect([to, linked.status, linked.json["code"]]).toEqual([to, status, plain.json["code"]]);
+    expect([plain.status, plain.json["id"]]).toEqual([status, linked.json["id"]]);
+  }
 });
 
 test("a body above its route's limit is rejected, and a message above the socket's closes the link", async () => {

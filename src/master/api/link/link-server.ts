@@ -17,7 +17,13 @@ import { closeCodes } from "../../../lib/http/close-codes.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { routes } from "../../../protocol/routes.ts";
-import { linkedRouteOf, linkHeader, type LinkWay } from "../../../protocol/routes/link.ts";
+import {
+  isWaitPath,
+  jobsWord,
+  linkedRouteOf,
+  linkHeader,
+  type LinkWay,
+} from "../../../protocol/routes/link.ts";
 import { linkMessage, unusedMsMax, type CancelHead } from "../../../protocol/routes/link.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import type { ServeSocket } from "../../access/sockets/upgrades.ts";
@@ -68,7 +74,7 @@ export class LinkServer implements ServeSocket {
 
   header(upgrade: IncomingMessage): string {
     const way: LinkWay = isProxied(upgrade) ? "proxied" : "direct";
-    return `${linkHeader}: ${way}`;
+    return `${linkHeader}: ${way} ${jobsWord}`;
   }
 
   serve(socket: WebSocket, upgrade: IncomingMessage): void {
@@ -231,7 +237,7 @@ class ServedLink {
       writeLast: (head, text) => this.#end(request, head, text),
     });
     const began = performance.now();
-    const isWait = linked.query !== undefined && this.#waitBytes < waitBytesMax;
+    const isWait = isWaitPath(linked.path) && this.#waitBytes < waitBytesMax;
     const request = { linked, response, began, isWait, isAccepted: undefined, followers: [] };
     this.#open.set(id, request);
     this.#count(request, 1);
@@ -275,7 +281,7 @@ class ServedLink {
   #refusalOf({ linked, isWait }: OpenRequest, isInOrder: boolean): SkeinError | undefined {
     if (this.#draining) return stopping();
     if (!isInOrder) return behindRejected();
-    return linked.query === undefined || isWait ? undefined : tooManyWaits();
+    return isWait || !isWaitPath(linked.path) ? undefined : tooManyWaits();
   }
 
   #pass(request: OpenRequest, isAccepted: boolean): void {
@@ -339,13 +345,13 @@ function parseMessage(message: Buffer): LinkedRequest | CancelHead | undefined {
     return undefined;
   }
   if (!isObject(head)) return undefined;
-  const { id, path, headers, after, cancel } = head;
+  const { id, method = "POST", path, headers, after, cancel } = head;
   if (isId(cancel)) return { cancel };
   if (!isId(id) || typeof path !== "string" || !areHeaders(headers)) return undefined;
   if (after !== undefined && !isId(after)) return undefined;
-  const name = linkedRouteOf(path);
+  const name = typeof method === "string" ? linkedRouteOf(path, method) : undefined;
   const query = path.split("?")[1];
-  return name && { id, name, query, headers, after, body: message.subarray(end + 1) };
+  return name && { id, name, path, query, headers, after, body: message.subarray(end + 1) };
 }
 
 function isId(value: unknown): value is number {

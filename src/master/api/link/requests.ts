@@ -4,14 +4,16 @@
 import { IncomingMessage } from "node:http";
 import { parse as parseQuery } from "node:querystring";
 import { z } from "zod";
-import type { Problem, SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError, type Problem } from "../../../protocol/errors.ts";
 import { routes } from "../../../protocol/routes.ts";
-import type { LinkedRoute, RequestHead } from "../../../protocol/routes/link.ts";
+import { jobPathPattern } from "../../../protocol/routes/link.ts";
+import type { JobRoute, LinkedRoute, RequestHead } from "../../../protocol/routes/link.ts";
 import { bearerOf, type Bearer } from "../../access/bearer.ts";
 import type { AuthCheck } from "../http/auth.ts";
-import { bodyBytesMax, parse, runHandler, tooLate } from "../http/bind.ts";
+import { bodyBytesMax, bodyOf, parse, runHandler, runOnce, tooLate } from "../http/bind.ts";
 import type { LineSink } from "../http/body-stream.ts";
 import { answered, JsonText, type ApiContext, type Handlers } from "../http/handler.ts";
+import type { LinkedCall, LinkedHandler } from "../http/handler.ts";
 import { bodyTooLarge, explainFailure, problemOf, problemType } from "../http/problems.ts";
 import { retryAfterOf, type BareRequest } from "../http/problems.ts";
 import { checkQueryNames } from "../http/query-names.ts";
@@ -23,7 +25,7 @@ import { withPulses } from "../jobs/end-stream.ts";
 import type { LinkAuth } from "./link-auth.ts";
 import type { LinkResponse } from "./link-response.ts";
 
-export interface LinkedRequest extends Omit<RequestHead, "path"> {
+export interface LinkedRequest extends Omit<RequestHead, "method"> {
   readonly name: LinkedRoute;
   readonly query: string | undefined;
   readonly body: Uint8Array;
@@ -70,7 +72,8 @@ export async function serveRequest(
     const problem = problemOf(error, request.id);
     endWithProblem(response, problem, context.reads.headers(), error.details.retryAfter);
   };
-  const timeOutAfter = (ms: number) => context.clock.after(ms, () => fail(tooLate("POST", ms)));
+  const timeOutAfter = (ms: number) =>
+    context.clock.after(ms, () => fail(tooLate(request.method, ms)));
   let cancel = timeOutAfter(answerMs);
   const cancelTimeout = () => cancel();
   const extendTimeout = (ms: number) => {
@@ -103,7 +106,7 @@ export async function serveRequest(
 }
 
 function requestOf(raw: IncomingMessage, linked: LinkedRequest, id: string): BareRequest {
-  const { method, path: url } = routes[linked.name];
+  const [{ method }, { path: url }] = [routes[linked.name], linked];
   const query = linked.query === undefined ? {} : parseQuery(linked.query);
   const protocol = "encrypted" in raw.socket ? "https" : "http";
   return { id, method, url, headers: linked.headers, query, raw, protocol };
@@ -118,10 +121,11 @@ interface Admitted {
 }
 
 function handle(
-  { context, handlers }: RequestsOptions,
+  options: RequestsOptions,
   { linked: { name, query: queryText, body: bytes }, response, onQueued }: Turn,
   { request, bearer, claim, cancelTimeout, extendTimeout }: Admitted,
 ): Promise<unknown> {
+  const { context, handlers } = options;
   const params = undefined;
   const respond = (answer: unknown) => endWithJson(context, response, answer);
   const beginWait = (route: WaitingRoute) => {
@@ -154,6 +158,46 @@ function handle(
       const call = { bearer, params, query, body, bytes, claim, request, streamLines };
       return runHandler(context, handlers, name, call, () => handlers[name](context, call));
     }
+    case "namedJob":
+    case "changeNamedJob":
+    case "cancelNamedJob":
+    case "sendNamedEvent":
+      return handleForJob(options, name, { bearer, bytes, claim, request });
+  }
+}
+
+async function handleForJob(
+  { context, handlers }: RequestsOptions,
+  name: JobRoute,
+  given: Pick<LinkedCall<JobRoute>, "bearer" | "bytes" | "claim" | "request">,
+): Promise<unknown> {
+  const { request, bytes, claim } = given;
+  if (request.method === "GET") {
+    // The pattern of the path admits no other query.
+    const { atLeast = 0 }: { atLeast?: string | number } = Object(request.query);
+    await context.reads.ready({ strong: true, atLeast: Number(atLeast) });
+  }
+  context.reads.checkArchive(request.url);
+  const params = parse(routes[name].params, paramsOf(request.url), "The address");
+  const query: unknown = name === "namedJob" ? {} : undefined;
+  // The casts are safe: `call` was validated by the same table entry that types the handler.
+  const call = {
+    ...given,
+    params,
+    query,
+    body: bodyOf(name, bytes, claim),
+  } as LinkedCall<JobRoute>;
+  const serve = () => (handlers[name] as LinkedHandler<JobRoute>)(context, call);
+  return runOnce(context, name, call, () => runHandler(context, handlers, name, call, serve));
+}
+
+function paramsOf(path: string): Record<string, string> {
+  const [, task = "", id = "", , name] = jobPathPattern.exec(path) ?? [];
+  try {
+    const params = { task: decodeURIComponent(task), id: decodeURIComponent(id) };
+    return name === undefined ? params : { ...params, name: decodeURIComponent(name) };
+  } catch (cause) {
+    throw new SkeinError("bad_request", "The address has an invalid escape sequence.", { cause });
   }
 }
 

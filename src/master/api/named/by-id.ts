@@ -4,9 +4,9 @@
 import { isEndState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import type { ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";
 import { cancel, handleCancelJob } from "../jobs/cancel.ts";
-import { handleJob } from "../jobs/get.ts";
+import { viewJob } from "../jobs/get.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
@@ -18,15 +18,16 @@ import { pinOf } from "./pin.ts";
 
 export async function handleNamedJob(
   context: ApiContext,
-  call: Call<"namedJob">,
+  call: LinkedCall<"namedJob">,
 ): Promise<JobView> {
-  const { id: job } = await findByCaller(context, call);
-  return handleJob(context, { ...call, params: { job } });
+  const { number, row } = await findByCaller(context, call, true);
+  context.watch.touch(number);
+  return viewJob(context, call, number, row?.retired ? row : undefined);
 }
 
 export async function handleCancelNamedJob(
   context: ApiContext,
-  call: Call<"cancelNamedJob">,
+  call: LinkedCall<"cancelNamedJob">,
 ): Promise<JobView> {
   const { bearer: actor, body } = call;
   const { id } = await findByCaller(context, call);
@@ -58,7 +59,7 @@ export async function handleRetryNamedJob(
 
 export async function handleChangeJob(
   context: ApiContext,
-  call: Call<"changeJob"> | Call<"changeNamedJob">,
+  call: LinkedCall<"changeJob"> | LinkedCall<"changeNamedJob">,
 ): Promise<JobView> {
   const { request, bearer: actor, body, params } = call;
   const { at, priority } = body;

@@ -8,6 +8,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobState } from "../../../protocol/model.ts";
 import { addressOf, messageOfJob } from "../../../protocol/model/topics.ts";
 import { readState } from "../../deciding/loop/propose.ts";
+import type { JobRow } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { isNotFound, lackingPart } from "../jobs/lookup.ts";
@@ -21,6 +22,8 @@ export interface FoundJob {
   readonly id: string;
   readonly state: JobState;
   readonly callKey?: string | undefined;
+  /** With `withRows`, a job that was found in the archive may have this. */
+  readonly row?: JobRow | undefined;
 }
 
 /**
@@ -43,9 +46,10 @@ export async function findNamedJob(
 export async function findByCaller(
   context: ApiContext,
   { bearer, params }: { readonly bearer: Bearer; readonly params: CallerRef },
+  withRows = false,
 ): Promise<FoundJob> {
   const caller = { task: params.task, id: checkCallerId(params.id) };
-  const find = async () => (await findVisible(context, bearer, [caller]))[0];
+  const find = async () => (await findVisible(context, bearer, [caller], withRows))[0];
   const found = await find();
   if (found) return found;
   const outside = checkNameScope(context, bearer.scope, caller.task);
@@ -66,8 +70,9 @@ export async function findVisible(
   context: ApiContext,
   { scope }: Bearer,
   callers: readonly CallerRef[],
+  withRows = false,
 ): Promise<(FoundJob | undefined)[]> {
-  const all = await findAll(context.master, callers);
+  const all = await findAll(context.master, callers, withRows);
   if (!scope) return all;
   const visible = all.map(async (job) => {
     try {
@@ -84,6 +89,7 @@ export async function findVisible(
 export async function findAll(
   master: Master,
   callers: readonly CallerRef[],
+  withRows = false,
 ): Promise<(FoundJob | undefined)[]> {
   const live = await readState(master, (state) =>
     callers.map(({ task, id }) => {
@@ -93,7 +99,7 @@ export async function findAll(
   );
   const rest = callers.filter((caller, i) => !live[i] && master.archive.mayHave(caller));
   if (rest.length === 0) return live;
-  const archived = await findArchived(master, rest);
+  const archived = await findArchived(master, rest, withRows);
   return callers.map((caller, i) => live[i] ?? archived.get(caller));
 }
 
@@ -105,6 +111,7 @@ export function foundOf(job: Job): FoundJob {
 export async function findArchived<Caller extends CallerRef>(
   master: Master,
   callers: readonly Caller[],
+  withRows = false,
 ): Promise<Map<Caller, FoundJob>> {
   const found = new Map<Caller, FoundJob>();
   if (callers.length === 0) return found;
@@ -112,7 +119,7 @@ export async function findArchived<Caller extends CallerRef>(
   const asked = callers.map(({ task, id }) => ({ task, id }));
   // The archive keeps a deleted job until its attempts have stopped, and until the batch that says so is durable.
   const deleting = await readState(master, deletingNow);
-  const rows = await master.archive.callerJobs(asked).catch((cause: unknown) => {
+  const rows = await master.archive.callerJobs(asked, withRows).catch((cause: unknown) => {
     throw new SkeinError(
       "stalled",
       "The archive cannot determine whether a job with this id exists.",

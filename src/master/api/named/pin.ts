@@ -1,10 +1,10 @@
 // Keeps the resend of a cancel or an event away from a job that has got the caller's id since the first try (I11).
 
 import type { RequestKey } from "../../../core/jobs/request-key.ts";
-import type { Call } from "../http/handler.ts";
+import type { LinkedCall } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 
-type Pinned = Pick<Call<"job">, "request" | "bytes"> & { readonly params: object };
+type Pinned = Pick<LinkedCall<"job">, "request" | "bytes"> & { readonly params: object };
 
 /** Returns the key that ties all tries of a request to the job that the first has found. */
 export function pinOf({ request, params, bytes }: Pinned): RequestKey | undefined {

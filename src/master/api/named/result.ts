@@ -24,7 +24,7 @@ import { toError } from "../../deciding/loop/propose.ts";
 import type { Waiter } from "../../deciding/watched-waits.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { leadProof } from "../http/final-answers.ts";
-import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
+import { JsonText, type ApiContext, type Call, type LinkedCall } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { EndStream } from "../jobs/end-stream.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
@@ -55,7 +55,7 @@ export async function handleNamedResult(
 /** GET /v1/tasks/:task/jobs/:id, which can wait too. */
 export async function handleNamedView(
   context: ApiContext,
-  call: Call<"namedJob">,
+  call: LinkedCall<"namedJob">,
 ): Promise<JobView> {
   watchWait(context, call);
   return handleNamedJob(context, call);

@@ -9,7 +9,7 @@ import { propose } from "../../deciding/loop/propose.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
-import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { isFromOwnClient } from "../http/rejections.ts";
 import { exactField, refuseTags } from "../http/validation.ts";
 import { jobIsGone } from "../jobs/lookup.ts";
@@ -21,7 +21,7 @@ import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
 
 export async function handleSendEvent(
   context: ApiContext,
-  call: Call<"sendEvent"> | Call<"sendNamedEvent">,
+  call: LinkedCall<"sendEvent"> | LinkedCall<"sendNamedEvent">,
 ): Promise<RouteResponse<"sendEvent">> {
   const { master } = context;
   const { bearer: actor, body, params } = call;

@@ -118,7 +118,10 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   /** Unlike `jobs`, it counts nothing, so a page costs the same however many follow. */
   tenantJobs(query: TenantJobsQuery): Promise<TenantJobs>;
   /** For each caller's id, its newest job, unless that has given the id up. */
-  callerJobs(callers: readonly CallerRef[]): Promise<readonly (CallerJob | null)[]>;
+  callerJobs(
+    callers: readonly CallerRef[],
+    withRows?: boolean,
+  ): Promise<readonly (CallerJob | null)[]>;
   /** Filters `ids` to the retired single-task jobs whose task ended on this worker. The result may be incomplete. */
   endedBy(worker: string, ids: readonly JobId[]): Promise<readonly JobId[]>;
   jobCounts(terms: JobsQuery["terms"]): Promise<JobCounts>;
@@ -403,6 +406,8 @@ export interface JobRow {
 
 export interface CallerJob extends Pick<JobRow, "number" | "id" | "state"> {
   readonly callKey?: string | undefined;
+  /** With `withRows`, an archive adds this if a second call would cost a round trip. */
+  readonly row?: JobRow | undefined;
 }
 
 export interface JobsQuery {

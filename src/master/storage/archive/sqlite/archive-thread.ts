@@ -184,7 +184,12 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   jobRows: (jobs) => jobs.flatMap((job) => readable().store.jobs.byNumber(job)),
   tenantJobs: async (query) => (await withAllJobs()).lists.ofTenant(query),
-  callerJobs: (callers) => withJobsWritten().callers.find(callers),
+  async callerJobs(asked, withRows) {
+    const { callers, store } = withJobsWritten();
+    const found = await callers.find(asked);
+    if (!withRows) return found;
+    return found.map((job) => job && { ...job, row: store.jobs.byNumber(job.number)[0] });
+  },
   idFilter: () => withJobsWritten().callers.filter(),
   endedBy: (worker, ids) => withJobsWritten().store.jobs.endedBy(worker, ids),
   jobCounts: async (terms) => (await withAllJobs()).lists.counts(terms),

@@ -1,8 +1,8 @@
-// The links of a process. Each request carries its own token, so all producers, clients and attempts that trust an
-// address in the same way share one link to it.
+// The channels of a process. Each request carries its own token, so all producers, clients and attempts that trust an
+// address in the same way share one channel to it.
 
 import { tokenPrefix } from "../protocol/access/token.ts";
-import { Links } from "./links.ts";
+import { Channel } from "./channel.ts";
 import { processRegistry } from "./process-registry.ts";
 
 /** What a connection was verified against. */
@@ -12,15 +12,15 @@ export interface Trust {
   readonly databaseId?: string | undefined;
 }
 
-/** `skein/worker` is a bundle with its own copy of this module. Raise the number when `Links` changes its interface. */
-const registryKey = Symbol.for("skein.links.1");
+/** `skein/worker` is a bundle with its own copy of this module. Raise the number when `Channel` changes its interface. */
+const registryKey = Symbol.for("skein.channels.1");
 const sharedMax = 256;
 
-function sharedRegistry(): Map<string, Links> {
+function sharedRegistry(): Map<string, Channel> {
   return processRegistry(registryKey, () => new Map());
 }
 
-export function linkKey(origin: string, authorization: string, trust: Trust = {}): string {
+export function channelKey(origin: string, authorization: string, trust: Trust = {}): string {
   const { pin, certificateFile = "", databaseId = "" } = trust;
   // A pin implies TLS, whatever the scheme says.
   if (pin !== undefined) return `${origin.slice(origin.indexOf(":"))} ${pin} ${databaseId}`;
@@ -29,21 +29,21 @@ export function linkKey(origin: string, authorization: string, trust: Trust = {}
   return `${origin} ${isOwn} ${certificateFile} ${databaseId}`;
 }
 
-export function sharedLinks(key: string, origin: string): Links {
+export function sharedChannel(key: string, origin: string): Channel {
   const shared = sharedRegistry();
   const known = shared.get(key);
   if (known) return known;
-  // A forgotten link closes after `unusedMsMax`.
+  // A forgotten channel closes its link after `unusedMsMax`.
   if (shared.size >= sharedMax) shared.clear();
-  const links = new Links(origin);
-  shared.set(key, links);
-  return links;
+  const channel = new Channel(origin);
+  shared.set(key, channel);
+  return channel;
 }
 
-/** The last user closes the links. */
-export function releaseLinks(key: string, links: Links): void {
-  if (--links.users > 0) return;
-  links.close();
+/** The last user closes the channel. */
+export function releaseChannel(key: string, channel: Channel): void {
+  if (--channel.users > 0) return;
+  channel.close();
   const shared = sharedRegistry();
-  if (shared.get(key) === links) shared.delete(key);
+  if (shared.get(key) === channel) shared.delete(key);
 }
