@@ -10,7 +10,7 @@ import { createProducer, type Producer } from "../../src/producer/producer.ts";
 import { Host, type App } from "./host.ts";
 import { startMaster, token, type RunningMaster } from "./master.ts";
 import type { Report } from "./report.ts";
-import { closeAllServers } from "./virtual-network.ts";
+import { closeAllServers, type Partition } from "./virtual-network.ts";
 import { pause } from "./virtual-time.ts";
 
 interface Connected {
@@ -80,6 +80,32 @@ export class Cluster {
     server.close();
     await host.crash();
     server.listen(port);
+  }
+
+  /** Cuts all connections to the leader, which accepts new ones immediately. */
+  cutConnections(): void {
+    const { server, port } = this.#now.master;
+    server.close();
+    server.listen(port);
+  }
+
+  /** Withholds all bytes in one direction. */
+  async partition(direction: Partition["direction"], ms: number): Promise<void> {
+    const { server } = this.#now.master;
+    // Otherwise later bytes would overtake those that an earlier partition withholds.
+    server.heal();
+    server.partition = { direction };
+    await pause(ms);
+    server.heal();
+  }
+
+  /** The caller's ids of the jobs in the leader's state, oldest first. */
+  get callerIds(): string[] {
+    const { loop } = this.#now.master.parts;
+    const all = loop.peek(({ jobs }) =>
+      [...jobs.values()].map(({ number, callerId }) => ({ number, callerId })),
+    );
+    return all.toSorted((a, b) => a.number - b.number).map(({ callerId }) => callerId);
   }
 
   /** Resolves when the workers have had the time to learn its address. */

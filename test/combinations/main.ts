@@ -11,6 +11,7 @@ const options = {
   trace: { type: "boolean" },
   liveness: { type: "boolean" },
   batching: { type: "boolean" },
+  channel: { type: "boolean" },
   parity: { type: "boolean" },
   build: { type: "string" },
   without: { type: "string", multiple: true },
@@ -43,7 +44,8 @@ function printTotals(): void {
     const examples = found.slice(0, 5).map(({ seed }) => seed);
     console.log(`${kind}: ${found.length} seeds, such as ${examples.join(", ")}`);
   }
-  if (runOptions.liveness ?? runOptions.batching ?? runOptions.parity) printSituations();
+  if (runOptions.liveness ?? runOptions.batching ?? runOptions.channel ?? runOptions.parity)
+    printSituations();
   else printPairs();
   console.log(`${failures.length} of ${results.length} seeds failed.`);
 }

@@ -5,8 +5,35 @@ import { one, type Mutant } from "../simulator/mutants.ts";
 const work = "src/worker/slots/steps/step-work.ts";
 const verdict = "src/master/lineage/verdict.ts";
 const losses = "src/core/losses/exposure.ts";
+const channel = "src/link/channel.ts";
 
 export const combinationMutants: readonly Mutant[] = [
+  {
+    name: "channel: a reconnect resends the newest message first",
+    patches: [
+      {
+        file: channel,
+        find: "of this.#carriedBy(undefined))",
+        replace: "of this.#carriedBy(undefined).toReversed())",
+      },
+      { file: channel, find: "if (!this.#isInTurn(request) || (", replace: "if ((" },
+    ],
+    isOfChannel: true,
+    seed: 3,
+  },
+  {
+    name: "channel: a resend has another idempotency key",
+    patches: [
+      {
+        file: channel,
+        find: 'message.stage = "resent";',
+        replace:
+          'message.stage = "resent"; message.request.headers["idempotency-key"] = `other-${message.id}`;',
+      },
+    ],
+    isOfChannel: true,
+    seed: 3,
+  },
   one("once: the start is not recorded", work, "await this.#recordStart(call);", "void 0;", 106),
   one(
     "once: a retry repeats the step without force",

@@ -16,6 +16,7 @@ export type FaultKind =
   | "work missing"
   | "key violated"
   | "retried out of order"
+  | "created out of order"
   | "child repeated"
   | "child lost"
   | "outcome changed"

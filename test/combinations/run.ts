@@ -34,6 +34,8 @@ export interface SeedOptions {
   readonly liveness?: boolean | undefined;
   /** Plays the scenario of a batch task. */
   readonly batching?: boolean | undefined;
+  /** Plays the scenario of a channel whose links break. */
+  readonly channel?: boolean | undefined;
   /** The features and operations to leave out, because another build lacks them. */
   readonly without?: readonly string[] | undefined;
 }
@@ -61,7 +63,7 @@ export async function runSeeds(
   while (results.length < seeds.length) {
     const thread = new Worker(code, {
       eval: true,
-      workerData: seedOptions,
+      workerData: { channel: mutant?.isOfChannel, ...seedOptions },
       execArgv: [],
       env: {},
       resourceLimits: { maxYoungGenerationSizeMb: 192 },

@@ -6,6 +6,7 @@ import { inspect } from "node:util";
 import { newJobId } from "../../src/master/api/jobs/submit.ts";
 import { Random } from "../simulator/random.ts";
 import { playBatching } from "./batching/scenario.ts";
+import { playChannel } from "./channel.ts";
 import { playLiveness } from "./liveness/scenario.ts";
 import { leftOutOf } from "./regression-seeds.ts";
 import { Report, type SeedResult } from "./report.ts";
@@ -16,9 +17,10 @@ const runMsMax = 3_000_000;
 
 export function checkSeed(
   seed: number,
-  { liveness = false, batching = false, without = [] }: SeedOptions,
+  { liveness = false, batching = false, channel = false, without = [] }: SeedOptions,
 ): Promise<SeedResult> {
   if (batching) return playSeed("batching", seed, playBatching);
+  if (channel) return playSeed("channel", seed, playChannel);
   if (liveness)
     return playSeed("liveness", seed, (random, report) => playLiveness(random, report, without));
   const leftOut = [...without, ...leftOutOf(seed)];

@@ -16,6 +16,8 @@ export interface Mutant {
    * `npm run mutants -- --record NAME`.
    */
   readonly seed: number;
+  /** Among the combinations, its seed is one of `sim:channel`. */
+  readonly isOfChannel?: true;
 }
 
 export const one = (
