@@ -279,6 +279,8 @@ export class Channel implements LinkOwner {
     for (const message of this.#carriedBy(undefined)) {
       const { request, stage } = message;
       const { method, path, body, order } = request;
+      // Otherwise the new link would be urgent from the start, and a slow master would get dial after dial.
+      message.dueAt = this.clockMs;
       if (!this.#isInTurn(request) || (!link.servesJobs && jobRouteOf(path, method)))
         this.#fail([message]);
       else write(message, link, (stage === "resent" && order?.nextBody?.()) || body);

@@ -93,7 +93,11 @@ export function wholeJobView(state: State, job: Job): JobView {
 
 /** Like `jobView`, for a job in the archive. */
 export function viewOfRow(row: JobRow): JobView {
-  const { spec, supersededBy: _superseded, replacedBy: _replaced, ...record } = decodeJob(row.json);
+  return viewOfStored(row, decodeJob(row.json));
+}
+
+function viewOfStored(row: JobRow, job: ReturnType<typeof decodeJob>): JobView {
+  const { spec, supersededBy: _superseded, replacedBy: _replaced, ...record } = job;
   return {
     ...withoutResumeLabels(record),
     ...commandOf(spec.code),
@@ -104,7 +108,8 @@ export function viewOfRow(row: JobRow): JobView {
 }
 
 export function wholeViewOfRow(row: JobRow): JobView {
-  return { ...viewOfRow(row), ...wholeCommandOf(specOfRow(row).code) };
+  const job = decodeJob(row.json);
+  return Object.assign(viewOfStored(row, job), wholeCommandOf(job.spec.code));
 }
 
 export function specOfRow(row: JobRow): JobSpec {

@@ -152,6 +152,18 @@ test("a read or a change of one job gets the same response as over HTTP", async 
   }
 });
 
+test("a master with a successor shows no job, and calls none missing", async () => {
+  const { send } = await open();
+  await send(order("a"));
+  const { journal } = world.master;
+  const head = await journal.head();
+  vi.spyOn(journal, "head").mockResolvedValue({ ...head, term: head.term + 1 });
+  for (const id of ["a", "missing"]) {
+    const path = `/v1/tasks/order/jobs/${id}?strong=true`;
+    expect((await send("", { method: "GET", path })).json["code"]).toBe("not_leading");
+  }
+});
+
 test("a body above its route's limit is rejected, and a message above the socket's closes the link", async () => {
   const { send, closed } = await open();
   const { json } = await send(" ".repeat(limits.groupBytesMax + 1), {

@@ -12,6 +12,7 @@ import { bearerOf, type Bearer } from "../../access/bearer.ts";
 import type { AuthCheck } from "../http/auth.ts";
 import { bodyBytesMax, bodyOf, parse, runHandler, runOnce, tooLate } from "../http/bind.ts";
 import type { LineSink } from "../http/body-stream.ts";
+import { confirmLead } from "../http/final-answers.ts";
 import { answered, JsonText, type ApiContext, type Handlers } from "../http/handler.ts";
 import type { LinkedCall, LinkedHandler } from "../http/handler.ts";
 import { bodyTooLarge, explainFailure, problemOf, problemType } from "../http/problems.ts";
@@ -172,11 +173,10 @@ async function handleForJob(
   given: Pick<LinkedCall<JobRoute>, "bearer" | "bytes" | "claim" | "request">,
 ): Promise<unknown> {
   const { request, bytes, claim } = given;
-  if (request.method === "GET") {
-    // The pattern of the path admits no other query.
-    const { atLeast = 0 }: { atLeast?: string | number } = Object(request.query);
-    await context.reads.ready({ strong: true, atLeast: Number(atLeast) });
-  }
+  // The pattern of the path admits no other query than this and `strong`.
+  const atLeast = Number(Object(request.query).atLeast ?? 0);
+  if (atLeast > context.master.loop.durableIndex)
+    await context.reads.ready({ strong: true, atLeast });
   context.reads.checkArchive(request.url);
   const params = parse(routes[name].params, paramsOf(request.url), "The address");
   const query: unknown = name === "namedJob" ? {} : undefined;
@@ -188,7 +188,21 @@ async function handleForJob(
     body: bodyOf(name, bytes, claim),
   } as LinkedCall<JobRoute>;
   const serve = () => (handlers[name] as LinkedHandler<JobRoute>)(context, call);
-  return runOnce(context, name, call, () => runHandler(context, handlers, name, call, serve));
+  const run = async () => runHandler(context, handlers, name, call, serve);
+  return name === "namedJob" ? whileConfirming(context, run) : runOnce(context, name, call, run);
+}
+
+/** A strong read (L5) that does not wait for the journal before it begins. */
+async function whileConfirming(context: ApiContext, read: () => Promise<unknown>) {
+  const confirmed = confirmLead(
+    context,
+    context.master.loop.peek(({ term }) => term),
+  );
+  const answer = read();
+  // The refusal of a master that no longer leads takes precedence.
+  answer.catch(() => {});
+  await confirmed;
+  return answer;
 }
 
 function paramsOf(path: string): Record<string, string> {
