@@ -21,8 +21,13 @@ export const unusedMsMax = 3_600_000;
 /** Masters since 0.12.0 add this word to the `LinkWay`. They also serve each `JobRoute`. */
 export const jobsWord = "jobs";
 
-/** The reads and changes of one named job. A retry may wait for minutes, and stays on HTTP. */
-export type JobRoute = "namedJob" | "changeNamedJob" | "cancelNamedJob" | "sendNamedEvent";
+/** The reads and changes of one named job, and the counts of a queue. A retry may wait for minutes, and stays on HTTP. */
+export type JobRoute =
+  | "namedJob"
+  | "changeNamedJob"
+  | "cancelNamedJob"
+  | "sendNamedEvent"
+  | "jobCounts";
 export type LinkedRoute = "enqueue" | "attemptSteps" | "waitJobs" | JobRoute;
 
 /** The routes whose requests are POSTs to a constant path. */
@@ -39,11 +44,14 @@ export function isWaitPath(path: string): boolean {
 /** Its groups are the task, the id, the rest of the path and the name of an event. */
 export const jobPathPattern =
   /^\/v1\/tasks\/([^/?]+)\/jobs\/([^/?]+)(|\?strong=true(?:&atLeast=\d{1,15})?|\/cancel|\/events\/([^/?]+))$/;
+/** Any other query, such as one for a past moment, stays on HTTP. */
+const countsPathPattern =
+  /^\/v1\/jobs:counts\?strong=true&filter=[^&?]+&phases=true(?:&atLeast=\d{1,15})?$/;
 /** A longer path might not fit into a head. */
 const pathLengthMax = 1_024;
 
 export function linkedRouteOf(path: string, method = "POST"): LinkedRoute | undefined {
-  if (path.startsWith("/v1/tasks/")) return jobRouteOf(path, method);
+  if (method === "GET" || path.startsWith("/v1/tasks/")) return jobRouteOf(path, method);
   if (method !== "POST") return undefined;
   const route = linkedRoutes.get(path);
   if (route || !isWaitPath(path)) return route;
@@ -51,7 +59,9 @@ export function linkedRouteOf(path: string, method = "POST"): LinkedRoute | unde
 }
 
 export function jobRouteOf(path: string, method = "POST"): JobRoute | undefined {
-  const rest = path.length > pathLengthMax ? undefined : jobPathPattern.exec(path)?.[3];
+  if (path.length > pathLengthMax) return undefined;
+  if (method === "GET" && countsPathPattern.test(path)) return "jobCounts";
+  const rest = jobPathPattern.exec(path)?.[3];
   if (rest === undefined) return undefined;
   if (rest === "") return method === "PATCH" ? "changeNamedJob" : undefined;
   if (rest.startsWith("?")) return method === "GET" ? "namedJob" : undefined;

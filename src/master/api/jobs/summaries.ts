@@ -11,7 +11,7 @@ import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
-import type { ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";
 import { indexedJobs } from "./indexed-jobs.ts";
 import { countLive, inSlices, liveStates, ofArchive, resolveTerms } from "./list.ts";
 import { splitStates, statesByKind } from "./list.ts";
@@ -25,7 +25,7 @@ const lookUpMax = 1_000;
 
 export async function handleJobCounts(
   context: ApiContext,
-  { query }: Call<"jobCounts">,
+  { query }: LinkedCall<"jobCounts">,
 ): Promise<JobCountsView> {
   const { master } = context;
   const { terms, states } = await readFilter(context, query.filter);

@@ -5,6 +5,7 @@ import { IncomingMessage } from "node:http";
 import { parse as parseQuery } from "node:querystring";
 import { z } from "zod";
 import { SkeinError, type Problem } from "../../../protocol/errors.ts";
+import type { Route } from "../../../protocol/route.ts";
 import { routes } from "../../../protocol/routes.ts";
 import { jobPathPattern } from "../../../protocol/routes/link.ts";
 import type { JobRoute, LinkedRoute, RequestHead } from "../../../protocol/routes/link.ts";
@@ -163,6 +164,7 @@ function handle(
     case "changeNamedJob":
     case "cancelNamedJob":
     case "sendNamedEvent":
+    case "jobCounts":
       return handleForJob(options, name, { bearer, bytes, claim, request });
   }
 }
@@ -173,13 +175,15 @@ async function handleForJob(
   given: Pick<LinkedCall<JobRoute>, "bearer" | "bytes" | "claim" | "request">,
 ): Promise<unknown> {
   const { request, bytes, claim } = given;
-  // The pattern of the path admits no other query than this and `strong`.
-  const atLeast = Number(Object(request.query).atLeast ?? 0);
+  // The patterns of the paths admit only strong reads.
+  const { strong: _, atLeast: index = 0, ...own } = Object(request.query);
+  const atLeast = Number(index);
   if (atLeast > context.master.loop.durableIndex)
     await context.reads.ready({ strong: true, atLeast });
   context.reads.checkArchive(request.url);
-  const params = parse(routes[name].params, paramsOf(request.url), "The address");
-  const query: unknown = name === "namedJob" ? {} : undefined;
+  const route: Route = routes[name];
+  const params = parse(route.params, paramsOf(request.url), "The address");
+  const query = parse(route.query, own, "The query");
   // The casts are safe: `call` was validated by the same table entry that types the handler.
   const call = {
     ...given,
@@ -189,7 +193,9 @@ async function handleForJob(
   } as LinkedCall<JobRoute>;
   const serve = () => (handlers[name] as LinkedHandler<JobRoute>)(context, call);
   const run = async () => runHandler(context, handlers, name, call, serve);
-  return name === "namedJob" ? whileConfirming(context, run) : runOnce(context, name, call, run);
+  return request.method === "GET"
+    ? whileConfirming(context, run)
+    : runOnce(context, name, call, run);
 }
 
 /** A strong read (L5) that does not wait for the journal before it begins. */
