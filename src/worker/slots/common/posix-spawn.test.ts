@@ -11,7 +11,8 @@ import { ChildProcess } from "node:child_process";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { freshCopy } from "../../../lib/fresh-copy.fixture.ts";
 import { isLinux } from "../../../lib/platform.ts";
 import type { Child } from "./posix-spawn.ts";
 import { type Piped, RealPipes } from "./real-pipes.ts";
@@ -31,6 +32,8 @@ beforeAll(() => {
   put("folder/tool/file", "");
   put("orphan/tool", "#!/no/such/interpreter");
   put("plain", 'echo "$0" "$1"');
+  put("killed/plain", "kill -40 $$");
+  put("killed/tool", "#!/bin/sh\nkill -40 $$");
 });
 afterAll(() => {
   pipes.close();
@@ -89,15 +92,16 @@ describe.skipIf(!isLinux)("a command (only on Linux)", () => {
     ["a signal with two names", sh("ulimit -c 0; kill -ABRT $$")],
     ["the order of the PATH", onPath("/none:plain:second:first")],
     ["an empty entry of the PATH", onPath("/none::first")],
+    ["a script without a shebang", { argv: ["./plain", "word"] }],
+    ["unusable files on the PATH", onPath("locked:folder:orphan:second")],
+    ["no PATH", { argv: ["echo", "hi"], env: {} }],
+    ["a script without a shebang on the PATH", { argv: ["plain", "word"], env: { PATH: "." } }],
   ])("starts without a fork, and is the same as with Node in %s", async ([, one]) => {
     const { seen } = await run("spawn", one);
     expect(await run("spawnCommand", one)).toEqual({ hasForked: false, seen });
   });
 
   test.for<[string, Case]>([
-    ["a script without a shebang", { argv: ["./plain", "word"] }],
-    ["unusable files on the PATH", onPath("locked:folder:orphan:second")],
-    ["no PATH", { argv: ["echo", "hi"], env: {} }],
     ["a missing program", { argv: ["none"] }],
     ["an empty name", { argv: [""] }],
     ["a missing interpreter", onPath("orphan")],
@@ -117,9 +121,23 @@ describe.skipIf(!isLinux)("a command (only on Linux)", () => {
     expect(seen).toEqual([{ code: 0, signal: null }, 'echo "$0" "$1"', ""]);
   });
 
-  test("has not succeeded if a real-time signal kills it", async () => {
-    const { seen } = await run("spawnCommand", sh("kill -40 $$"));
+  test.for<[string, Case]>([
+    ["a program", sh("kill -40 $$")],
+    ["a script without a shebang", { argv: ["killed/plain"] }],
+    ["behind unusable files on the PATH", onPath("locked:folder:orphan:killed")],
+    ["found without a PATH", { ...sh("kill -40 $$"), env: {} }],
+  ])("that is %s fails if a real-time signal kills it", async ([, one]) => {
+    const { seen } = await run("spawnCommand", one);
     expect(seen[0]).toEqual({ code: null, signal: "SIG40" });
+  });
+
+  test("is left to Node on a system with 32-bit pointers", async () => {
+    vi.stubGlobal("process", Object.create(process, { arch: { value: "arm" } }));
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const { posixSpawn } = await freshCopy<typeof import("./posix-spawn.ts")>(
+      import.meta.resolve("./posix-spawn.ts"),
+    );
+    expect(posixSpawn("/bin/true", [], { cwd: folder, env: {} }, [])).toBeUndefined();
   });
 
   test("gets its own exit code among others, including Node's children", async () => {

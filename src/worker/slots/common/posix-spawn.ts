@@ -3,8 +3,9 @@
 // On Linux, Node forks. That copies the page tables, and every page that this process writes afterwards faults again,
 // which costs more than a short command. Delete this file when Node's libuv uses `posix_spawn` there too.
 //
-// Only a start that succeeds is handled here. In any other case nothing has run, and the caller repeats the start with
-// Node. So Node still reports every error, skips unusable files on the PATH, and passes a script without a shebang to sh.
+// Every command that can start does so here, because Node reports a child that a real-time signal has killed as one that
+// has exited with 0. That false success remains only where FFI or real pipes are unavailable. After a failed start nothing
+// has run, so the caller repeats it with Node, which reports the error.
 
 import { EventEmitter } from "node:events";
 import { constants, existsSync } from "node:fs";
@@ -28,6 +29,12 @@ export interface Place {
 const flags = { signalDefaults: 0x04, signalMask: 0x08, session: 0x80, noHang: 1 };
 /** The structures are opaque. On 64-bit systems, they take 80, 336 and 128 bytes. */
 const structureBytes = 512;
+/** `execvp` uses this if there is no PATH. */
+const defaultPath = "/bin:/usr/bin";
+const shell = "/bin/sh";
+const { EACCES, ENOENT, ENOEXEC, ENOTDIR } = system.errno;
+/** After these errors, `execvp` tries the next folder of the PATH. */
+const skippedErrors = new Set([EACCES, ENOENT, ENOTDIR]);
 
 type Libc = ReturnType<typeof declareLibc>;
 
@@ -50,16 +57,23 @@ export function posixSpawn(
   const argv = [program, ...args];
   const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
   if ([cwd, ...argv, ...variables].some((text) => text.includes("\0"))) return undefined;
-  const file = program.includes("/") ? program : findOnPath(program, { cwd, env });
-  const pid = file === undefined ? undefined : libc.spawn(file, argv, variables, cwd, stdio);
-  if (pid === undefined) return undefined;
-  const child = Object.assign(new EventEmitter(), { pid });
-  running.set(pid, child);
-  return child;
+  for (const file of program.includes("/") ? [program] : filesOnPath(program, { cwd, env })) {
+    let { pid, error } = libc.spawn(file, argv, variables, cwd, stdio);
+    // As in `execvp`, a script without a shebang goes to the shell.
+    if (error === ENOEXEC)
+      ({ pid, error } = libc.spawn(shell, [shell, file, ...args], variables, cwd, stdio));
+    if (skippedErrors.has(error)) continue;
+    if (error) return undefined;
+    const child = Object.assign(new EventEmitter(), { pid });
+    running.set(pid, child);
+    return child;
+  }
+  return undefined;
 }
 
 function load(): Libc | null {
-  if (!isLinux) return null;
+  // With 32-bit pointers, the lists from `listOf` would end after their first string.
+  if (!isLinux || !/64|s390x/.test(process.arch)) return null;
   let loaded: Libc;
   try {
     loaded = declareLibc();
@@ -68,9 +82,9 @@ function load(): Libc | null {
     return null;
   }
   // Under an emulator such as QEMU, a failed exec looks like a program that exits with 127.
-  const unnoticed = loaded.spawn("/", ["/"], [], "/", []);
-  if (unnoticed !== undefined) {
-    loaded.wait(unnoticed, 0);
+  const probe = loaded.spawn("/", ["/"], [], "/", []);
+  if (!probe.error) {
+    loaded.wait(probe.pid, 0);
     return null;
   }
   process.on("SIGCHLD", () => reap(loaded));
@@ -78,11 +92,12 @@ function load(): Libc | null {
 }
 
 /** `posix_spawnp` would search this process's PATH instead of the command's. */
-function findOnPath(program: string, { cwd, env }: Place): string | undefined {
-  return env["PATH"]
-    ?.split(":")
+function filesOnPath(program: string, { cwd, env }: Place): Iterable<string> {
+  return (env["PATH"] ?? defaultPath)
+    .split(":")
+    .values()
     .map((folder) => (folder === "" ? program : `${folder}/${program}`))
-    .find((file) => existsSync(file.startsWith("/") ? file : `${cwd}/${file}`));
+    .filter((file) => existsSync(file.startsWith("/") ? file : `${cwd}/${file}`));
 }
 
 /** libuv waits only for its own children, and this only for the others. */
@@ -141,25 +156,26 @@ function declareLibc() {
     return list;
   };
   return {
-    /** Returns the pid, or undefined after any error. */
+    /** The pid is valid only if the error number is 0. */
     spawn(
       file: string,
       argv: readonly string[],
       variables: readonly string[],
       cwd: string,
       stdio: readonly ("ignore" | number)[],
-    ): number | undefined {
+    ): { pid: number; error: number } {
       const redirect = (from: "ignore" | number, to: number) =>
         from === "ignore"
           ? open(actions, to, devNull, constants.O_RDONLY, 0)
           : duplicate(actions, from, to);
-      if (begin(actions)) return undefined;
-      const hasFailed =
-        stdio.some(redirect) ||
+      const notBegun = begin(actions);
+      if (notBegun) return { pid: 0, error: notBegun };
+      const error =
+        stdio.map(redirect).find(Boolean) ||
         enter(actions, cwd) ||
         spawn(result, file, actions, attributes, listOf(argv), listOf(variables));
       end(actions);
-      return hasFailed ? undefined : result[0];
+      return { pid: result[0] ?? 0, error };
     },
     /** Returns the status of a child that has ended. */
     wait: (pid: number, how: number) => (waitpid(pid, result, how) === pid ? result[0] : undefined),
