@@ -12,23 +12,30 @@ export interface InspectorBeats extends Disposable {
   readonly tell: (isOpen: boolean) => void;
 }
 
-/** This changes nothing in the process. An idle one is not woken, because it has no timeout for a breakpoint to stop. */
-export function beatWhileInspected(outbox: SlotOutbox, isIdle: () => boolean): InspectorBeats {
+/**
+ * This changes nothing in the process. An idle one is woken only once, to find an inspector that was open from its
+ * start. One that SIGUSR1 opens later is found with the next attempt, unless the process is at a breakpoint by then.
+ */
+export function beatWhileInspected(
+  outbox: Pick<SlotOutbox, "send">,
+  isIdle: () => boolean,
+): InspectorBeats {
   const inspector = process.features.inspector && process.getBuiltinModule("node:inspector");
   let wasOpen = false;
-  let timer: NodeJS.Timeout | undefined;
   const tell = (isOpen: boolean) => {
     if (isOpen || wasOpen) outbox.send({ kind: "inspector", isOpen });
     wasOpen = isOpen;
-    timer ??= setInterval(beat, inspectorBeatMs).unref();
+    timer ??= start();
   };
   // SIGUSR1 opens it without any event.
   const check = () => tell(inspector && inspector.url() !== undefined);
+  const start = () => setInterval(beat, inspectorBeatMs).unref();
   const stop = () => (timer = void clearInterval(timer));
   const beat = () => {
     check();
     if (!wasOpen && isIdle()) stop();
   };
+  let timer: NodeJS.Timeout | undefined = start();
   return { check, tell, [Symbol.dispose]: stop };
 }
 
