@@ -367,7 +367,7 @@ test("jobs behind a rejected request keep their order", async () => {
   expect(created()).toEqual(upTo(6));
 });
 
-test("a single enqueue opens no link, and with SKEIN_LINK=0 none does", async () => {
+test("once fetch is loaded, a single enqueue opens no link, and with SKEIN_LINK=0 none does", async () => {
   await createProducer(place).enqueue("echo");
   vi.stubEnv("SKEIN_LINK", "0");
   const jobs = createProducer(place);

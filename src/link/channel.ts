@@ -74,7 +74,7 @@ const tickMs = 100;
 export const heartbeatMs = 25_000;
 /** The longest silence before a link counts as silent. A ping goes out after half of it. */
 const quietMsMax = 3_000;
-/** A dead leader's host may ignore the dial, which then delays the failover by this much. */
+/** How long open messages wait for the next link. A dead leader's host may ignore the dial, which delays a failover. */
 const reconnectMs = 200;
 /** A batch of enqueues is at most this long. A single larger body would hold up the link's other requests. */
 const bodyLengthMax = 1_000_000;
@@ -188,7 +188,8 @@ export class Channel implements LinkOwner {
     if (retire && link === this.#current) this.#retire(link);
     const message = this.#open.get(id);
     if (message?.link !== link) return;
-    // The caller of an enqueue counts the tries. Any other would conclude from this refusal that nothing has changed.
+    // The first try may have taken effect. Only the caller of an enqueue knows of it, so any other would conclude from
+    // this refusal that nothing has changed.
     if (message.stage === "resent" && !message.request.order && [429, 507].includes(status))
       return this.#settle(message).reject(closedError());
     const { resolve } = more ? message : this.#settle(message);

@@ -4,7 +4,7 @@
 // - An order is withheld until a resting worker has shown that it is alive. If it does not, its attempts are taken
 //   back. Only what was never sent is taken back, so that cannot start a job twice. Sending the order first would save
 //   a frame, but a worker that has started it and then frozen looks like one that has not read it.
-// - The worker is woken while the order's batch is being committed, so its response normally comes first.
+// - The worker is woken while the order's batch is being committed, so its response normally arrives before the order is durable.
 // - Time in which the worker owes no frame is not silence.
 
 import type { Returned } from "../../core/jobs/give-back.ts";

@@ -198,7 +198,7 @@ async function handleForJob(
     : runOnce(context, name, call, run);
 }
 
-/** A strong read (L5) that does not wait for the journal before it begins. */
+/** A strong read (L5) that runs while the journal confirms the lead, instead of afterwards. */
 async function whileConfirming(context: ApiContext, read: () => Promise<unknown>) {
   const confirmed = confirmLead(
     context,

@@ -66,7 +66,7 @@ interface Leader {
 }
 
 const lookMs = 250;
-/** While the journal grows by less than this between two looks, they come only on the ticks of a resting master. */
+/** While the journal grows by less than this between two checks, they run only on the ticks of a resting master. */
 const calmBytesMax = 16 * 1024;
 const retryMs = { first: 1_000, max: 300_000 };
 const memosMs = 60_000;
