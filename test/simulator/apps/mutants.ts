@@ -200,7 +200,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/api/named/messages.ts",
     ".some((job) => archive.mayHave(job))",
     ".some(() => false)",
-    6_300_002,
+    6_300_004,
   ),
   one(
     "message: a subscriber whose key is missing gets no job",
