@@ -2,6 +2,7 @@
 // successor could outrun it forever.
 
 import type { JobSpec } from "../../protocol/model.ts";
+import type { Enqueued } from "../ids/entries.ts";
 import { isStopping } from "../packing/scanned.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import { jobAbove, jobsAbove } from "../settling/settled.ts";
@@ -27,6 +28,7 @@ interface Origin {
   readonly sender?: Sender | undefined;
   /** For a retry: the jobs that it repeats. */
   readonly replaces?: readonly number[] | undefined;
+  readonly enqueued?: Pick<Enqueued, "retries"> | undefined;
 }
 
 /** Refuses a new job or schedule whose tenant is being erased, or whose sender has been erased with that tenant. */
@@ -46,6 +48,9 @@ function checkErasure(state: State, erasure: Erasure, spec: JobSpec, origin: Ori
   const name = JSON.stringify(erasure.tenant);
   const source = sender ? state.jobs.peek(state.jobNumbers.get(sender.job) ?? 0) : undefined;
   if (erasure.ended) {
+    // An erasure takes no locks, so it can run between the read of a job's input and the submit of its retry.
+    if ((origin.enqueued?.retries ?? Infinity) <= erasure.upTo)
+      return refuse("not_found", `Tenant ${name} was erased, so its job cannot be retried.`);
     // The attempts of a lost worker count as stopped, but may still be running.
     if (!sender || source) return undefined;
     return refuse("conflict", `Tenant ${name} was erased, and the calling task's job is gone.`, {

@@ -1,6 +1,6 @@
 // Erasing a tenant through the API (A20).
 
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { digestOf } from "../../../core/digest.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
@@ -54,6 +54,25 @@ async function childOf(parent: string, tenant?: string): Promise<string> {
   expect(json["id"], text).toBeDefined();
   return String(json["id"]);
 }
+
+test("a bulk retry that has read a job before an erasure does not bring its input back", async () => {
+  const job = await ofAcme();
+  await fail(world, job);
+  world.retire(job);
+  const read = world.archive.plainFailure.bind(world.archive);
+  vi.spyOn(world.archive, "plainFailure").mockImplementationOnce(async (number) => {
+    const found = await read(number);
+    await erase();
+    return found;
+  });
+  const { json } = await world.post("/v1/jobs:retry", { ids: [job] });
+  expect(json["items"]).toMatchObject([{ ok: false, code: "not_found" }]);
+  expect(await left()).toEqual([]);
+
+  const newer = await ofAcme();
+  await fail(world, newer);
+  expect((await world.post("/v1/jobs:retry", { ids: [newer] })).json["done"]).toBe(1);
+});
 
 test("a tenant's jobs in every state and its schedules go, and nothing of another tenant", async () => {
   const [done, failed, retired] = [await ofAcme(), await ofAcme(), await ofAcme()];
