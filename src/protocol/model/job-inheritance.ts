@@ -22,8 +22,9 @@ const omitted = {
   scheduled: new Set<string>(ofUniqueRuns),
 };
 
-/** The caller overwrites the "custom" fields. They stay in place, because a kind's key depends on their order. */
+/** The caller overwrites the "custom" fields in a copy. They stay in place, because a kind's key depends on their order. */
 export function inheritedBy(job: keyof typeof omitted, source: JobSpec): JobSpec {
+  if (!omitted[job].values().some((field) => field in source)) return source;
   const kept: object = Object.fromEntries(
     Object.entries(source).filter(([field]) => !omitted[job].has(field)),
   );

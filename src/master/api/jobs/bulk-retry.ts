@@ -19,10 +19,10 @@ import { planned, refusedItem, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { findHead, jobIsGone } from "./lookup.ts";
 import { requireOwnJob } from "./owner.ts";
-import { checkRetry, retry, type BulkChoices } from "./retry.ts";
+import { checkRetry, retry, retryPlain } from "./retry.ts";
 import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
 import { retryInOrder } from "./retrying/in-order.ts";
-import { mayBePlain, planPlain } from "./retrying/plain-retry.ts";
+import { mayBePlain } from "./retrying/plain-retry.ts";
 import type { PlaceInOrder } from "./retrying/submit-retry.ts";
 
 const held: Eligible = { states: liveStates, terms: [fieldIs("asks", "true")] };
@@ -51,28 +51,29 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
   const retriedByOthers = new Set<string>();
   const retryOne = async (job: Match, place: PlaceInOrder) => {
     const onAlreadyRetried = () => void retriedByOthers.add(job.id);
-    const keyOf = bulkKeyOf(request, job.id);
-    const act = (how: BulkChoices) =>
-      retry(context, job.number, { ...how, actor, keyOf, trace, place, onAlreadyRetried }).then(
-        ({ id, warnings }) => ({ job: id, warnings }),
-        (error: unknown) => {
-          // The resend will retry this job, and newer ones must not get ahead of it.
-          if (error instanceof SkeinError && thisTry.causesResend(error.code)) place.leave(error);
-          throw error;
-        },
-      );
+    const own = { actor, keyOf: bulkKeyOf(request, job.id), trace, place, onAlreadyRetried };
+    const holdBack = (error: unknown): never => {
+      // The resend will retry this job, and newer ones must not get ahead of it.
+      if (error instanceof SkeinError && thisTry.causesResend(error.code)) place.leave(error);
+      throw error;
+    };
     const { term, mayBe } = await mayBePlain(context.master, job);
     const plain = mayBe && (await context.master.archive.plainFailure(job.number));
     if (plain) {
-      const loaded = { term, source: plain.job, checked: planPlain(plain) };
-      return plainItem(job, await tried(job, () => act({ isBulk: true, loaded })));
+      const act = () => retryPlain(context, plain, own, term).then((id) => ({ job: id }), holdBack);
+      return plainItem(job, await tried(job, act));
     }
     if (await hasRetry(context, job)) return onAlreadyRetried() ?? {};
     if (isWaking(job)) {
       await propose(context.master, { kind: "wakeUndo", job: job.number });
       return { job: job.id, isUndo: true } as const;
     }
-    return withFindings(context, job, body, act);
+    return withFindings(context, job, body, (how) =>
+      retry(context, job.number, { ...how, ...own }).then(
+        ({ id, warnings }) => ({ job: id, warnings }),
+        holdBack,
+      ),
+    );
   };
   const sequence = new Sequence(({ code }) => thisTry.causesResend(code));
   const all = await retryInOrder(

@@ -1,10 +1,13 @@
 // Compares the change of a part with the changes of its jobs one at a time, on two masters with the same history.
 
+import { setImmediate } from "node:timers/promises";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { bulkSchema, type BulkItem } from "../../../protocol/routes/bulk-view.ts";
 import { jobSchema } from "../../../protocol/views.ts";
+import { deletedJobs } from "../resends/deleted-jobs.ts";
+import { changeAll, partJobs } from "./bulk.ts";
 import { fail, running, succeed, viewOf, w1 } from "./flow-world.fixture.ts";
 import {
   cancel,
@@ -123,7 +126,11 @@ async function outcomeOf(change: () => Promise<readonly BulkItem[]>) {
     const made = number > before.length && { spec, input };
     jobs.push({ id, state, retriedBy, callerId, isCancelled, made });
   }
-  let text = JSON.stringify({ items, jobs });
+  // What the resends of the deleted jobs' enqueues would find.
+  const notes = before.map(({ task, callerId: id = "" }) =>
+    world.master.loop.peek((state) => deletedJobs(state, { task, id })),
+  );
+  let text = JSON.stringify({ items, jobs: [...jobs, ...notes] });
   for (const { id, number } of [...before, ...after])
     text = text.replaceAll(id, `#${number}`).replaceAll(id.slice(0, 8), `#${number}`);
   return JSON.parse(text) as { items: BulkItem[]; jobs: unknown[] };
@@ -151,6 +158,7 @@ describe.each([
     const alone = await outcomeOf(() => {
       // Every job then gets all checks.
       vi.spyOn(world.archive, "isPlainFailure").mockResolvedValue(false);
+      vi.spyOn(world.archive, "isLone").mockResolvedValue(false);
       return inParts(verb, body, 1);
     });
     expect(together.items.filter(({ ok }) => ok).length).toBeGreaterThan(2);
@@ -192,4 +200,16 @@ test("a bulk retry takes only jobs that a retry of their own takes, with the sam
     return taken;
   });
   expect(items.length).toBeGreaterThan(5);
+});
+
+test("a bulk change that has failed unexpectedly leaves nothing running, and begins no further job", async () => {
+  const jobs = Array.from({ length: 3 * partJobs }, (_, n) => ({ id: String(n) }));
+  let changed = 0;
+  const change = async ({ id }: { id: string }) => {
+    if (id === "0") throw new Error("The disk has failed.");
+    await setImmediate();
+    return { number: ++changed };
+  };
+  await expect(changeAll(jobs, change)).rejects.toThrow("The disk has failed.");
+  expect(changed).toBe(partJobs - 1);
 });

@@ -351,17 +351,23 @@ export async function filterAll<Job>(
   return jobs.filter((_, place) => passed[place]);
 }
 
-/** At most a part is under way. A job that must wait does not hold back the next. */
+/** At most a part is under way. A job that must wait does not hold back the next. None begins after one has thrown. */
 async function mapAll<Job, Value>(
   jobs: readonly Job[],
   map: (job: Job) => Promise<Value>,
 ): Promise<Value[]> {
   const values: Value[] = [];
   const rest = jobs.entries();
+  const errors: unknown[] = [];
   const lane = async () => {
-    for (const [place, job] of rest) values[place] = await map(job);
+    try {
+      for (const [place, job] of rest) if (errors.length === 0) values[place] = await map(job);
+    } catch (error) {
+      errors.push(error);
+    }
   };
   await Promise.all(Array.from({ length: Math.min(partJobs, jobs.length) }, lane));
+  if (errors.length > 0) throw errors[0];
   return values;
 }
 

@@ -110,6 +110,8 @@ export type Match = Pick<
   readonly isUnretried?: boolean;
   /** Its size, if it was found in the archive. */
   readonly bytes?: number | undefined;
+  readonly createdWall?: number;
+  readonly callKey?: string | undefined;
 };
 
 export interface MatchRange {
@@ -184,7 +186,7 @@ export function matchOf(head: CurrentHead): Match {
   const { id, number, task, tasks, by, callerId, retriedBy, phase, state } = head;
   if (state === null) return { id, number, task, tasks, by, callerId, stage: phase };
   const mayHaveParent = Boolean(head.childOf ?? head.undoOf ?? head.retryOf);
-  const { concurrencyKey, isOrdered, tenant, isCancelledLate, bytes } = head;
+  const { concurrencyKey, isOrdered, tenant, isCancelledLate, bytes, createdWall, callKey } = head;
   // Only the archive, which alone knows the size, marks a replaced job.
   const isMarked = bytes !== undefined && head.code === "app" && tasks === 1;
   const isUnretried = isMarked && !retriedBy && !head.replacedBy;
@@ -192,6 +194,7 @@ export function matchOf(head: CurrentHead): Match {
   return {
     id, number, task, tasks, by, callerId, retriedBy, stage: state,
     mayHaveParent, concurrencyKey, isOrdered, tenant, isCancelledLate, isUnretried, bytes,
+    createdWall, callKey,
   };
 }
 

@@ -3,6 +3,7 @@
 
 import { hash } from "node:crypto";
 import { areKeysCrowded, checkRoomForKey } from "../../../core/jobs/key-room.ts";
+import type { RequestKey } from "../../../core/jobs/request-key.ts";
 import type { ClientKeys, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
@@ -32,39 +33,60 @@ const deletionShare = 0.75;
  * Call this before the deletion, with the lock of the caller's id. It also notes the earlier jobs with that id, because
  * this one may be all that keeps their resends from finding the id free. @throws SkeinError `overloaded`
  */
-export async function noteDeletion({ master, clock }: Parts, job: JobHead): Promise<void> {
-  const { loop, archive } = master;
-  const memory = master.memory.masters();
-  const isCrowded = loop.peek((state) => areKeysCrowded({ state, memory }));
-  const since = clock.wall() - (isCrowded ? limits.receiptMs : limits.clientForgottenMs);
+export async function noteDeletion(parts: Parts, job: JobHead): Promise<void> {
+  const { master } = parts;
+  const since = oldestResendable(parts);
   if (!job.callerId || job.createdWall < since) return;
   if (hasOwnKey(job) && job.idReusedBy) return;
   const caller = { task: job.task, id: job.callerId };
   const wanted = new Map<string, EndState | null>();
   if (!hasOwnKey(job)) wanted.set(job.id, job.state);
-  if (await archive.sharesCallerId(job.number, caller)) {
+  if (await master.archive.sharesCallerId(job.number, caller)) {
     const terms: Term[] = [
       fieldIs("callerId", caller.id),
       fieldIs("task", caller.task),
       { kind: "before", field: "created", not: true, at: since },
     ];
-    for await (const heads of pagesOf(archive, { terms }))
+    for await (const heads of pagesOf(master.archive, { terms }))
       for (const head of heads) if (!hasOwnKey(head)) wanted.set(head.id, head.state);
   }
-  const client = clientOf(caller);
-  for (const { id } of loop.peek((state) => notedIn(state.clients.get(client)))) wanted.delete(id);
-  for (const [id, ended] of wanted) {
-    const n = loop.peek(({ clients }) => clients.get(client)?.highest ?? 0) + 1;
-    const key = {
-      kind: "client",
-      client,
-      n,
-      fingerprint: `${id} ${ended ?? "cancelled"}`,
-    } as const;
-    if (loop.peek((state) => checkRoomForKey({ state, memory }, key, deletionShare)))
-      throw noRoom();
-    await propose(master, { kind: "pinKey", key, job: 0 });
+  for (const [id, state] of wanted) {
+    const key = newNote(master, caller, { id, state: state ?? "cancelled" });
+    if (key) await propose(master, { kind: "pinKey", key, job: 0 });
   }
+}
+
+interface LoneJob extends DeletedJob, Pick<JobHead, "task" | "createdWall"> {
+  readonly callerId: string | undefined;
+  readonly callKey: string | undefined;
+}
+
+/** Returns the key that `noteDeletion` would journal for a job whose caller's id no earlier job has had. */
+export function noteOfLone(parts: Parts, job: LoneJob): RequestKey | undefined {
+  if (!job.callerId || hasOwnKey(job) || job.createdWall < oldestResendable(parts))
+    return undefined;
+  return newNote(parts.master, { task: job.task, id: job.callerId }, job);
+}
+
+/** The enqueue of a job that was created before this time is no longer resent. */
+function oldestResendable({ master, clock }: Parts): number {
+  const memory = master.memory.masters();
+  const isCrowded = master.loop.peek((state) => areKeysCrowded({ state, memory }));
+  return clock.wall() - (isCrowded ? limits.receiptMs : limits.clientForgottenMs);
+}
+
+/** Returns undefined if the job has been noted already. */
+function newNote(master: Master, caller: CallerRef, { id, state: ended }: DeletedJob) {
+  const client = clientOf(caller);
+  const memory = master.memory.masters();
+  return master.loop.peek((state): RequestKey | undefined => {
+    const noted = state.clients.get(client);
+    if (notedIn(noted).some((job) => job.id === id)) return undefined;
+    const n = (noted?.highest ?? 0) + 1;
+    const key = { kind: "client", client, n, fingerprint: `${id} ${ended}` } as const;
+    if (checkRoomForKey({ state, memory }, key, deletionShare)) throw noRoom();
+    return key;
+  });
 }
 
 /** The remedy is in the message, because the items of a bulk deletion have no hint. */
@@ -88,7 +110,7 @@ function notedIn(noted: ClientKeys | undefined): DeletedJob[] {
 }
 
 /** An enqueue with `reuseId` journals its key. */
-function hasOwnKey({ callKey }: JobHead): boolean {
+function hasOwnKey({ callKey }: Pick<JobHead, "callKey">): boolean {
   return callKey !== undefined;
 }
 

@@ -109,6 +109,8 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   mayBeLinked(job: JobNumber, id: JobId): Promise<boolean>;
   /** Whether any other job has, or has had, this caller's id. */
   sharesCallerId(job: JobNumber, caller: CallerRef): Promise<boolean>;
+  /** See `isLone`. False says nothing. */
+  isLone(job: JobNumber): Promise<boolean>;
   /** See `isPlainFailure`. False says nothing. */
   isPlainFailure(job: JobNumber): Promise<boolean>;
   /** Returns the job with its input if `isPlainFailure` holds. */

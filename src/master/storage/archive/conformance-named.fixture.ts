@@ -36,6 +36,7 @@ export const namedCases: readonly ArchiveCase[] = [
       const record = { type: "value", name: "a", value: "1" } as const;
       const jobs = [
         { size: 5, code: error.code, isPlain: true },
+        { size: 5, code: error.code, own: { callerId: "a", tenant: "acme" }, isPlain: true },
         { size: 5_000, code: error.code, isPlain: true },
         { size: 5, code: markedFailed.code },
         { size: 5_000, code: markedFailed.code },
@@ -57,7 +58,11 @@ export const namedCases: readonly ArchiveCase[] = [
         equal(await archive.isPlainFailure(job), isPlain);
         const found = await archive.plainFailure(job);
         deepEqual(found && Buffer.from(found.input), isPlain ? Buffer.from(bytes) : undefined);
-        if (found) equal(JSON.stringify(found.job), (await archive.job(job))[0]?.json);
+        const [stored] = (await archive.job(job)).map(({ json }) => decodeJob(json));
+        if (!found) continue;
+        // A kind's key depends on the order of the fields.
+        equal(JSON.stringify({ ...stored, ...found.job }), JSON.stringify(stored));
+        equal(found.job.callerId, stored?.callerId);
       }
     },
   },
@@ -107,6 +112,39 @@ export const namedCases: readonly ArchiveCase[] = [
       equal(await archive.jobHead(idOf(70_000)), undefined);
       equal((await linked())[0], false);
       equal(await archive.sharesCallerId(1, { task, id: "a" }), false);
+    },
+  },
+  {
+    name: "a job is lone if it has ended, and has no relative and no predecessor with its caller's id",
+    async run({ open }) {
+      await using archive = await open();
+      const idOf = (job: number) => job.toString(16).padEnd(16, "f");
+      const owns = [
+        { callerId: "a" },
+        { callerId: "b" },
+        { callerId: "b" },
+        {},
+        { undoOf: { job: idOf(4), task: 0 } },
+        {},
+      ];
+      const events = owns.flatMap((own, i) => {
+        const made = { id: idOf(i + 1), own };
+        return [jobEvent(i + 1, made), endEvent(i + 1, "failed", made)];
+      });
+      const reuse = { kind: "idReused", job: 2, by: idOf(3) } as const;
+      archive.add(1, noon, [...events, reuse, jobEvent(7, { id: idOf(7) })]);
+      equal(await archive.mayBeLinked(4, idOf(4)), true);
+      const jobs = [1, 2, 3, 4, 5, 6, 7, 8];
+      const lone = async () => {
+        const found = await Promise.all(jobs.map((job) => archive.isLone(job)));
+        return jobs.filter((_, i) => found[i]);
+      };
+      deepEqual(await lone(), [1, 6]);
+      archive.add(2, noon, [
+        { kind: "retried", job: 6, by: "e" },
+        { kind: "deleted", job: 2 },
+      ]);
+      deepEqual(await lone(), [1, 3]);
     },
   },
   {

@@ -135,28 +135,35 @@ export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): n
 }
 
 export function encodeJob(number: number, facts: JobFacts): string {
-  return JSON.stringify(jobOfFacts(number, facts));
-}
-
-export function jobOfFacts(number: number, facts: JobFacts): JobJson {
   // `factsOf` wrote these.
   const {
+    spec,
     callerId = "",
+    retriedBy,
+    idReusedBy,
+    ...marks
+  } = specAndMarks(JSON.parse(facts.spec) as JobSettings, facts);
+  const { id, created: createdWall } = facts;
+  const job = { id, number, spec, createdWall, callerId, retriedBy, idReusedBy };
+  const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
+  // Spreading the record would take longer than building it.
+  return JSON.stringify(Object.assign(record, { spec }, marks));
+}
+
+/** Splits a job's `own` into the fields that complete its spec, and the others. */
+export function specAndMarks(kind: JobSettings, facts: Pick<JobFacts, "own" | "labels">) {
+  // `factsOf` wrote this.
+  const {
+    callerId,
     retriedBy,
     idReusedBy,
     supersededBy,
     replacedBy,
     cancelledAfterFailure,
-    ...fields
+    ...own
   } = JSON.parse(facts.own) as StoredOwn;
-  const own = { ...fields, labels: labelsOf(facts) };
-  const spec = specFrom(JSON.parse(facts.spec) as JobSettings, own);
-  const { id, created: createdWall } = facts;
-  const job = { id, number, spec, createdWall, callerId, retriedBy, idReusedBy };
-  const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
-  // Spreading the record would take longer than building it.
-  const more = { spec, supersededBy, replacedBy, cancelledAfterFailure };
-  return Object.assign(record, more);
+  const spec = specFrom(kind, Object.assign(own, { labels: labelsOf(facts) }));
+  return { spec, callerId, retriedBy, idReusedBy, supersededBy, replacedBy, cancelledAfterFailure };
 }
 
 /** Returns what `headOf` needs. It builds much less than `encodeJob` does. */

@@ -41,6 +41,7 @@ import {
   type ActivityQuery,
   type QueueActivity,
 } from "./queue-activity.ts";
+import { isLone } from "./lone-job.ts";
 import { isPlainFailure, type PlainFailure } from "./plain-failure.ts";
 import { bytesOfRecords } from "./step-records.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
@@ -263,12 +264,24 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     return this.#jobs.values().some(({ row }) => links.some((link) => valueOf(row, link) === id));
   }
 
-  async sharesCallerId(job: number, { task, id }: CallerRef): Promise<boolean> {
+  async sharesCallerId(job: number, caller: CallerRef): Promise<boolean> {
+    return this.#jobsWith(caller).some((other) => other !== job);
+  }
+
+  #jobsWith({ task, id }: CallerRef) {
     return this.#jobs
       .values()
-      .some(
-        ({ row }) => row.number !== job && row.task === task && valueOf(row, "callerId") === id,
-      );
+      .filter(({ row }) => row.task === task && valueOf(row, "callerId") === id)
+      .map(({ row }) => row.number);
+  }
+
+  async isLone(job: number): Promise<boolean> {
+    const head = await this.jobHead(job);
+    const isLinked = await this.mayBeLinked(job, head?.id ?? "");
+    return isLone(head, {
+      mayBeLinked: () => isLinked,
+      hasPredecessor: (caller) => this.#jobsWith(caller).some((other) => other < job),
+    });
   }
 
   async isPlainFailure(job: number): Promise<boolean> {

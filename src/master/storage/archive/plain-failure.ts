@@ -4,9 +4,15 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { JobHead } from "./job-head.ts";
 import type { JobJson } from "./job-json.ts";
 
+/** What the submit of a retry needs of its original. */
+export type RetriedJob = Pick<
+  JobJson,
+  "id" | "number" | "task" | "tasks" | "state" | "spec" | "callerId" | "idReusedBy"
+>;
+
 export interface PlainFailure {
-  readonly job: JobJson;
-  /** The input line of its only task. */
+  readonly job: RetriedJob;
+  /** The input line of its only task, in a buffer of its own. */
   readonly input: Uint8Array;
 }
 

@@ -187,7 +187,7 @@ function commandOf(
 }
 
 /** The only task of a named job may run again however it ended. */
-export function isNamed({ spec, tasks }: JobJson): boolean {
+export function isNamed({ spec, tasks }: Pick<JobJson, "spec" | "tasks">): boolean {
   return spec.code.kind === "app" && tasks === 1;
 }
 

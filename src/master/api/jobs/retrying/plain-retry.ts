@@ -9,7 +9,7 @@ import { readState } from "../../../deciding/loop/propose.ts";
 import type { PlainFailure } from "../../../storage/archive/plain-failure.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { Match } from "../list.ts";
-import type { CheckedRetry } from "./checks.ts";
+import type { RetryPlan } from "./plan.ts";
 
 /**
  * Returns the term, and whether the state lets the archive decide. A job that has left the state owes no undo, has no
@@ -23,10 +23,11 @@ export function mayBePlain(master: Master, { number: job, stage }: Match) {
 }
 
 const onlyTask = Uint32Array.of(0);
+const noRecords = () => undefined;
 
-/** What `planAndCheck` would return for a retry that resumes the job. */
-export function planPlain({ job: source, input }: PlainFailure): CheckedRetry {
-  const plan = {
+/** What `planRetry` would return for a retry that resumes the job. */
+export function planPlain({ job: source, input }: PlainFailure): RetryPlan {
+  return {
     source,
     tasks: onlyTask,
     origin: originOfRetry(source, onlyTask),
@@ -38,7 +39,6 @@ export function planPlain({ job: source, input }: PlainFailure): CheckedRetry {
     repeats: [],
     branches: [],
     releases: undefined,
-    recordsOf: () => undefined,
+    recordsOf: noRecords,
   };
-  return { plan, mode: { kind: "resume" }, risks: [] };
 }

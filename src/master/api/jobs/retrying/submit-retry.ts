@@ -13,7 +13,7 @@ import { checkNotDeleted } from "../lookup.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { inputFieldsOf, withStoredFields } from "../stored-fields.ts";
 import { piecesOf } from "../submit-body.ts";
-import { partOf, partsOf, type RetryPart } from "./parts.ts";
+import { partOfInput, partsOf, type RetryPart } from "./parts.ts";
 import { plannedSpec, type RetryPlan } from "./plan.ts";
 
 /** The most parts sent with the submit. Those of ordinary size fit easily into one batch. */
@@ -43,18 +43,16 @@ export async function submitRetry(
   const { code, environment } = request.spec;
   const pieces = piecesOf(request.spec);
   const files = code.kind === "function" ? [code.bundle, ...pieces] : pieces;
-  await securePayloads(master, files, { code, environment, retryOf: source.id });
+  if (files.length > 0)
+    await securePayloads(master, files, { code, environment, retryOf: source.id });
   const first: FirstParts = plan.input
-    ? {
-        items: [{ ...partOf([plan.input], pieces), steps: [], size: plan.input.length }],
-        done: true,
-      }
+    ? { items: [partOfInput(plan.input, pieces)], done: true }
     : await firstOf(partsOf(master, plan, pieces));
   // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
   const whole = source.spec.after.filter(({ mode }) => mode === "all");
   // A dependency that was pruned from the archive has ended too.
   const { after, archived } = await resolveAfter(context, whole, "leave out");
-  for (const part of first.items) await secure(master, plan, part);
+  for (const part of first.items) if (namesPayloads(part)) await secure(master, plan, part);
   const parts = await withFields(master, request.spec, first.items);
   // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
   if (!plan.input) await checkNotDeleted(context, source.number);
@@ -81,10 +79,8 @@ async function withFields(master: Master, spec: RetrySubmit["spec"], parts: Firs
   const defined = master.loop.peek(
     ({ definitions }) => definitions.get(spec.task)?.task.keysFrom?.key,
   );
-  const fields = inputFieldsOf(master, {
-    ...spec,
-    keysFrom: isUnkeyed && defined ? { key: defined } : undefined,
-  });
+  const keysFrom = isUnkeyed && defined ? { key: defined } : undefined;
+  const fields = inputFieldsOf(master, keysFrom === spec.keysFrom ? spec : { ...spec, keysFrom });
   if (fields.length === 0) return parts;
   return Promise.all(parts.map(async (part) => withStoredFields(master, fields, part)));
 }
@@ -143,6 +139,10 @@ async function addRest(
     context.watch.touch(job);
   }
   await propose(master, { kind: "close", job, parts: part, confirmsInputs: true });
+}
+
+function namesPayloads({ payloads, steps = [] }: RetryPart): boolean {
+  return payloads.length > 0 || steps.length > 0;
 }
 
 async function secure(master: Master, { source }: RetryPlan, part: RetryPart): Promise<void> {

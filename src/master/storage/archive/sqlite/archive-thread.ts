@@ -8,6 +8,7 @@
 //   in between.
 // - Reads see the open transaction, so only snapshots and trims wait for a commit.
 
+import { isLone } from "../lone-job.ts";
 import { isNeededChild } from "../needed-children.ts";
 import type { Pruning } from "./job-table.ts";
 import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
@@ -163,24 +164,40 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   jobHead(ref) {
     const { jobs } = readable().store;
-    if (typeof ref === "number") return jobs.head(ref);
     // A bulk retry would otherwise wait for the rows of its last part to be written.
-    return jobs.headWithId(ref) ?? withJobsWritten().store.jobs.headWithId(ref);
+    const head =
+      typeof ref === "number"
+        ? jobs.head(ref)
+        : (jobs.headWithId(ref) ?? withJobsWritten().store.jobs.headWithId(ref));
+    return head && JSON.stringify(head);
   },
   async jobHeads(query) {
     const { lists, store } = await withAllJobs();
-    return lists.items(query, (numbers) => store.jobs.heads(numbers));
+    return JSON.stringify(await lists.items(query, (numbers) => store.jobs.heads(numbers)));
   },
-  mayBeLinked: async (job, id) => (await withAllJobs()).store.jobs.hashes.hasLater(id, job),
+  async mayBeLinked(job, id) {
+    if (readable().store.jobs.lacksOld) await withAllJobs();
+    return readable().store.jobs.hashes.mayBeLinked(job, id);
+  },
   sharesCallerId: (job, caller) => withJobsWritten().callers.isShared(job, caller),
+  isLone(job) {
+    const { store, callers } = withJobsWritten();
+    const head = store.jobs.lacksOld ? undefined : store.jobs.head(job);
+    return isLone(head, {
+      mayBeLinked: (id) => store.jobs.hashes.mayBeLinked(job, id),
+      hasPredecessor: (caller) => callers.isShared(job, caller, job),
+    });
+  },
   isPlainFailure: (job) => readable().store.plainRow(job) !== undefined,
   plainFailure(job) {
     const { store, reads } = readable();
     const row = store.plainRow(job);
-    const facts = row && store.jobs.factsOf(row);
+    const kind = row && store.jobs.kindOf(row);
+    if (!row || kind === undefined) return undefined;
+    store.jobs.keep(row);
     // An input in the row may be a view of an entire pack.
-    const input = row?.input?.slice() ?? (row && reads.inputs(job, 0, 1).bytes);
-    return facts && input?.length ? { facts, input } : undefined;
+    const input = row.input?.slice() ?? reads.inputs(job, 0, 1).bytes;
+    return input.length > 0 ? [row.id, kind, row.own, row.labels, input] : undefined;
   },
   jobRows: (jobs) => jobs.flatMap((job) => readable().store.jobs.byNumber(job)),
   tenantJobs: async (query) => (await withAllJobs()).lists.ofTenant(query),

@@ -66,6 +66,8 @@ export class JobHashes {
   readonly #spans = new Map<number, Span>();
   /** The spans that have changed since the last flush, with their new entries. */
   readonly #changed = new Map<Span, number[]>();
+  /** The ids that the jobs added since the last flush link to. */
+  #newLinks = new Set<string>();
   #sweep: { readonly span: Span; readonly stale: number; from: number } | undefined;
 
   constructor(connection: ArchiveConnection) {
@@ -88,9 +90,11 @@ export class JobHashes {
       entries.push(hashOfValue(value) * spanJobs + place);
     }
     const { callerId, parent, undoOf, unique, tenant, schedule } = ownTraits(own);
-    for (const value of [parent, undoOf, unique, tenant, schedule, retryOfIn(own)]) {
+    const retryOf = retryOfIn(own);
+    for (const value of [parent, undoOf, unique, tenant, schedule, retryOf]) {
       if (value !== undefined) entries.push(hashOfValue(value) * spanJobs + place);
     }
+    for (const link of [parent, undoOf, retryOf]) if (link !== undefined) this.#newLinks.add(link);
     if (callerId !== undefined) entries.push(hashOfCallerId(callerId) * spanJobs + place);
     span.jobs++;
     widen(span.times.created, created);
@@ -116,9 +120,9 @@ export class JobHashes {
     return (found as Pick<Row, "number"> | undefined)?.number ?? 0;
   }
 
-  /** Whether a job above this number may have the value. Sees only flushed rows. */
-  hasLater(value: string, above: number): boolean {
-    return this.#statements.later.get(hashOfValue(value), above) !== undefined;
+  /** Whether a job may have a child, an undo or a retry. It needs no flush, for which a bulk retry would have to wait. */
+  mayBeLinked(job: number, id: string): boolean {
+    return this.#newLinks.has(id) || this.#statements.later.get(hashOfValue(id), job) !== undefined;
   }
 
   flush(): void {
@@ -130,12 +134,14 @@ export class JobHashes {
       counts.clear();
     }
     this.#changed.clear();
+    if (this.#newLinks.size > 0) this.#newLinks = new Set();
   }
 
   /** Discards the uncommitted changes, and reloads the spans from the database. */
   drop(): void {
     this.#spans.clear();
     this.#changed.clear();
+    this.#newLinks = new Set();
     this.#sweep = undefined;
     type Stored = Pick<Span, "span" | "jobs" | "stale"> & { readonly times: string };
     for (const { span, jobs, stale, times: json } of this.#statements.spans.all() as Stored[]) {

@@ -237,7 +237,8 @@ export class JobTable implements JobsKnown {
 
   #create(number: number, facts: JobFacts, wall: number): Row {
     const groups = this.#kinds.use(facts.spec).value;
-    const row = this.#add(number, ownTraits(facts.own).child ? groups.child : groups.other, facts);
+    const isChild = facts.own.includes('"childOf":') && ownTraits(facts.own).child;
+    const row = this.#add(number, isChild ? groups.child : groups.other, facts);
     this.#setKind(row, facts.spec);
     this.bytes += row.bytes;
     this.unretiredBytes += row.bytes;
@@ -401,9 +402,13 @@ export class JobTable implements JobsKnown {
   }
 
   /** Undefined for a job that an old version has stored. */
-  factsOf({ id, kind, own, labels, created, progress }: Row): JobFacts | undefined {
-    if (kind === null) return undefined;
-    return { id, spec: this.#kinds.get(kind).text, own, labels, created, progress };
+  kindOf({ kind }: Row): string | undefined {
+    return kind === null ? undefined : this.#kinds.get(kind).text;
+  }
+
+  /** Saves the second read of a row that is about to change. It is kept for two commits. */
+  keep(row: Row): void {
+    if (!this.#changed.has(row.number)) this.#written.set(row.number, row);
   }
 
   headOf({ number, id, kind, own, labels, progress, created, bytes }: Row): JobHead | undefined {

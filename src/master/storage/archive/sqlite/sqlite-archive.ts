@@ -3,13 +3,14 @@
 
 import { mkdirSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
+import type { JobSettings } from "../../../../core/state.ts";
 import { gathered } from "../../../../lib/gathered.ts";
 import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../../lib/thread-calls.ts";
 import { startThread } from "../../../../lib/thread.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
-import { isNewIndex } from "../archive.ts";
+import { isNewIndex, type JobsQuery } from "../archive.ts";
 import { install, type StagedFiles } from "../../install.ts";
 import { describeCause, fromPlain, StoreError, type PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
@@ -17,7 +18,8 @@ import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wir
 import type { GatheredRead } from "./wire.ts";
 import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
 import { IdleSamples } from "../named/idle-samples.ts";
-import { jobOfFacts } from "../job-json.ts";
+import type { JobHead } from "../job-head.ts";
+import { specAndMarks } from "../job-json.ts";
 import type { PlainFailure } from "../plain-failure.ts";
 import { IdFilter } from "../id-filter.ts";
 
@@ -80,6 +82,8 @@ class SqliteArchive implements ArchiveFile {
   });
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
+  /** Most failed jobs in a row have the same kind. */
+  #lastKind: { readonly text: string; readonly settings: JobSettings } | undefined;
   #closing: Promise<void> | undefined;
   #replacing: Promise<void> | undefined;
   #copying: Promise<void> | undefined;
@@ -111,12 +115,12 @@ class SqliteArchive implements ArchiveFile {
   readonly endedAttempts = this.#remote("endedAttempts");
   readonly job = this.#gathered("job");
   readonly jobs = this.#remote("jobs");
-  readonly jobHead = this.#gathered("jobHead");
-  readonly jobHeads = this.#remote("jobHeads");
+  readonly #headJson = this.#gathered("jobHead");
   readonly mayBeLinked = this.#gathered("mayBeLinked");
   readonly sharesCallerId = this.#gathered("sharesCallerId");
   readonly isPlainFailure = this.#gathered("isPlainFailure");
-  readonly #plainFacts = this.#gathered("plainFailure");
+  readonly isLone = this.#gathered("isLone");
+  readonly #plainRow = this.#gathered("plainFailure");
   readonly jobRows = this.#remote("jobRows");
   readonly tenantJobs = this.#remote("tenantJobs");
   readonly callerJobs = this.#remote("callerJobs");
@@ -319,9 +323,24 @@ class SqliteArchive implements ArchiveFile {
     return { items, missing, next };
   }
 
-  async plainFailure(job: number): Promise<PlainFailure | undefined> {
-    const found = await this.#plainFacts(job);
-    return found && { job: jobOfFacts(job, found.facts), input: found.input };
+  async jobHead(ref: number | string): Promise<JobHead | undefined> {
+    const json = await this.#headJson(ref);
+    return json === undefined ? undefined : (JSON.parse(json) as JobHead); // the thread wrote it
+  }
+
+  async jobHeads(query: JobsQuery): Promise<readonly JobHead[]> {
+    return JSON.parse(await this.#call("jobHeads", query)) as JobHead[]; // the thread wrote it
+  }
+
+  async plainFailure(number: number): Promise<PlainFailure | undefined> {
+    const row = await this.#plainRow(number);
+    if (!row) return undefined;
+    const [id, kind, own, labels, input] = row;
+    if (this.#lastKind?.text !== kind)
+      this.#lastKind = { text: kind, settings: JSON.parse(kind) as JobSettings }; // it is a kind's key
+    const { spec, callerId } = specAndMarks(this.#lastKind.settings, { own, labels });
+    const job = { id, number, task: spec.task, tasks: 1, state: "failed", spec } as const;
+    return { job: callerId === undefined ? job : Object.assign(job, { callerId }), input };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -22,6 +22,7 @@ import type {
   ResultsPage,
   ResultsQuery,
 } from "../archive.ts";
+import type { JobsQuery } from "../archive.ts";
 import type { JobFacts } from "../job-json.ts";
 import type { PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
@@ -34,6 +35,7 @@ export type GatheredRead =
   | "jobHead"
   | "mayBeLinked"
   | "sharesCallerId"
+  | "isLone"
   | "isPlainFailure"
   | "plainFailure"
   | "endedInOrder"
@@ -43,8 +45,18 @@ export type GatheredRead =
   | "inputs"
   | "endedTasks";
 
+export type PlainRow = readonly [
+  id: string,
+  kind: string,
+  own: string,
+  labels: string,
+  input: Uint8Array,
+];
+
 export interface ArchiveCalls
-  extends Omit<ArchiveReads, "results" | "plainFailure">, Pick<Archive, "flush" | "prune"> {
+  extends
+    Omit<ArchiveReads, "results" | "jobHeads" | "jobHead" | "plainFailure">,
+    Pick<Archive, "flush" | "prune"> {
   open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks" | "extent" | "failingTasks">;
   /** One-way. */
   add(pack: Pack): void;
@@ -57,8 +69,11 @@ export interface ArchiveCalls
     job: number,
     query: ResultsQuery,
   ): Omit<ResultsPage, "items"> & { readonly bytes: Uint8Array };
-  /** The job travels as its facts, which are much cheaper to clone. */
-  plainFailure(job: number): { readonly facts: JobFacts; readonly input: Uint8Array } | undefined;
+  /** These return JSON, which costs much less to send than the objects do. */
+  jobHeads(query: JobsQuery): string;
+  jobHead(ref: number | string): string | undefined;
+  /** The job travels as the strings of its row, for the same reason. */
+  plainFailure(job: number): PlainRow | undefined;
   /** Makes a read once for each list of arguments, and lets other calls in between. */
   each(read: GatheredRead, calls: readonly (readonly unknown[])[]): readonly unknown[];
   /** A filter of all callers' ids. */
