@@ -40,8 +40,11 @@ import { requireOwner } from "./owner.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
 
-/** The jobs that are under way together. Other callers wait for one step of them all, and more only burden the collector. */
-export const partJobs = 500;
+/**
+ * The jobs that are under way together. Other callers wait for one step of them all. With fewer than a client's part,
+ * the reads for the later jobs would wait while the archive writes the earlier ones.
+ */
+export const partJobs = 1_000;
 
 /** A kind of job that a change applies to. */
 export interface Eligible {
