@@ -46,6 +46,9 @@ import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
  */
 export const partJobs = 1_000;
 
+/** A follower's cursor passes ends only by whole batches, so one that is cut off gets all ends of a batch again (E5). */
+const cancelsAtOnce = 500;
+
 /** A kind of job that a change applies to. */
 export interface Eligible {
   readonly states: readonly JobView["state"][];
@@ -110,7 +113,8 @@ export async function handleCancelJobs(
     });
     return {};
   };
-  const view = await thisTry.changeOnce(fitting, next, (jobs) => changeAll(jobs, cancelOne));
+  const cancelAll = (jobs: readonly Match[]) => changeAll(jobs, cancelOne, cancelsAtOnce);
+  const view = await thisTry.changeOnce(fitting, next, cancelAll);
   if (isPart) return view;
   // The cancel itself has started the undos.
   const submitted = { eligible: unfinished, narrow: withoutUndos.bind(null, context) };
@@ -342,8 +346,9 @@ export function planned(items: BulkItem[]): BulkView {
 export function changeAll<Job extends Pick<Match, "id">>(
   jobs: readonly Job[],
   change: (job: Job) => Promise<Partial<BulkItem>>,
+  atOnce = partJobs,
 ): Promise<BulkItem[]> {
-  return mapAll(jobs, (job) => tried(job, change));
+  return mapAll(jobs, (job) => tried(job, change), atOnce);
 }
 
 export async function filterAll<Job>(
@@ -358,6 +363,7 @@ export async function filterAll<Job>(
 async function mapAll<Job, Value>(
   jobs: readonly Job[],
   map: (job: Job) => Promise<Value>,
+  atOnce = partJobs,
 ): Promise<Value[]> {
   const values: Value[] = [];
   const rest = jobs.entries();
@@ -369,7 +375,7 @@ async function mapAll<Job, Value>(
       errors.push(error);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(partJobs, jobs.length) }, lane));
+  await Promise.all(Array.from({ length: Math.min(atOnce, jobs.length) }, lane));
   if (errors.length > 0) throw errors[0];
   return values;
 }
