@@ -68,7 +68,7 @@ export const combinationMutants: readonly Mutant[] = [
     "riskOfOtherRun(lineage),",
     970_799,
   ),
-  one("a retry ignores a cancel or a mark", verdict, "riskOfDecision(lineage, action),", "", 31),
+  one("a retry ignores a cancel or a mark", verdict, "riskOfDecision(lineage, action),", "", 2),
   one(
     "a restart creates a cancelled or marked child again",
     "src/master/api/jobs/retrying/repeats.ts",

@@ -51,7 +51,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/origin.ts",
     "seed: job.spec.origin?.seed ?? job.id,",
     "seed: `${job.id}+`,",
-    6_000_017,
+    6_000_003,
   ),
   one(
     "event: one that comes after its timeout is accepted",
@@ -65,7 +65,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/steps/record.ts",
     "steps.attempt === attempt && steps.request >= request.request",
     "false",
-    6_000_004,
+    6_000_002,
   ),
   one(
     "wait: a master that starts from a snapshot forgets the deadline",
@@ -93,7 +93,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/ids/change.ts",
     "  if (known) return known;\n",
     "",
-    6_000_015,
+    6_000_001,
   ),
   one(
     "hook: an occurrence stays noted after its job is made",
@@ -150,7 +150,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/deciding/feed.ts",
     '    case "idReused":\n',
     "",
-    6_400_004,
+    6_400_005,
   ),
   one(
     "undo: it starts before the attempt is released",
@@ -164,7 +164,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/status.ts",
     "return hasPendingUndo(job) ||",
     "return",
-    6_500_001,
+    6_500_014,
   ),
   one(
     "undo: a task that never started gets one",
@@ -214,6 +214,6 @@ export const appMutants: readonly Mutant[] = [
     "src/core/settling/successors.ts",
     "return isSuccessor ? undoingIn(state, upstream) : undefined;",
     "return undefined;",
-    6_600_002,
+    6_600_007,
   ),
 ];

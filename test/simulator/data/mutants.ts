@@ -82,7 +82,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/core/workers/worker.ts",
     "return blobs.holdsLast?.(worker.number) === true;",
     "return false;",
-    1_500_003,
+    1_500_099,
   ),
   one(
     "a standby's copy counts without its word",
@@ -117,7 +117,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/core/timeouts.ts",
     "turn.believedWall",
     "turn.wall",
-    1_500_007,
+    1_500_001,
   ),
   one(
     "a master believes the clock with which it boots",

@@ -22,7 +22,7 @@ export const hostedMutants: readonly Mutant[] = [
     "src/core/placement/choose.ts",
     "job.suspects || job.data !== null",
     "job.data !== null",
-    8_000_007,
+    8_000_008,
   ),
   one(
     "a finished step does not clear a task's losses",

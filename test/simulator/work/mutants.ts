@@ -36,7 +36,7 @@ export const workMutants: readonly Mutant[] = [
     "src/core/jobs/submit.ts",
     "createJob(turn, created, follows)",
     "createJob(turn, created)",
-    3_000_001,
+    3_000_007,
   ),
   one(
     "a key forgets its rate with its last job",
@@ -57,7 +57,7 @@ export const workMutants: readonly Mutant[] = [
     "src/core/gangs/ends.ts",
     `effects.push({ kind: "cancel", worker, first: task, count: 1, ...order });`,
     "",
-    3_000_004,
+    3_000_006,
   ),
   one(
     "a new leader does not look at the schedules",
