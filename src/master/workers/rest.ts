@@ -165,7 +165,7 @@ export interface RestFacts {
 
 /**
  * How often an idle worker is asked for a sign of life, or 0 if it must ping. The period is as short as that of pings
- * wherever someone must notice a silence although there is no work: a leader that is cut off hands over (L8), a worker
+ * where a failure must be detected even in an idle cluster: a leader that is cut off hands over (L8), a worker
  * behind a router finds the next leader only by dialing again, and the copies on a silent worker must not count.
  */
 export function restPeriodMs(state: State, { id, leads, isPublic }: RestFacts): number {

@@ -1,7 +1,7 @@
 // POST /v1/jobs:cancel, and what it shares with the other changes of all jobs that match a filter. The jobs are listed once,
-// checked against the expected count, and then changed a part at a time. The jobs of a part go through the procedure for
-// one job concurrently, so they share each read of the archive and each batch. There is no rollback: the response names
-// each failure, and the request can be repeated.
+// checked against the expected count, and then changed a part at a time. The jobs of a part are changed concurrently,
+// so they share archive reads and journal batches. There is no rollback: the response names each failure, and the request
+// can be repeated.
 //
 // For a submitter, the filter matches only its own jobs.
 // That holds for named jobs too, so that a person's "cancel everything" spares the app. The note counts the others.
