@@ -113,3 +113,10 @@ function fileFrom(bytes: Uint8Array, from: number): FileRef | undefined {
     return undefined;
   }
 }
+
+/** Adds the hashes of the files in these lines. */
+export function withFiles(payloads: readonly string[], lines: Uint8Array): readonly string[] {
+  const files = filesIn(lines);
+  if (files.length === 0) return payloads;
+  return [...new Set([...payloads, ...files.map(({ hash }) => hash)])];
+}

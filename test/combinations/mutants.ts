@@ -37,7 +37,7 @@ export const combinationMutants: readonly Mutant[] = [
   one("once: the start is not recorded", work, "await this.#recordStart(call);", "void 0;", 106),
   one(
     "once: a retry repeats the step without force",
-    "src/master/api/jobs/retrying/checks.ts",
+    "src/master/retries/checks.ts",
     "[...risksOfPlan(plan), ...ofChildren,",
     "[...ofChildren,",
     20,
@@ -71,14 +71,14 @@ export const combinationMutants: readonly Mutant[] = [
   one("a retry ignores a cancel or a mark", verdict, "riskOfDecision(lineage, action),", "", 2),
   one(
     "a restart creates a cancelled or marked child again",
-    "src/master/api/jobs/retrying/repeats.ts",
+    "src/master/retries/repeats.ts",
     "this.#decided.size > 0",
     "false",
     34,
   ),
   one(
     "a bulk retry resumes a job that can only replay its error",
-    "src/master/api/jobs/retrying/replays.ts",
+    "src/master/retries/replays.ts",
     "isOfChild === true || replayed?.isCause === true",
     "false",
     22,

@@ -88,3 +88,7 @@ export function rangesText(
 ): string {
   return ranges.map(({ first, last }) => `${first} to ${last}`).join(", ");
 }
+
+export function jobIsGone(): SkeinError {
+  return new SkeinError("not_found", "The job was deleted, or is no longer in the archive.");
+}

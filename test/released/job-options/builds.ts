@@ -12,7 +12,7 @@ const modules = {
   "master/api/http/validation": await import("../../../src/master/api/http/validation.ts"),
   "master/api/jobs/child-identity": await import("../../../src/master/api/jobs/child-identity.ts"),
   "master/api/jobs/retry": await import("../../../src/master/api/jobs/retry.ts"),
-  "master/api/jobs/retrying/plan": await import("../../../src/master/api/jobs/retrying/plan.ts"),
+  "master/api/jobs/retrying/plan": await import("../../../src/master/retries/plan.ts"),
   "master/api/jobs/submit-body": await import("../../../src/master/api/jobs/submit-body.ts"),
   "master/api/named/members": await import("../../../src/master/api/named/members.ts"),
   "master/api/schedules/settings": await import("../../../src/master/api/schedules/settings.ts"),

@@ -27,7 +27,7 @@ import {
   type JobSeen,
   type Seen,
   type TroubleSeen,
-} from "../records/hook-input.ts";
+} from "../../records/hook-input.ts";
 import { hasSpellings } from "../../../protocol/data/spellings.ts";
 
 type EndedJob = JobHookEvent["job"];

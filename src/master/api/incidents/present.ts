@@ -15,10 +15,10 @@ import type { Master } from "../../wiring/parts.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import { mastersIn } from "../cluster/masters.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
-import { retryWarningOf } from "../jobs/retrying/warning.ts";
+import { findJob, seeJob, storedJob } from "../jobs/lookup.ts";
+import { retryWarningOf } from "../../retries/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
-import { undosOfJob } from "../records/undo-views.ts";
+import { undosOfJob } from "../../records/undo-views.ts";
 import { toStep } from "../tasks/why.ts";
 
 /** A batch never changes, so each master reads it only once. */
@@ -100,8 +100,8 @@ export async function jobsToCheck(
       .catch(() => undefined);
     if (!job) continue;
     const obstacle =
-      (await retryWarningOf(context, job)).retryWarning ??
-      (await undosOfJob(context.master, job)).undos;
+      (await retryWarningOf(context.master, job, () => storedJob(context, job.number)))
+        .retryWarning ?? (await undosOfJob(context.master, job)).undos;
     if (obstacle) found.set(shortId(id), "needsCheck");
   }
   return found;

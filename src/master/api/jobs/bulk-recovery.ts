@@ -13,14 +13,14 @@ import { originalsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts"
 import { failedTasks } from "../../lineage/load.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { mayHaveUndosBy, openUndo, openUndos, undoOfTask } from "../records/undo-views.ts";
+import { mayHaveUndosBy, openUndo, openUndos, undoOfTask } from "../../records/undo-views.ts";
 import { tried } from "./bulk.ts";
 import { resolveAfter } from "./dependencies.ts";
 import type { Match } from "./list.ts";
 import { storedJob } from "./lookup.ts";
 import type { BulkChoices } from "./retry.ts";
-import { loadForRetry } from "./retrying/findings.ts";
-import { checkAfterUndos } from "./retrying/checks.ts";
+import { loadForRetry } from "../../retries/findings.ts";
+import { checkAfterUndos } from "../../retries/checks.ts";
 
 type Body = Pick<Call<"retryJobs">["body"], "fromStart" | "restartUndone" | "dryRun">;
 type Act = (how: BulkChoices) => Promise<Partial<BulkItem>>;

@@ -7,12 +7,12 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
 import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
-import { findJob, seeJob } from "./lookup.ts";
+import { findJob, seeJob, storedJob } from "./lookup.ts";
 import { withProgress } from "./progress.ts";
-import { retryWarningOf } from "./retrying/warning.ts";
+import { retryWarningOf } from "../../retries/warning.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
 import { noteWaiting } from "./waiter.ts";
-import { undosOfJob } from "../records/undo-views.ts";
+import { undosOfJob } from "../../records/undo-views.ts";
 
 export async function handleJob(context: ApiContext, call: LinkedCall<"job">): Promise<JobView> {
   return viewJob(context, call, await findJob(context, call.params.job));
@@ -62,7 +62,7 @@ async function viewWithDetails(
   const { progress } = await withProgress(master, found);
   const details = {
     ...(progress && { progress }),
-    ...(await retryWarningOf(context, found)),
+    ...(await retryWarningOf(context.master, found, () => storedJob(context, found.number))),
     ...(query.kept === "true" && { kept: await keptFiles(context, found) }),
     ...(await undosOfJob(master, found)),
   };

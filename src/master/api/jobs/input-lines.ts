@@ -5,7 +5,7 @@ import { crc32 } from "node:zlib";
 import type { PartInput } from "../../../core/jobs/create.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { filesIn, isReferenceLine } from "../../../protocol/lines.ts";
+import { filesIn, isReferenceLine, withFiles } from "../../../protocol/lines.ts";
 
 const newline = 10;
 const carriageReturn = 13;
@@ -41,13 +41,6 @@ export function toPart(lines: Uint8Array, payloads: readonly string[]): PartInpu
     sum: crc32(whole),
     payloads: withFiles(payloads, whole),
   };
-}
-
-/** Adds the hashes of the files in these lines. */
-export function withFiles(payloads: readonly string[], lines: Uint8Array): readonly string[] {
-  const files = filesIn(lines);
-  if (files.length === 0) return payloads;
-  return [...new Set([...payloads, ...files.map(({ hash }) => hash)])];
 }
 
 function withLineEnd(lines: Uint8Array): Uint8Array {

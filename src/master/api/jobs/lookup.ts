@@ -12,7 +12,7 @@ import { archiveLimits, type Archive, type JobRow } from "../../storage/archive/
 import { headOf, type JobHead } from "../../storage/archive/job-head.ts";
 import { decodeJob, jobRecord, type JobJson } from "../../storage/archive/job-json.ts";
 import { readState } from "../../deciding/loop/propose.ts";
-import { rangesText } from "../../storage/store-error.ts";
+import { jobIsGone, rangesText } from "../../storage/store-error.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { viewOfRow } from "./view.ts";
 import { mayMention } from "../../../core/packing/scanned.ts";
@@ -142,10 +142,6 @@ export async function checkNotDeleted(context: ApiContext, number: number): Prom
 
 export function isNotFound(error: unknown): boolean {
   return error instanceof SkeinError && error.code === "not_found";
-}
-
-export function jobIsGone(): SkeinError {
-  return new SkeinError("not_found", "The job was deleted, or is no longer in the archive.");
 }
 
 /** Throws `archive_gone` if this master's archive lacks the job, whose results would never arrive. */

@@ -8,7 +8,7 @@ import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { RecordedBlock } from "../../storage/archive/archive.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { jobIsGone } from "./lookup.ts";
+import { jobIsGone } from "../../storage/store-error.ts";
 
 export type FeedItem =
   | { readonly kind: "blocks"; readonly blocks: readonly RecordedBlock[] }

@@ -16,7 +16,7 @@ import { outcomeError, storedOf } from "./outcome-json.ts";
 import { withProgress } from "./progress.ts";
 import { hooksQueue } from "../../../protocol/model/hooks.ts";
 import { referredPayloads } from "./app-scope.ts";
-import { triggerOf } from "../records/hook-input.ts";
+import { triggerOf } from "../../records/hook-input.ts";
 
 export async function withPreviews(
   archive: Pick<Archive, "jobPreviews">,

@@ -13,8 +13,8 @@ import type { Code, JobSpec } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
 import { decodeJob, jobRecord } from "../../storage/archive/job-json.ts";
-import { suspensionOf } from "../records/wait-views.ts";
-import { parkedView } from "../records/parked-view.ts";
+import { suspensionOf } from "../../records/wait-views.ts";
+import { parkedView } from "../../records/parked-view.ts";
 import { blockingLimitsOf } from "../../../core/explain/call-limits.ts";
 
 /** The view for responses to changes. */

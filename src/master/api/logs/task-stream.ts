@@ -4,7 +4,8 @@
 import { serveEvents } from "../http/event-stream.ts";
 import { answered, type ApiContext, type Call } from "../http/handler.ts";
 import { isInScope } from "../jobs/app-scope.ts";
-import { findJob, isNotFound, jobIsGone, seeJob } from "../jobs/lookup.ts";
+import { jobIsGone } from "../../storage/store-error.ts";
+import { findJob, isNotFound, seeJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { findByCaller } from "../named/find.ts";
 import { badCursor, finalSuffix, parseCursor, type StreamCursor } from "./stream-cursor.ts";

@@ -23,7 +23,7 @@ import {
   type TaskSight,
   phaseView,
 } from "../tasks/view.ts";
-import { parkedView } from "../records/parked-view.ts";
+import { parkedView } from "../../records/parked-view.ts";
 import { whyView } from "../tasks/why.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 

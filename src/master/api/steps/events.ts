@@ -7,17 +7,16 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { readEventsIn } from "../../../protocol/model/steps.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
-import { rangesText } from "../../storage/store-error.ts";
+import { jobIsGone, rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { isFromOwnClient } from "../http/rejections.ts";
 import { exactField, refuseTags } from "../http/validation.ts";
-import { jobIsGone } from "../jobs/lookup.ts";
 import { checkReserve } from "../jobs/submit.ts";
 import { findNamedJob } from "../named/find.ts";
 import { pinOf } from "../named/pin.ts";
 import { isSameWithin, jsonIn } from "../named/stored-json.ts";
-import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
+import { mayHaveLivedInGap, mayLackLast } from "../../records/whole-records.ts";
 
 export async function handleSendEvent(
   context: ApiContext,

@@ -19,7 +19,7 @@ import { readLine } from "../data/kept-line.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
-import { undoOfTask } from "../records/undo-views.ts";
+import { undoOfTask } from "../../records/undo-views.ts";
 import { readTask } from "../tasks/get.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { delaysIn } from "./step-delays.ts";

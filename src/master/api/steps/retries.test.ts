@@ -13,7 +13,7 @@ import { keepNeededChildren } from "../../storage/disk/child-retention.ts";
 import { expireByQueue } from "../../storage/disk/queue-retention.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
-import { firstPauseMs } from "../jobs/retrying/stopping.ts";
+import { firstPauseMs } from "../../retries/stopping.ts";
 import { passOf } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;

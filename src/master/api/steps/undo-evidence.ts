@@ -20,7 +20,7 @@ import { jobWithId, loadAbove, retriesOf } from "../../lineage/load.ts";
 import type { TaskRecord } from "../../storage/archive/archive.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { mayHaveLivedInGap } from "../records/whole-records.ts";
+import { mayHaveLivedInGap } from "../../records/whole-records.ts";
 
 /** Identifies the attempts that have had the undo's code, for those that have no record to show it. */
 export interface UndoCode {

@@ -2,11 +2,11 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { TaskView } from "../../../protocol/views.ts";
-import { retryHeldTasks } from "../jobs/retry-held.ts";
+import { retryHeldTasks } from "../../retries/held.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { storedJob } from "../jobs/lookup.ts";
-import { checkHeld } from "../jobs/retrying/checks.ts";
+import { checkHeld } from "../../retries/checks.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { seeTask } from "./cancel.ts";
 

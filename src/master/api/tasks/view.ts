@@ -15,9 +15,9 @@ import type { RecordedOutcome } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
-import { waitViews } from "../records/wait-views.ts";
+import { waitViews } from "../../records/wait-views.ts";
 import { phaseOfTask } from "../../../core/jobs/phases.ts";
-import { parkedView } from "../records/parked-view.ts";
+import { parkedView } from "../../records/parked-view.ts";
 
 /** How a list sees the tasks in the state. Only a running master has the reports of workers. */
 export interface TaskSight {

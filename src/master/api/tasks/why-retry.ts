@@ -4,17 +4,19 @@ import { shortId } from "../../../protocol/text.ts";
 import type { JobView, WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob, storedJob } from "../jobs/lookup.ts";
-import { replayedBy } from "../jobs/retrying/replays.ts";
-import { retryWarningOf } from "../jobs/retrying/warning.ts";
+import { replayedBy } from "../../retries/replays.ts";
+import { retryWarningOf } from "../../retries/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
-import { remedyText } from "../records/replay-advice.ts";
+import { remedyText } from "../../records/replay-advice.ts";
 
 /** An undo is owed until it has run, so a risk that does not rule out its retry comes with the command. */
 export async function retryRiskText(
   context: ApiContext,
   job: JobView,
 ): Promise<string | undefined> {
-  const { retryWarning: warning, retryRefused } = await retryWarningOf(context, job);
+  const { retryWarning: warning, retryRefused } = await retryWarningOf(context.master, job, () =>
+    storedJob(context, job.number),
+  );
   if (warning === undefined || retryRefused || !job.undoOf || job.retriedBy) return warning;
   return `${warning} If it is safe to run, and the cause of its failure is gone, retry it: skein job retry ${shortId(job.id)} --force`;
 }

@@ -12,7 +12,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob } from "../jobs/lookup.ts";
-import { undoOfTask } from "../records/undo-views.ts";
+import { undoOfTask } from "../../records/undo-views.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
 import { retryRiskText } from "./why-retry.ts";

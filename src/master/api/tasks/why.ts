@@ -28,7 +28,7 @@ import { deviceReasons } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf, unusableOf } from "../jobs/outcome-json.ts";
-import { parkedView } from "../records/parked-view.ts";
+import { parkedView } from "../../records/parked-view.ts";
 import { taskCommand } from "./command-line.ts";
 import { readLabel } from "./input-preview.ts";
 import { isRunning, noSuchTask, ownLabels, phaseView } from "./view.ts";

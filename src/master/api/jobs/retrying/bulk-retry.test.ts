@@ -10,7 +10,7 @@ import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 import { packAll, stateOf } from "../backlog.fixture.ts";
 import { fail, jobsThat, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
-import { firstPauseMs } from "./stopping.ts";
+import { firstPauseMs } from "../../../retries/stopping.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {

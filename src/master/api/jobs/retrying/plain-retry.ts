@@ -9,7 +9,7 @@ import { readState } from "../../../deciding/loop/propose.ts";
 import type { PlainFailure } from "../../../storage/archive/plain-failure.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { Match } from "../list.ts";
-import type { RetryPlan } from "./plan.ts";
+import type { RetryPlan } from "../../../retries/plan.ts";
 
 /**
  * Returns the term, and whether the state lets the archive decide. A job that has left the state owes no undo, has no

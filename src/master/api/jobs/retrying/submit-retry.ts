@@ -13,8 +13,8 @@ import { checkNotDeleted } from "../lookup.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { inputFieldsOf, withStoredFields } from "../stored-fields.ts";
 import { piecesOf } from "../submit-body.ts";
-import { partOfInput, partsOf, type RetryPart } from "./parts.ts";
-import { plannedSpec, type RetryPlan } from "./plan.ts";
+import { partOfInput, partsOf, type RetryPart } from "../../../retries/parts.ts";
+import { plannedSpec, type RetryPlan } from "../../../retries/plan.ts";
 
 /** The most parts sent with the submit. Those of ordinary size fit easily into one batch. */
 const partsAtOnce = 4;

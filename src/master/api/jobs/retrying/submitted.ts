@@ -21,16 +21,16 @@ import { decisionOn } from "../../../lineage/decisions.ts";
 import { failedTasks, jobWithId } from "../../../lineage/load.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import type { ApiContext } from "../../http/handler.ts";
-import { fromStartHint, packedCopy } from "../../records/retry-copy.ts";
+import { fromStartHint, packedCopy } from "../../../records/retry-copy.ts";
 import { withFirstRuns } from "../child-identity.ts";
 import { requestSubmit } from "../dependencies.ts";
-import { withFiles } from "../input-lines.ts";
+import { withFiles } from "../../../../protocol/lines.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { outcomeReason, storedOf } from "../outcome-json.ts";
 import { locksOfLine } from "../retry-named.ts";
-import { runsOf, type Run } from "./chain.ts";
-import { plannedSpec, planRetry, type RetryPlan } from "./plan.ts";
-import { StillStopping, whenStopped } from "./stopping.ts";
+import { runsOf, type Run } from "../../../retries/chain.ts";
+import { plannedSpec, planRetry, type RetryPlan } from "../../../retries/plan.ts";
+import { StillStopping, whenStopped } from "../../../retries/stopping.ts";
 
 type Decision = Parameters<typeof requestSubmit>[1];
 

@@ -1,18 +1,18 @@
 // Describes the undos of a job's tasks. The state has those that have not succeeded, and the archive has the rest.
 
-import { jobStateOf } from "../../../core/explain/job-status.ts";
-import { undoWaitText } from "../../../core/explain/undos.ts";
-import { jobNumbered } from "../../../core/invariants.ts";
-import type { Job, JobSettings, State } from "../../../core/state.ts";
-import { allSteps, stepsOf, type UndoStatus } from "../../../core/steps/steps.ts";
-import { owesUndo } from "../../../core/undos/status.ts";
-import { undoName } from "../../../protocol/apps/undos.ts";
-import { fieldIs } from "../../../protocol/filter.ts";
-import type { JobView } from "../../../protocol/views.ts";
-import { readState } from "../../deciding/loop/propose.ts";
-import type { Master } from "../../wiring/parts.ts";
-import { decodeJob } from "../../storage/archive/job-json.ts";
-import type { UndoView } from "../../../protocol/apps/step-views.ts";
+import { jobStateOf } from "../../core/explain/job-status.ts";
+import { undoWaitText } from "../../core/explain/undos.ts";
+import { jobNumbered } from "../../core/invariants.ts";
+import type { Job, JobSettings, State } from "../../core/state.ts";
+import { allSteps, stepsOf, type UndoStatus } from "../../core/steps/steps.ts";
+import { owesUndo } from "../../core/undos/status.ts";
+import { undoName } from "../../protocol/apps/undos.ts";
+import { fieldIs } from "../../protocol/filter.ts";
+import type { JobView } from "../../protocol/views.ts";
+import { readState } from "../deciding/loop/propose.ts";
+import type { Master } from "../wiring/parts.ts";
+import { decodeJob } from "../storage/archive/job-json.ts";
+import type { UndoView } from "../../protocol/apps/step-views.ts";
 
 const shownMax = 10;
 

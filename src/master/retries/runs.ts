@@ -1,14 +1,14 @@
 // Plans how the retry of a parent continues its children (Q14).
 
-import { SkeinError } from "../../../../protocol/errors.ts";
-import { isOfSubmit } from "../../../../protocol/model/steps.ts";
-import { shortId } from "../../../../protocol/text.ts";
-import { readState } from "../../../deciding/loop/propose.ts";
-import { decisionOn } from "../../../lineage/decisions.ts";
-import type { Lineage } from "../../../lineage/lineage.ts";
-import { failedTasks } from "../../../lineage/load.ts";
-import type { Risk } from "../../../lineage/verdict.ts";
-import type { Master } from "../../../wiring/parts.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { isOfSubmit } from "../../protocol/model/steps.ts";
+import { shortId } from "../../protocol/text.ts";
+import { readState } from "../deciding/loop/propose.ts";
+import { decisionOn } from "../lineage/decisions.ts";
+import type { Lineage } from "../lineage/lineage.ts";
+import { failedTasks } from "../lineage/load.ts";
+import type { Risk } from "../lineage/verdict.ts";
+import type { Master } from "../wiring/parts.ts";
 import { risksOfBranches } from "./branches.ts";
 import { runsOf, type Run } from "./chain.ts";
 import { planRetry, type RetryPlan } from "./plan.ts";

@@ -1,11 +1,11 @@
 // Follows a child through its retries (Q14). Every job has at most one, so its runs form a chain.
 
-import { SkeinError } from "../../../../protocol/errors.ts";
-import type { StepRecord } from "../../../../protocol/model/steps.ts";
-import { jobWithId } from "../../../lineage/load.ts";
-import type { JobJson } from "../../../storage/archive/job-json.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { fromStartHint } from "../../records/retry-copy.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { StepRecord } from "../../protocol/model/steps.ts";
+import { jobWithId } from "../lineage/load.ts";
+import type { JobJson } from "../storage/archive/job-json.ts";
+import type { Master } from "../wiring/parts.ts";
+import { fromStartHint } from "../records/retry-copy.ts";
 
 /** A job as the archive has it. The counts of an unfinished one are those of its creation. */
 export type Run = JobJson;

@@ -2,16 +2,16 @@
 // in a child that it creates again, and the children whose outcome a user has decided. A child that the retry continues
 // gets a plan of its own. Whatever the archive lacks may have had such a step, and is listed too.
 
-import { begunIn, outsideSteps, type StepRecord } from "../../../../protocol/model/steps.ts";
-import { listed, plural, shortId } from "../../../../protocol/text.ts";
-import { toError } from "../../../deciding/loop/propose.ts";
-import { decisionOn, hasMarkedSuccess } from "../../../lineage/decisions.ts";
-import { EarlierRuns } from "../../../lineage/earlier-runs.ts";
-import { jobWithId } from "../../../lineage/load.ts";
-import { refuseBesideChild, type Risk } from "../../../lineage/verdict.ts";
-import type { JobJson } from "../../../storage/archive/job-json.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { mayHaveLivedInGap } from "../../records/whole-records.ts";
+import { begunIn, outsideSteps, type StepRecord } from "../../protocol/model/steps.ts";
+import { listed, plural, shortId } from "../../protocol/text.ts";
+import { toError } from "../deciding/loop/propose.ts";
+import { decisionOn, hasMarkedSuccess } from "../lineage/decisions.ts";
+import { EarlierRuns } from "../lineage/earlier-runs.ts";
+import { jobWithId } from "../lineage/load.ts";
+import { refuseBesideChild, type Risk } from "../lineage/verdict.ts";
+import type { JobJson } from "../storage/archive/job-json.ts";
+import type { Master } from "../wiring/parts.ts";
+import { mayHaveLivedInGap } from "../records/whole-records.ts";
 
 const namedMax = 20;
 const checkOnce = "Verify that those steps had no effect. If they had, finish the work manually.";

@@ -1,7 +1,7 @@
 // The acknowledgement of a loss lists no job that has ended, although the lost batches may have had its retry (X31).
 
-import { lossHidingRetry } from "../../../../core/losses/exposure.ts";
-import type { Job, State } from "../../../../core/state.ts";
+import { lossHidingRetry } from "../../core/losses/exposure.ts";
+import type { Job, State } from "../../core/state.ts";
 
 export function lostRetryWarning(
   state: State,

@@ -3,15 +3,15 @@
 // The key goes with the last slice. So a repeat finishes what a lost leader has begun, and does nothing once
 // all is done, even if the tasks have failed again or the job has ended.
 
-import { findKey } from "../../../core/jobs/keys.ts";
-import type { RequestKey } from "../../../core/entry.ts";
-import { heldTasksOf, isHeld } from "../../../core/flows/held.ts";
-import type { Job } from "../../../core/state.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { taskState } from "../../../protocol/model.ts";
-import type { Bearer } from "../../access/bearer.ts";
-import { propose, readState, toError } from "../../deciding/loop/propose.ts";
-import type { Master } from "../../wiring/parts.ts";
+import { findKey } from "../../core/jobs/keys.ts";
+import type { RequestKey } from "../../core/entry.ts";
+import { heldTasksOf, isHeld } from "../../core/flows/held.ts";
+import type { Job } from "../../core/state.ts";
+import { limits } from "../../protocol/limits.ts";
+import { taskState } from "../../protocol/model.ts";
+import type { Bearer } from "../access/bearer.ts";
+import { propose, readState, toError } from "../deciding/loop/propose.ts";
+import type { Master } from "../wiring/parts.ts";
 
 export interface RetryHeldTasks {
   readonly job: number;

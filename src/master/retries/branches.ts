@@ -1,11 +1,11 @@
 // Keeps a retry from continuing the branches that a function has left behind when it handled an error (Q37).
 
-import { branchesLeftBehind, hasHandledError } from "../../../../core/steps/left-behind.ts";
-import { isOfSubmit, type StepRecord } from "../../../../protocol/model/steps.ts";
-import { listed } from "../../../../protocol/text.ts";
-import type { Risk } from "../../../lineage/verdict.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { failureOf } from "../../records/replay-advice.ts";
+import { branchesLeftBehind, hasHandledError } from "../../core/steps/left-behind.ts";
+import { isOfSubmit, type StepRecord } from "../../protocol/model/steps.ts";
+import { listed } from "../../protocol/text.ts";
+import type { Risk } from "../lineage/verdict.ts";
+import type { Master } from "../wiring/parts.ts";
+import { failureOf } from "../records/replay-advice.ts";
 import { lastRunOf } from "./chain.ts";
 
 export interface LeftBranch {

@@ -1,17 +1,17 @@
 // Foresees that a retry would replay the failure of its job or of a child, and says how to run that step again (Q15).
 
-import { versionsWith } from "../../../../core/apps/ranks.ts";
-import { isHeld } from "../../../../core/flows/held.ts";
-import { recordsForRetry, recordsOfGang } from "../../../../core/steps/copy.ts";
-import { retriedFailures, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
-import { SkeinError } from "../../../../protocol/errors.ts";
-import { outsideSteps, type StepRecord } from "../../../../protocol/model/steps.ts";
-import { count, shortId } from "../../../../protocol/text.ts";
-import { decisionOn } from "../../../lineage/decisions.ts";
-import type { Decision } from "../../../lineage/lineage.ts";
-import { failedTasks } from "../../../lineage/load.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { failureOf, remedyText, replayedIn, type Replayed } from "../../records/replay-advice.ts";
+import { versionsWith } from "../../core/apps/ranks.ts";
+import { isHeld } from "../../core/flows/held.ts";
+import { recordsForRetry, recordsOfGang } from "../../core/steps/copy.ts";
+import { retriedFailures, unfinishedInvokes } from "../../core/steps/retry-plan.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { outsideSteps, type StepRecord } from "../../protocol/model/steps.ts";
+import { count, shortId } from "../../protocol/text.ts";
+import { decisionOn } from "../lineage/decisions.ts";
+import type { Decision } from "../lineage/lineage.ts";
+import { failedTasks } from "../lineage/load.ts";
+import type { Master } from "../wiring/parts.ts";
+import { failureOf, remedyText, replayedIn, type Replayed } from "../records/replay-advice.ts";
 import { lastRunOf, type Run } from "./chain.ts";
 import type { Source } from "./plan.ts";
 

@@ -1,13 +1,13 @@
 // Tells when a plain retry would only replay the recorded failure with which a task has ended (Q15).
 
-import { replayedFailures } from "../../../core/steps/retry-plan.ts";
-import { rewind } from "../../../core/steps/rewind.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
-import { endReasons, type TaskError } from "../../../protocol/model.ts";
-import { saysUnknown, begunIn, isStart, type StepRecord } from "../../../protocol/model/steps.ts";
-import { listed, shortId } from "../../../protocol/text.ts";
-import type { Archive } from "../../storage/archive/archive.ts";
-import { errorField } from "../../storage/archive/error-message.ts";
+import { replayedFailures } from "../../core/steps/retry-plan.ts";
+import { rewind } from "../../core/steps/rewind.ts";
+import { shellWord } from "../../protocol/command-line.ts";
+import { endReasons, type TaskError } from "../../protocol/model.ts";
+import { saysUnknown, begunIn, isStart, type StepRecord } from "../../protocol/model/steps.ts";
+import { listed, shortId } from "../../protocol/text.ts";
+import type { Archive } from "../storage/archive/archive.ts";
+import { errorField } from "../storage/archive/error-message.ts";
 
 export interface Replayed {
   readonly name: string;

@@ -1,9 +1,9 @@
 // Lets a retry wait for attempts and children that are still being cancelled, and for the undos of related jobs.
 
-import { refuse, type Refusal } from "../../../../core/refusal.ts";
-import type { Clock } from "../../../../lib/clock.ts";
-import { limits } from "../../../../protocol/limits.ts";
-import { toError } from "../../../deciding/loop/propose.ts";
+import { refuse, type Refusal } from "../../core/refusal.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+import { toError } from "../deciding/loop/propose.ts";
 
 /** A producer must learn the reason within its `callTimeout`. It repeats the request until then. */
 export const producerWaitMs = 2_000;

@@ -1,15 +1,19 @@
 // Makes the parts of a retry from the archive. They are deterministic, so a repeated request can resume the job.
 
 import { crc32 } from "node:zlib";
-import type { PartInput } from "../../../../core/jobs/create.ts";
-import type { StepsCopy } from "../../../../core/steps/copy.ts";
-import { limits } from "../../../../protocol/limits.ts";
-import { isReferenceLine, splitLines, type ReferenceLine } from "../../../../protocol/lines.ts";
-import type { Archive } from "../../../storage/archive/archive.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { packedCopy } from "../../records/retry-copy.ts";
-import { withFiles } from "../input-lines.ts";
-import { jobIsGone } from "../lookup.ts";
+import type { PartInput } from "../../core/jobs/create.ts";
+import type { StepsCopy } from "../../core/steps/copy.ts";
+import { limits } from "../../protocol/limits.ts";
+import {
+  withFiles,
+  isReferenceLine,
+  splitLines,
+  type ReferenceLine,
+} from "../../protocol/lines.ts";
+import type { Archive } from "../storage/archive/archive.ts";
+import type { Master } from "../wiring/parts.ts";
+import { packedCopy } from "../records/retry-copy.ts";
+import { jobIsGone } from "../storage/store-error.ts";
 import type { RetryPlan } from "./plan.ts";
 
 export interface RetryPart extends PartInput {

@@ -1,15 +1,15 @@
 // Loads the lineage of a job that may be retried, with what the verdict needs to know besides the jobs' rows.
 
-import { isEnded } from "../../../../core/columns.ts";
-import { isHeld } from "../../../../core/flows/held.ts";
-import { overtakerOf } from "../../../../core/settling/retried-undos.ts";
-import { isFinished } from "../../../../core/steps/append.ts";
-import { knownSubmitsIn, recordsForRetry } from "../../../../core/steps/copy.ts";
-import { unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
-import { checkRetry, checkUndone } from "../../../../core/undos/retries.ts";
-import { endReasons } from "../../../../protocol/model.ts";
-import { readState } from "../../../deciding/loop/propose.ts";
-import { decisionOn, hasMarkedSuccess } from "../../../lineage/decisions.ts";
+import { isEnded } from "../../core/columns.ts";
+import { isHeld } from "../../core/flows/held.ts";
+import { overtakerOf } from "../../core/settling/retried-undos.ts";
+import { isFinished } from "../../core/steps/append.ts";
+import { knownSubmitsIn, recordsForRetry } from "../../core/steps/copy.ts";
+import { unfinishedInvokes } from "../../core/steps/retry-plan.ts";
+import { checkRetry, checkUndone } from "../../core/undos/retries.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { readState } from "../deciding/loop/propose.ts";
+import { decisionOn, hasMarkedSuccess } from "../lineage/decisions.ts";
 import {
   ancestorsOf,
   originalsOf,
@@ -19,7 +19,7 @@ import {
   withRetries,
   type Lineage,
   type Member,
-} from "../../../lineage/lineage.ts";
+} from "../lineage/lineage.ts";
 import {
   failedTasks,
   jobWithId,
@@ -30,11 +30,11 @@ import {
   retriesOf,
   type Links,
   type LoadedLineage,
-} from "../../../lineage/load.ts";
-import type { JobJson } from "../../../storage/archive/job-json.ts";
-import type { ArchivedStep } from "../../../storage/archive/step-records.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { undoOfTask } from "../../records/undo-views.ts";
+} from "../lineage/load.ts";
+import type { JobJson } from "../storage/archive/job-json.ts";
+import type { ArchivedStep } from "../storage/archive/step-records.ts";
+import type { Master } from "../wiring/parts.ts";
+import { undoOfTask } from "../records/undo-views.ts";
 import { leftBranchesOf } from "./branches.ts";
 import { startedSuccessorOf, successorOf } from "./successors.ts";
 

@@ -1,9 +1,9 @@
 // Reads the input of a hook's job. That input is internal, so a list shows what triggered the job instead.
 
 import { z } from "zod";
-import type { Occurrence } from "../../../core/hooks/hook.ts";
-import { jobIdPattern } from "../../../protocol/ids.ts";
-import { shortId, count } from "../../../protocol/text.ts";
+import type { Occurrence } from "../../core/hooks/hook.ts";
+import { jobIdPattern } from "../../protocol/ids.ts";
+import { shortId, count } from "../../protocol/text.ts";
 
 const wall = z.int().min(0).max(8e15);
 const jobSeen = z.object({

@@ -1,9 +1,9 @@
 // Describes why a job or a task is parked.
 
-import { codeText, isParked, parkedIn, parkedTasks } from "../../../core/parking/parking.ts";
-import { isRefusedByAll } from "../../../core/parking/trials.ts";
-import type { Job, State } from "../../../core/state.ts";
-import type { ParkedView } from "../../../protocol/apps/parked-view.ts";
+import { codeText, isParked, parkedIn, parkedTasks } from "../../core/parking/parking.ts";
+import { isRefusedByAll } from "../../core/parking/trials.ts";
+import type { Job, State } from "../../core/state.ts";
+import type { ParkedView } from "../../protocol/apps/parked-view.ts";
 
 /** Without `task`, it describes the task that was refused last, or else any parked one. */
 export function parkedView(job: Job, state?: State, task?: number): ParkedView | undefined {

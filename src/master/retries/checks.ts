@@ -1,20 +1,20 @@
 // Decides whether a retry may run. An obstacle refuses it in any case. A risk refuses it unless the request names this
 // job and has `force`, and then becomes a warning (Q26). A bulk retry is also refused if it must fail again (Q15).
 
-import type { Refusal } from "../../../../core/refusal.ts";
-import type { RetryMode } from "../../../../core/steps/retry-plan.ts";
-import { shellWord } from "../../../../protocol/command-line.ts";
-import { incompleteJob, SkeinError } from "../../../../protocol/errors.ts";
-import { limits } from "../../../../protocol/limits.ts";
-import { shortId } from "../../../../protocol/text.ts";
-import type { Bearer } from "../../../access/bearer.ts";
-import { toError } from "../../../deciding/loop/propose.ts";
-import { ancestorsOf, resumedChildrenOf, type Lineage } from "../../../lineage/lineage.ts";
-import { failedTasks } from "../../../lineage/load.ts";
-import { verdict, type Risk } from "../../../lineage/verdict.ts";
-import type { JobJson } from "../../../storage/archive/job-json.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { jobIsGone } from "../lookup.ts";
+import type { Refusal } from "../../core/refusal.ts";
+import type { RetryMode } from "../../core/steps/retry-plan.ts";
+import { shellWord } from "../../protocol/command-line.ts";
+import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { shortId } from "../../protocol/text.ts";
+import type { Bearer } from "../access/bearer.ts";
+import { toError } from "../deciding/loop/propose.ts";
+import { ancestorsOf, resumedChildrenOf, type Lineage } from "../lineage/lineage.ts";
+import { failedTasks } from "../lineage/load.ts";
+import { verdict, type Risk } from "../lineage/verdict.ts";
+import type { JobJson } from "../storage/archive/job-json.ts";
+import type { Master } from "../wiring/parts.ts";
+import { jobIsGone } from "../storage/store-error.ts";
 import { leftBranchesOf, risksOfBranches } from "./branches.ts";
 import { loadForRetry } from "./findings.ts";
 import { lostRetryWarning } from "./lost-retries.ts";

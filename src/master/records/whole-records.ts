@@ -1,10 +1,10 @@
 // Reads the records of a task from the archive, and refuses to answer with some of them missing (Q7).
 
-import { SkeinError } from "../../../protocol/errors.ts";
-import type { StepRecord } from "../../../protocol/model/steps.ts";
-import type { JobRow } from "../../storage/archive/archive.ts";
-import { rangesText } from "../../storage/store-error.ts";
-import type { Master } from "../../wiring/parts.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { StepRecord } from "../../protocol/model/steps.ts";
+import type { JobRow } from "../storage/archive/archive.ts";
+import { rangesText } from "../storage/store-error.ts";
+import type { Master } from "../wiring/parts.ts";
 
 /** The records after `after`, of which the state knows those up to `count`. @throws SkeinError `archive_gone` */
 export async function wholeRecords(

@@ -1,14 +1,13 @@
 // Says why the retry of an ended job would be refused. Whatever suggests a retry asks here first.
 
-import { asError } from "../../../../lib/as-error.ts";
-import { incompleteJob, SkeinError } from "../../../../protocol/errors.ts";
-import { shortId } from "../../../../protocol/text.ts";
-import type { JobView } from "../../../../protocol/views.ts";
-import type { Risk } from "../../../lineage/verdict.ts";
-import type { JobJson } from "../../../storage/archive/job-json.ts";
-import type { ApiContext } from "../../http/handler.ts";
-import { undosOfJob } from "../../records/undo-views.ts";
-import { storedJob } from "../lookup.ts";
+import { asError } from "../../lib/as-error.ts";
+import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
+import { shortId } from "../../protocol/text.ts";
+import type { JobView } from "../../protocol/views.ts";
+import type { Risk } from "../lineage/verdict.ts";
+import type { JobJson } from "../storage/archive/job-json.ts";
+import type { Master } from "../wiring/parts.ts";
+import { undosOfJob } from "../records/undo-views.ts";
 import { judgeRetry } from "./checks.ts";
 import { loadForRetry } from "./findings.ts";
 import { Repeats } from "./repeats.ts";
@@ -18,21 +17,24 @@ const jobsReadMax = 100;
 
 type RetryWarning = Pick<JobView, "retryWarning" | "retryRefused" | "retryNeedsForce">;
 
-export async function retryWarningOf(context: ApiContext, job: JobView): Promise<RetryWarning> {
-  const { master } = context;
-  const { number, id, state, retriedBy } = job;
+export async function retryWarningOf(
+  master: Master,
+  job: JobView,
+  load: () => Promise<JobJson>,
+): Promise<RetryWarning> {
+  const { id, state, retriedBy } = job;
   if (state !== "failed" && state !== "cancelled") return {};
   if (retriedBy !== undefined)
     return { retryWarning: `Job ${id} has already been retried by job ${retriedBy}.` };
   if (job.incomplete)
     return { retryWarning: incompleteJob("conflict", job).message, retryRefused: true };
   try {
-    const stored = await storedJob(context, number);
+    const stored = await load();
     const lineage = await loadForRetry(master, stored, jobsReadMax);
     const { refusal, risks } = judgeRetry(master, stored, lineage, { mode: { kind: "resume" } });
     const said = risks.map(({ what }) => what);
     if (refusal) return { retryWarning: [refusal.message, ...said].join(" "), retryRefused: true };
-    const restart = await risksOfRestart(context, job, stored);
+    const restart = await risksOfRestart(master, job, stored);
     if (restart.length > 0) {
       const command = `skein job retry ${shortId(id)} --from-start --force`;
       said.push("It was undone, so a retry starts over.", ...restart.map(({ what }) => what));
@@ -50,11 +52,7 @@ export async function retryWarningOf(context: ApiContext, job: JobView): Promise
 }
 
 /** The only retry of an undone task starts over, so it must not be suggested if that would need `force` (Q25). */
-async function risksOfRestart(
-  { master }: ApiContext,
-  job: JobView,
-  stored: JobJson,
-): Promise<Risk[]> {
+async function risksOfRestart(master: Master, job: JobView, stored: JobJson): Promise<Risk[]> {
   const { undos } = await undosOfJob(master, job);
   const repeats = new Repeats(master, stored, jobsReadMax);
   for (const { task } of undos?.items ?? [])

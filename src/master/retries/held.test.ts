@@ -1,11 +1,18 @@
 // Held tasks, through the API: how they are found, and retries that come once, twice or late.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { MemoryStore } from "../../../journal/memory.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { ApiWorld } from "../api-world.fixture.ts";
-import { holder, said } from "../tokens/holders.fixture.ts";
-import { fail, jobsThat, listed, running, succeed, viewOf } from "./flow-world.fixture.ts";
+import { MemoryStore } from "../../journal/memory.ts";
+import { limits } from "../../protocol/limits.ts";
+import { ApiWorld } from "../api/api-world.fixture.ts";
+import { holder, said } from "../api/tokens/holders.fixture.ts";
+import {
+  fail,
+  jobsThat,
+  listed,
+  running,
+  succeed,
+  viewOf,
+} from "../api/jobs/flow-world.fixture.ts";
 
 let store: MemoryStore;
 let world: ApiWorld;

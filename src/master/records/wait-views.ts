@@ -1,9 +1,9 @@
 // What the views of jobs and tasks say about suspended tasks.
 
-import type { Job } from "../../../core/state.ts";
-import { allSteps, stepsOf, suspendedIn } from "../../../core/steps/steps.ts";
-import type { WaitView } from "../../../protocol/apps/step-views.ts";
-import type { JobView } from "../../../protocol/views.ts";
+import type { Job } from "../../core/state.ts";
+import { allSteps, stepsOf, suspendedIn } from "../../core/steps/steps.ts";
+import type { WaitView } from "../../protocol/apps/step-views.ts";
+import type { JobView } from "../../protocol/views.ts";
 
 const shownMax = 10;
 /** Programs may switch over the released kinds, so a backoff and a limit have none of their own. */

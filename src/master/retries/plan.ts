@@ -2,27 +2,27 @@
 // children all begin here, so this also finds what they would repeat (Q25). The records are read again
 // when the parts are made, since they may not fit in memory.
 
-import { isTerminating } from "../../../../core/columns.ts";
-import type { State } from "../../../../core/state.ts";
-import { recordsOfGang } from "../../../../core/steps/copy.ts";
-import { originOfRetry } from "../../../../core/steps/origin.ts";
-import { allSteps } from "../../../../core/steps/steps.ts";
-import { afterUndo, planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
-import type { RetryMode, TaskRetry } from "../../../../core/steps/retry-plan.ts";
-import { SkeinError } from "../../../../protocol/errors.ts";
-import { stepsLabel, type JobSpec, type Origin } from "../../../../protocol/model.ts";
-import { isOfSubmit, stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
-import { count } from "../../../../protocol/text.ts";
-import { readState, toError } from "../../../deciding/loop/propose.ts";
-import type { Risk } from "../../../lineage/verdict.ts";
-import type { JobJson } from "../../../storage/archive/job-json.ts";
-import type { Master } from "../../../wiring/parts.ts";
-import { checkLastRecords, checkUndoRecords, mayLackUndo } from "../../records/retry-copy.ts";
-import { wholeRecords } from "../../records/whole-records.ts";
+import { isTerminating } from "../../core/columns.ts";
+import type { State } from "../../core/state.ts";
+import { recordsOfGang } from "../../core/steps/copy.ts";
+import { originOfRetry } from "../../core/steps/origin.ts";
+import { allSteps } from "../../core/steps/steps.ts";
+import { afterUndo, planTask, unfinishedInvokes } from "../../core/steps/retry-plan.ts";
+import type { RetryMode, TaskRetry } from "../../core/steps/retry-plan.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { stepsLabel, type JobSpec, type Origin } from "../../protocol/model.ts";
+import { isOfSubmit, stepLabel, type StepRecord } from "../../protocol/model/steps.ts";
+import { count } from "../../protocol/text.ts";
+import { readState, toError } from "../deciding/loop/propose.ts";
+import type { Risk } from "../lineage/verdict.ts";
+import type { JobJson } from "../storage/archive/job-json.ts";
+import type { Master } from "../wiring/parts.ts";
+import { checkLastRecords, checkUndoRecords, mayLackUndo } from "../records/retry-copy.ts";
+import { wholeRecords } from "../records/whole-records.ts";
 import { leftBranchesOf, type LeftBranch } from "./branches.ts";
 import { Repeats } from "./repeats.ts";
 import { StillStopping } from "./stopping.ts";
-import { checkOwnUndos } from "../../../../core/undos/retries.ts";
+import { checkOwnUndos } from "../../core/undos/retries.ts";
 
 /** The job that is retried. */
 export interface Source {

@@ -1,10 +1,10 @@
 // Searches the archive for a later job with a job's caller id or unique name (I14).
 
-import { areNamesakes } from "../../../../core/flows/unique.ts";
-import { fieldIs, type IsTerm } from "../../../../protocol/filter.ts";
-import { jobWithId } from "../../../lineage/load.ts";
-import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
-import type { Master } from "../../../wiring/parts.ts";
+import { areNamesakes } from "../../core/flows/unique.ts";
+import { fieldIs, type IsTerm } from "../../protocol/filter.ts";
+import { jobWithId } from "../lineage/load.ts";
+import { decodeJob, type JobJson } from "../storage/archive/job-json.ts";
+import type { Master } from "../wiring/parts.ts";
 
 /** The first later job nearly always decides. */
 const rowsAtOnce = 8;

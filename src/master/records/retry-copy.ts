@@ -2,16 +2,16 @@
 // runs with half of it. The journal compresses a long copy, and values that would make it too large are stored first.
 
 import { Readable } from "node:stream";
-import type { StepsCopy } from "../../../core/steps/copy.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { filesIn } from "../../../protocol/lines.ts";
-import type { StoredPayload } from "../../../protocol/model.ts";
-import { hasStepValue, referenceBytes, type StepRecord } from "../../../protocol/model/steps.ts";
-import { count } from "../../../protocol/text.ts";
-import { compressionLevel, encodeAtLevel } from "../../deciding/state-machine/codec.ts";
-import type { Master } from "../../wiring/parts.ts";
-import { rangesText } from "../../storage/store-error.ts";
+import type { StepsCopy } from "../../core/steps/copy.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { filesIn } from "../../protocol/lines.ts";
+import type { StoredPayload } from "../../protocol/model.ts";
+import { hasStepValue, referenceBytes, type StepRecord } from "../../protocol/model/steps.ts";
+import { count } from "../../protocol/text.ts";
+import { compressionLevel, encodeAtLevel } from "../deciding/state-machine/codec.ts";
+import type { Master } from "../wiring/parts.ts";
+import { rangesText } from "../storage/store-error.ts";
 import { mayLackLast } from "./whole-records.ts";
 import { mayHaveUndos } from "./undo-views.ts";
 
