@@ -45,7 +45,8 @@ export function watchIn(clock: Clock, loop: Loop, own: string, stalls: () => Pro
     throw new Error(line);
   };
   const log = createLog({ level: "error", write });
-  void new TroubleWatch({ clock, loop, log, own, find, isUndecided: () => false });
+  const alwaysAwake = { sample() {}, isIdle: () => false };
+  void new TroubleWatch({ clock, loop, log, own, find, isUndecided: () => false, ...alwaysAwake });
 }
 
 export class TroubleChecker {

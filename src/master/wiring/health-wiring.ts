@@ -45,10 +45,13 @@ export function wireTroubles(wiring: Wiring): Troubles {
     sample(state) {
       sampleBacklog(state);
       parts().losses.look(state);
+      if (loop.leads) storage.look();
+    },
+    isIdle: () => progress.isIdle && (!loop.leads || stranded.isIdle),
+    track(state) {
       const canCommit = !journalFailure(parts());
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
       if (!loop.leads) return;
-      storage.look();
       stranded.look(state, clock.now());
       stallWarnings.look(state, clock.now(), blockingStalls(state, loop.time(), progress));
     },

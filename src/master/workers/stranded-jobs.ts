@@ -20,7 +20,11 @@ export class StrandedJobs {
     this.#schedule = new WarningSchedule(send);
   }
 
-  /** Call this once per second. It visits the names that have jobs, and no job. */
+  get isIdle(): boolean {
+    return this.#schedule.isIdle;
+  }
+
+  /** Call this with each health check. It visits the names that have jobs, and no job. */
   look(state: State, now: number): void {
     this.#schedule.beginLook();
     for (const task of state.kinds.byTask.keys()) {

@@ -23,6 +23,11 @@ export class WarningSchedule {
     this.#send = send;
   }
 
+  /** Whether no warning is still to be sent. */
+  get isIdle(): boolean {
+    return this.#due.values().every((dueAt) => dueAt === Infinity);
+  }
+
   /** Forgets the warnings that the last look did not offer. */
   beginLook(): void {
     this.#before = this.#due;

@@ -30,6 +30,10 @@ export class CutOffs {
   readonly #series = new Map<string, Series>();
   found: readonly CutOff[] = [];
 
+  get isIdle(): boolean {
+    return this.#series.size === 0;
+  }
+
   clear(): void {
     this.#series.clear();
     this.found = [];

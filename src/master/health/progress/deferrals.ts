@@ -28,6 +28,10 @@ export class Deferrals {
   readonly #byName = new Map<string, Map<string, Deferred>>();
   found: readonly Deferring[] = [];
 
+  get isIdle(): boolean {
+    return this.#byName.size === 0;
+  }
+
   clear(): void {
     this.#byName.clear();
     this.found = [];

@@ -65,7 +65,7 @@ export interface Look {
 /** The limits are worked out from this time on, which gives the archive time to supply a history. */
 export const earlyMs = (): number => pastLimits.stallMs / 2;
 /** A new leader has found the existing lines by then. */
-const discoveryMs = 15_000;
+export const discoveryMs = 15_000;
 
 export class LineClocks {
   readonly #usual: UsualDurations;

@@ -44,6 +44,11 @@ export class LineFinder {
   /** The unique names whose jobs were replaced after one had started, and have not advanced since. */
   readonly #replaced = new Map<string, JobSettings>();
 
+  /** Whether every scan has reached its end. */
+  get isIdle(): boolean {
+    return this.#ordered.isComplete && this.#paused.isComplete && this.#read.isComplete;
+  }
+
   /** A replacement takes the clocks of its job with it, so the name needs its own. */
   noteReplaced(state: State, job: Job): void {
     if (job.spec.unique === undefined || this.#replaced.size >= replacedMax) return;
@@ -224,6 +229,10 @@ function waitingIn({ tasks }: Job): number {
 class Scan<Key> {
   #map: ReadonlyMap<Key, unknown> | undefined;
   #keys: Iterator<Key> | undefined;
+
+  get isComplete(): boolean {
+    return this.#keys === undefined;
+  }
 
   next(map: ReadonlyMap<Key, unknown>): Key[] {
     const keys = (map === this.#map && this.#keys) || map.keys();

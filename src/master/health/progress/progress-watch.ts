@@ -11,11 +11,18 @@ import { pauseOf } from "../../../core/rates/key-pauses.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { restTickMs } from "../../../lib/deadline.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import { Advances, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
 import { CutOffs, type CutOff } from "./cut-offs.ts";
 import { Deferrals, type Deferring } from "./deferrals.ts";
-import { earlyMs, LineClocks, type LineClock, type StallLevel } from "./line-clocks.ts";
+import {
+  discoveryMs,
+  earlyMs,
+  LineClocks,
+  type LineClock,
+  type StallLevel,
+} from "./line-clocks.ts";
 import { attemptLine, LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
 import {
   Silences,
@@ -106,6 +113,14 @@ export class ProgressWatch {
     return this.#cutOffs.found;
   }
 
+  /** Whether nothing is being timed, so that no stall can begin until the state changes. */
+  get isIdle(): boolean {
+    if (this.#term === 0) return true;
+    const parts = [this.#silences, this.#finder, this.#deferrals, this.#cutOffs];
+    const isCurrent = this.#passedMs === 0 && this.#ledMs > discoveryMs;
+    return isCurrent && this.#clocks.byName.size === 0 && parts.every(({ isIdle }) => isIdle);
+  }
+
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
       this.#usual.performed(state, effect);
@@ -118,14 +133,15 @@ export class ProgressWatch {
     this.#silences.advanced(job, task);
   }
 
-  /** Call this once per second. `term` is 0 on a standby. No time counts while the leader cannot commit. */
+  /** Call this after each change of the state, and once per second unless `isIdle`. `term` is 0 on a standby. No time counts while the leader cannot commit. */
   tick(
     state: State,
     time: number,
     { term, canCommit }: { term: number; canCommit: boolean },
   ): void {
     const now = this.#ports.clock.now();
-    const passedMs = now - this.#tickedAt;
+    // Whatever is timed from now on began after the last tick that was skipped.
+    const passedMs = Math.min(now - this.#tickedAt, this.isIdle ? restTickMs : Infinity);
     this.#tickedAt = now;
     if (term !== this.#term) {
       for (const one of [this.#silences, this.#clocks.byName, this.#suspects, this.#deferrals])

@@ -74,6 +74,10 @@ export class Silences {
     this.#signals = signals;
   }
 
+  get isIdle(): boolean {
+    return this.#byJob.size === 0;
+  }
+
   clear(): void {
     this.#byJob = new Map();
   }

@@ -45,7 +45,7 @@ export class DiskSpace {
     return this.#space;
   }
 
-  /** Starts a measurement, unless one is under way. */
+  /** Measures the disk, unless that is under way. The result is immediate if there are no files to add up. */
   look(isTrouble: boolean): void {
     if (this.#isLooking) return;
     this.#isLooking = true;
@@ -57,11 +57,13 @@ export class DiskSpace {
 
   async #measure(isTrouble: boolean): Promise<void> {
     // A copy may grow or be deleted between the two measurements, so it is measured before and after.
-    const before = await temporaryBytesIn(this.#ownDir);
+    const copies = temporaryFoldersIn(this.#ownDir);
+    const before = copies.length > 0 ? await bytesIn(copies) : 0;
     const { blocks, bfree, bavail, bsize } = statfsSync(this.#dir);
     // Some file systems do not tell their size.
     if (blocks === 0) return;
-    const temporaryBytes = Math.max(before, await temporaryBytesIn(this.#ownDir));
+    const after = copies.length > 0 ? await bytesIn(temporaryFoldersIn(this.#ownDir)) : 0;
+    const temporaryBytes = Math.max(before, after);
     const disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize, temporaryBytes };
     this.#space = { ...disk, ownBytes: this.#space?.ownBytes };
     if (!isTrouble || this.#clock.now() - this.#addedUpAt < addUpMs) return;
@@ -70,10 +72,13 @@ export class DiskSpace {
   }
 }
 
-async function temporaryBytesIn(dir: string): Promise<number> {
+/** These folders exist only while they are in use. */
+function temporaryFoldersIn(dir: string): string[] {
+  return temporaryNames.map((name) => join(dir, name)).filter((one) => existsSync(one));
+}
+
+async function bytesIn(folders: readonly string[]): Promise<number> {
   let bytes = 0;
-  // These folders exist only while they are in use.
-  const folders = temporaryNames.map((name) => join(dir, name)).filter((one) => existsSync(one));
   for (const folder of folders) bytes += (await bytesUnder(folder).catch(() => 0)) ?? 0;
   return bytes;
 }

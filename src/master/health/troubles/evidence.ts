@@ -33,6 +33,11 @@ export class Evidence {
     if (state.leader === null) this.#vacated(state);
   }
 
+  /** Whether nothing here changes as time passes. */
+  get isIdle(): boolean {
+    return this.#farewells.size === 0 && this.attempts.isIdle && this.outages.isIdle;
+  }
+
   performed(state: State, effects: readonly Effect[]): void {
     this.outages.performed(state, effects);
     for (const effect of effects) {

@@ -71,9 +71,15 @@ export class RecentAttempts {
   readonly #tasks = new Map<string, TaskRecord>();
   /** The workers that have ended an attempt since this master started. */
   readonly #heard = new Set<WorkerNumber>();
+  #hasStreaks = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** Whether the last call of `failing` found no streak. */
+  get isIdle(): boolean {
+    return !this.#hasStreaks;
   }
 
   /** Counts a durable effect. Cancelled and returned attempts do not count, and neither do replicas and drills. */
@@ -102,7 +108,9 @@ export class RecentAttempts {
         if (isOver(streak, now)) record.workers.delete(worker);
       }
     }
-    return [...this.#tasks].filter(([, record]) => hasStreak(record));
+    const failing = [...this.#tasks].filter(([, record]) => hasStreak(record));
+    this.#hasStreaks = failing.length > 0;
+    return failing;
   }
 
   knowsTask(name: string): boolean {

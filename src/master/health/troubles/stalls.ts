@@ -65,6 +65,11 @@ export class Stalls {
     this.#cancel();
   }
 
+  /** Whether no stall is waiting to be recorded. */
+  get isIdle(): boolean {
+    return this.#stalls.length === 0;
+  }
+
   /** This process got SIGCONT, so somebody had stopped it. */
   continued(): void {
     this.#continuedAt = this.#ports.clock.now();

@@ -67,6 +67,11 @@ export class TaskOutages {
     return this.#down.map(({ task }) => task);
   }
 
+  /** Whether no outage is being timed. */
+  get isIdle(): boolean {
+    return this.#failures.size + this.#unserved.size === 0;
+  }
+
   problems(): Problem[] {
     return this.#down.map(({ task, firstAt, ...facts }) => {
       const firstMs = this.#clock.now() - firstAt;
@@ -94,7 +99,7 @@ export class TaskOutages {
     }
   }
 
-  /** Call this once per second. `failing` is the archive's verdict. */
+  /** Call this after each change of the state, and once per second unless `isIdle`. `failing` is the archive's verdict. */
   look(state: State, failing: readonly FailingTask[]): void {
     const now = this.#clock.now();
     if (now - this.#lookedAt > gapMs) this.#postpone(now - this.#lookedAt);

@@ -24,12 +24,15 @@ export interface Troubles {
   stop(): void;
 }
 
-export interface TroublesOptions extends Folders, Pick<WatchPorts, "loop" | "log" | "own"> {
+export interface TroublesOptions
+  extends Folders, Pick<WatchPorts, "loop" | "log" | "own" | "sample"> {
   readonly clock: Clock;
-  readonly metrics: Pick<Metrics, "lookAtSpeed">;
+  readonly metrics: Pick<Metrics, "lookAtSpeed" | "slowAppends" | "slowLoop">;
   readonly progress: ProgressWatch;
-  /** Is called once per second, so that its caller needs no timer of its own. */
-  readonly sample: (state: State) => void;
+  /** Is called before the checks run, and sleeps with them. */
+  readonly track: (state: State) => void;
+  /** Whether `track` is timing nothing. */
+  readonly isIdle: () => boolean;
   readonly failingTasks: () => readonly FailingTask[];
   readonly live: () => readonly Standby[];
   /** The problems that may be troubles. `skein status` shows the same ones. */
@@ -43,22 +46,38 @@ export function watchTroubles(options: TroublesOptions): Troubles {
   const continued = () => stalls.continued();
   process.on("SIGCONT", continued);
   const disk = new DiskSpace(options, clock);
-  const find = (state: State) => {
+  const sample = (state: State) => {
     metrics.lookAtSpeed();
     options.sample(state);
+  };
+  const isIdle = (state: State) =>
+    options.isIdle() &&
+    evidence.isIdle &&
+    stalls.isIdle &&
+    !(metrics.slowAppends.spell ?? metrics.slowLoop.spell) &&
+    (!loop.leads || areStandbysQuiet(state, live()));
+  let isDiskFull = false;
+  const find = (state: State) => {
+    disk.look(isDiskFull);
+    options.track(state);
     evidence.standBy(live());
     evidence.outages.look(state, options.failingTasks());
     const found = problems(state).flatMap(({ troubles = [] }) => troubles);
-    disk.look(found.some(({ name, about }) => name === "DiskFull" && about === own));
+    isDiskFull = found.some(({ name, about }) => name === "DiskFull" && about === own);
     return [...found, ...stalls.found(state)];
   };
   const isUndecided: WatchPorts["isUndecided"] = (state, trouble) =>
     evidence.isUndecided(state, trouble, live());
-  const watch = new TroubleWatch({ clock, loop, log, own, find, isUndecided });
+  const watch = new TroubleWatch({ clock, loop, log, own, sample, isIdle, find, isUndecided });
   const stop = () => {
     process.off("SIGCONT", continued);
     stalls.stop();
     watch.stop();
   };
   return { watch, evidence, disk, stalls, blocked: new BlockedTasks(clock), progress, stop };
+}
+
+/** Whether every other master is connected, and reports nothing. */
+function areStandbysQuiet({ masters }: State, live: readonly Standby[]): boolean {
+  return live.length + 1 >= masters.size && live.every(({ troubles }) => !troubles?.length);
 }

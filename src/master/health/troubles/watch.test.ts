@@ -29,6 +29,53 @@ function fullFor(seconds: number, percent?: number): void {
 
 const texts = () => cluster.written.map(({ text }) => text);
 
+describe("the checks of an idle master", () => {
+  beforeEach(() => {
+    cluster.sleeps = true;
+  });
+
+  function checksIn(seconds: number): number {
+    const before = cluster.checks;
+    cluster.clock.pass(seconds * 1_000);
+    return cluster.checks - before;
+  }
+
+  test("run every 5 s, and in the second after a change of the state", () => {
+    expect(checksIn(60)).toBe(12);
+    checksIn(1);
+    cluster.workers(1);
+    expect([checksIn(1), checksIn(4)]).toEqual([1, 0]);
+  });
+
+  test.for([0, 1, 2, 3, 4])(
+    "record a condition outside the state within its delay, if it begins %i s after a poll",
+    (offset) => {
+      checksIn(5 + offset);
+      cluster.own = [fullDisk()];
+      checksIn(6);
+      expect(cluster.story).toEqual([]);
+      checksIn(5);
+      expect(cluster.story).toEqual(["DiskFull m1 since 106"]);
+    },
+  );
+
+  test("time a condition of the state from the change that causes it", () => {
+    checksIn(8);
+    cluster.render(1);
+    checksIn(20);
+    expect(cluster.story).toEqual([]);
+    checksIn(1);
+    expect(cluster.story).toEqual(["NoWorker since 109"]);
+  });
+
+  test("stay awake until a trouble has ended", () => {
+    fullFor(20);
+    expect(checksIn(59)).toBe(59);
+    checksIn(2);
+    expect([cluster.state.troubles.size, checksIn(10)]).toEqual([0, 2]);
+  });
+});
+
 describe("a trouble", () => {
   test("is journaled when it has lasted, and with its last numbers when it has been gone for a minute", () => {
     fullFor(10);

@@ -63,6 +63,9 @@ export class WatchedCluster extends Cluster {
   leads = true;
   journal: "works" | "refuses" | "does not confirm" = "works";
   requests = 0;
+  /** Whether the checks may sleep, and how often they have run. */
+  sleeps = false;
+  checks = 0;
   /** How far the wall clock has jumped. */
   jumpMs = 0;
   behaviour: Behaviour = () => "succeeds";
@@ -195,7 +198,7 @@ export class WatchedCluster extends Cluster {
   #newWatch(): TroubleWatch {
     const { clock } = this;
     const leads = () => this.leads;
-    const ports: Omit<WatchPorts, "find" | "isUndecided"> = {
+    const ports: Omit<WatchPorts, "sample" | "isIdle" | "find" | "isUndecided"> = {
       clock: {
         now: () => clock.now(),
         wall: () => clock.wall() + this.jumpMs,
@@ -215,7 +218,10 @@ export class WatchedCluster extends Cluster {
     this.stalls = new Stalls({ ...ports, countsSleep: this.countsSleep });
     return new TroubleWatch({
       ...ports,
+      sample() {},
+      isIdle: () => this.sleeps && this.evidence.isIdle && this.stalls.isIdle,
       find: (state) => {
+        this.checks++;
         this.evidence.standBy(this.live);
         this.evidence.outages.look(state, this.named.failingTasks);
         const found = this.problems(state).flatMap(({ troubles = [] }) => troubles);
