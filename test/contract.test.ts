@@ -4,18 +4,13 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it, test } from "vitest";
-import { addresses } from "../src/client/paths.ts";
 import { routes, type RouteName } from "../src/protocol/routes.ts";
 import { operationsByCall } from "./operations.ts";
 
 describe("CLI and SDK", () => {
   const folder = (path: string) => fileURLToPath(new URL(`../src/${path}`, import.meta.url));
 
-  it("have no address of their own: those of the client are the table's", () => {
-    for (const name of Object.keys(routes) as RouteName[]) {
-      expect(addresses[name]).toEqual([routes[name].method, routes[name].path]);
-    }
-    const known = new Set(["client/paths.ts"]);
+  it("have no address of their own", () => {
     const found: string[] = [];
     for (const layer of ["client", "sdk", "cli"]) {
       for (const file of readdirSync(folder(layer), { recursive: true, encoding: "utf8" })) {
@@ -23,7 +18,7 @@ describe("CLI and SDK", () => {
         const path = `${layer}/${file}`;
         const text = readFileSync(join(folder(layer), file), "utf8");
         const code = text.replaceAll(/\/\/.*$|^\s*\*.*$/gm, "");
-        if (/["'`]\/v1\b/.test(code) && !known.has(path)) found.push(path);
+        if (/["'`]\/v1\b/.test(code)) found.push(path);
         // Code that sends HTTP without the client's transport could bypass the table.
         const talks =
           /\bfrom "(undici|node:https?|node:net|ws|.*\/http\/pool\.ts)"|(?<![.#]|async )\bfetch\(/.test(

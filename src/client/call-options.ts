@@ -17,6 +17,11 @@ export interface SubmitOptions extends CallOptions {
   readonly traceparent?: string | undefined;
 }
 
+export interface WaitOptions extends CallOptions {
+  /** How long the master may wait before it responds. */
+  readonly waitMs?: number | undefined;
+}
+
 export interface PartOptions extends CallOptions {
   /** The hashes of the stored payloads that the lines reference. */
   readonly payloads?: readonly string[] | undefined;

@@ -1,6 +1,6 @@
 // The request of a client's call, and how long it may stay without a response.
 
-import { addresses } from "./paths.ts";
+import { endpoints } from "../protocol/endpoints.ts";
 import { clientRetries, namedRetries, quietMsOf, sendingMs } from "./retry.ts";
 import type { RequestOrder, TransportResponse } from "./transport.ts";
 import { timerMsMax } from "./wait.ts";
@@ -69,7 +69,7 @@ export function overdueMs({ silenceMs, waitMs = 0 }: CallRequest): number {
 /** Whether a duplicate could take effect beside a first try that is still in progress. */
 export function mayRepeat({ path }: CallRequest): boolean {
   // Masters keep receipts of changes (K16). But a leader's successor has none, and would step down too.
-  return path === addresses.stepDown[1];
+  return path === endpoints.stepDown.path;
 }
 
 function workingMs(request: CallRequest, silenceMs: number): number {
@@ -101,5 +101,5 @@ export function isLongPoll({ path }: CallRequest): boolean {
 
 /** If a proxy blocks one of these routes, its caller falls back to a request per job. */
 export function hasFallback({ path }: CallRequest): boolean {
-  return [addresses.waitJobs, addresses.submitJobs].some(([, route]) => path.startsWith(route));
+  return [endpoints.waitJobs, endpoints.submitJobs].some((route) => path.startsWith(route.path));
 }

@@ -38,7 +38,7 @@ import {
 } from "./call-request.ts";
 import { isForProxy, MasterList } from "./master-list.ts";
 import { MasterVersions } from "./master-version.ts";
-import { addresses } from "./paths.ts";
+import { endpoints } from "../protocol/endpoints.ts";
 import { tokenTraits } from "../protocol/access/token.ts";
 import { asWaiting, isFull, isOutage, lacksRoom, SkeinError } from "../protocol/errors.ts";
 import { waitsRetryMs, type ErrorCode } from "../protocol/errors.ts";
@@ -155,7 +155,7 @@ export class Caller {
       aside &&
       new LivenessMonitor(
         async (master, signal) => {
-          await (await this.#get(aside, master + addresses.version[1], signal)).text();
+          await (await this.#get(aside, master + endpoints.version.path, signal)).text();
         },
         () => this.#masters.all,
       );

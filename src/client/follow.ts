@@ -4,7 +4,8 @@ import { parseDuration, type Duration } from "../protocol/data/duration.ts";
 import type { JobChange } from "../protocol/data/job-changes.ts";
 import { invalid } from "../protocol/errors.ts";
 import { MessageReader } from "./message-reader.ts";
-import { producerPaths, queryText } from "./paths.ts";
+import { producerPaths } from "../protocol/producer-paths.ts";
+import { queryText } from "./query.ts";
 import { resume, type ResponseBody } from "./resume.ts";
 
 /** Selects the jobs to follow. */

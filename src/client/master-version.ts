@@ -7,7 +7,7 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { versionHeader } from "../protocol/headers/own-headers.ts";
 import { isSuccess, type Head } from "../protocol/responses.ts";
-import { producerPaths } from "./paths.ts";
+import { producerPaths } from "../protocol/producer-paths.ts";
 import type { TransportResponse } from "./transport.ts";
 
 const versionMin = "0.11.0";

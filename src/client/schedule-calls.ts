@@ -53,7 +53,6 @@ export interface ScheduleClient {
 
 export function scheduleCalls(ask: AskRoute, keys: IdempotencyKeys) {
   return {
-    schedules: (query, options) => ask("schedules", { query }, options),
     schedule: async (schedule, options) => ask("schedule", { params: paramsOf(schedule) }, options),
     setSchedule: (schedule, json, options) =>
       keys.use(options?.signal, async (key) =>
@@ -71,7 +70,7 @@ export function scheduleCalls(ask: AskRoute, keys: IdempotencyKeys) {
       keys.use(options?.signal, async (key) =>
         ask("runSchedule", { params: paramsOf(schedule), json: body ?? {}, key }, options),
       ),
-  } satisfies ScheduleClient;
+  } satisfies Partial<ScheduleClient>;
 }
 
 function paramsOf(name: string) {
@@ -94,20 +93,4 @@ export interface HookClient {
   ): Promise<{ readonly name: string; readonly done: boolean }>;
   /** A slot calls this with the pass of a hook's job, before it runs the task. */
   hookWork(options?: CallOptions): Promise<HookWorkView>;
-}
-
-export function hookCalls(ask: AskRoute, keys: IdempotencyKeys) {
-  return {
-    hooks: (options) => ask("hooks", {}, options),
-    hook: (hook, options) => ask("hook", { params: { hook } }, options),
-    setHook: (hook, json, options) =>
-      keys.use(options?.signal, (key) => ask("setHook", { params: { hook }, json, key }, options)),
-    pauseHook: (hook, json, options) =>
-      keys.use(options?.signal, (key) =>
-        ask("pauseHook", { params: { hook }, json, key }, options),
-      ),
-    removeHook: (hook, options) =>
-      keys.use(options?.signal, (key) => ask("removeHook", { params: { hook }, key }, options)),
-    hookWork: (options) => ask("hookWork", {}, options),
-  } satisfies HookClient;
 }

@@ -6,12 +6,7 @@ import type { ServiceChangedView, ServiceDetailView } from "../protocol/services
 import type { ServiceView, ServiceWhyView } from "../protocol/services/service-views.ts";
 import type { AskRoute } from "./ask.ts";
 import type { CallOptions } from "./calls.ts";
-import type { IdempotencyKeys } from "./keys.ts";
-
-export interface WaitOptions extends CallOptions {
-  /** How long the master may wait before it responds. */
-  readonly waitMs?: number | undefined;
-}
+import type { WaitOptions } from "./call-options.ts";
 
 export interface ServiceClient {
   /** With `waitMs`, the leader holds the call until there is a service. */
@@ -39,27 +34,12 @@ export interface ServiceClient {
   ): Promise<{ readonly table: Table | null }>;
 }
 
-export function serviceCalls(ask: AskRoute, keys: IdempotencyKeys) {
-  const waiting = ({ waitMs }: WaitOptions = {}) => ({ query: { wait: waitMs }, waitMs });
+export function serviceCalls(ask: AskRoute) {
   return {
-    services: (options) => ask("services", waiting(options), options),
-    service: (service, options) => ask("service", { params: { service } }, options),
-    serviceWhy: (service, options) => ask("serviceWhy", { params: { service } }, options),
-    setService: (service, json, options) => {
-      const request = { params: { service }, json, ...waiting(options) };
-      return keys.use(options?.signal, (key) => ask("setService", { ...request, key }, options));
-    },
     waitForVersion: (service, version, options = {}) => {
       const { waitMs } = options;
       const query = { wait: waitMs, for: version };
       return ask("setService", { params: { service }, json: {}, query, waitMs }, options);
     },
-    removeService: (service, options) => {
-      const request = { params: { service }, ...waiting(options) };
-      return keys.use(options?.signal, (key) => ask("removeService", { ...request, key }, options));
-    },
-    gateways: (options) => ask("gateways", waiting(options), options),
-    gatewayBeat: (gateway, json, options) =>
-      ask("gatewayBeat", { params: { gateway }, json, ...waiting(options) }, options),
-  } satisfies ServiceClient;
+  } satisfies Partial<ServiceClient>;
 }

@@ -6,7 +6,9 @@ import type { FollowOptions, JobChanges } from "./follow.ts";
 import type { JobClient } from "./job-calls.ts";
 import type { ReadBody } from "./named/named-stream.ts";
 import type { NamedRequest } from "./named/tries.ts";
-import { eventsType, outcomesType, pathOf, type Values } from "./paths.ts";
+import { eventStreamType, outcomeStreamType } from "../protocol/routes/content-types.ts";
+import { pathOf } from "./paths.ts";
+import type { Values } from "./query.ts";
 import { closable } from "./resume.ts";
 import { lines, logRecords, outcomeEvents } from "./streams.ts";
 import { streamSilenceMs, taskStream, type StreamOptions, type TaskStream } from "./task-stream.ts";
@@ -31,7 +33,7 @@ export function streamCalls(caller: Caller) {
         return outcomeEvents(
           (after) =>
             open(pathOf("outcomes", { job }, { after, ...query }), options, {
-              accept: outcomesType,
+              accept: outcomeStreamType,
             }),
           { signal: options.signal, after: options.after, follow },
         );
@@ -93,7 +95,7 @@ export function taskStreamCalls(caller: Caller): TaskStreamClient {
 }
 
 function openEvents(caller: Caller, path: string, options: CallOptions) {
-  const headers = { accept: eventsType };
+  const headers = { accept: eventStreamType };
   const request = { method: "GET", path, headers, silenceMs: streamSilenceMs, streams: true };
   return caller.call(request, options, async (response) => response);
 }

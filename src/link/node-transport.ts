@@ -1,6 +1,6 @@
 // The transport of the SDK, of slots and of hosted workers: HTTP and links, all on connections from a dialer.
 
-import { eventsType } from "../client/paths.ts";
+import { eventStreamType } from "../protocol/routes/content-types.ts";
 import type { Transport } from "../client/transport.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import { httpTransportBy, type HttpTransport } from "./http-transport.ts";
@@ -30,6 +30,6 @@ export function linklessTransport(dialer: Dialer, connectionsMax: number): HttpT
   const requests = httpTransportBy(dialer, connectionsMax);
   const streams = httpTransportBy(dialer);
   const send: Transport = (request) =>
-    (request.headers["accept"] === eventsType ? streams : requests)(request);
+    (request.headers["accept"] === eventStreamType ? streams : requests)(request);
   return Object.assign(send, { close: () => [requests, streams].forEach((one) => one.close()) });
 }

@@ -9,7 +9,7 @@
 
 import { MasterVersions } from "../client/master-version.ts";
 import type { NamedRequest } from "../client/named/tries.ts";
-import { producerPaths } from "../client/paths.ts";
+import { producerPaths } from "../protocol/producer-paths.ts";
 import { failsOver, namedRetries, quietMsOf, sendingMs } from "../client/retry.ts";
 import { Race, type Sending } from "../client/silence.ts";
 import { streamSilenceMs } from "../client/task-stream.ts";

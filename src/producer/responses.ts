@@ -16,7 +16,7 @@ import { namedJobPath } from "../client/named/named-job.ts";
 import { connectMs, type ReadBody } from "../client/named/named-stream.ts";
 import type { SendNamed } from "../client/named/tries.ts";
 import type { NamedCallOptions, ResponseOptions } from "../client/named/types.ts";
-import { queryText } from "../client/paths.ts";
+import { queryText } from "../client/query.ts";
 import { closable, type ResponseBody } from "../client/resume.ts";
 import { isRetryable } from "../client/retry.ts";
 import { toPlain } from "../protocol/data/decode.ts";

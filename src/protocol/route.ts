@@ -2,6 +2,7 @@
 
 import type { z } from "zod";
 import type { Role } from "./model/cluster.ts";
+import type { Endpoint, Endpoints, PathParams, RouteName } from "./endpoints.ts";
 
 /**
  * A token's role, an invitation, an attempt's pass, or "master": the cluster's own token, which is also an admin.
@@ -12,9 +13,18 @@ export type Party = Role | "invitation" | "pass" | "scopedPass" | "master";
 /** The list cannot be empty, and whoever is not in it is refused. The weakest role comes first. */
 export type May = readonly [Party, ...Party[]];
 
-export interface Route {
-  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-  readonly path: string;
+export interface Route extends RouteSpec, Pick<Endpoint, "method" | "path"> {}
+
+/** What the master knows about each endpoint. A path with parameters needs a schema that has them all. */
+export type RouteSpecs = {
+  readonly [Name in RouteName]: RouteSpec & ParamsSchema<PathParams<Endpoints[Name]["path"]>>;
+};
+
+type ParamsSchema<Names extends string[]> = Names extends []
+  ? { readonly params?: never }
+  : { readonly params: { readonly shape: Record<Names[number], z.ZodType> } };
+
+interface RouteSpec {
   /** Who may use the route. Everybody else is refused before the body is read. */
   readonly may: May;
   /** A further limit that the handler enforces, as a sentence for the reference. */

@@ -6,7 +6,7 @@
 
 import type { JobToEnqueue } from "../client/named/types.ts";
 import type { NamedRequest } from "../client/named/tries.ts";
-import { producerPaths } from "../client/paths.ts";
+import { producerPaths } from "../protocol/producer-paths.ts";
 import { checkEventSize } from "../protocol/apps/event-size.ts";
 import { eventConflict } from "../protocol/apps/keep-first.ts";
 import { decodeValue } from "../protocol/data/decode.ts";

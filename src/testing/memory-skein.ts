@@ -2,7 +2,7 @@
 
 import { namedCalls, type NamedCalls, namedCallsOf } from "../client/named/named-calls.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { producerPaths } from "../client/paths.ts";
+import { producerPaths } from "../protocol/producer-paths.ts";
 import { namedSignatures } from "../client/named/signatures.ts";
 import { checkMethods } from "../protocol/calls/check-call.ts";
 import { removed, removedMembers } from "../protocol/removed-names.ts";

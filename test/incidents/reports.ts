@@ -1,19 +1,20 @@
 /** Reads the incidents of a round's cluster, as a program and as a person would. */
 import type { z } from "zod";
-import { incidentRoutes, type IncidentView } from "../../src/protocol/past/incident-routes.ts";
+import { type IncidentView } from "../../src/protocol/past/incident-routes.ts";
+import { routes } from "../../src/protocol/routes.ts";
 import type { World } from "../chaos/world.ts";
 import { Said } from "../faults/tools.ts";
 import type { Report } from "./score.ts";
 
 /** Oldest first. */
 export async function incidentsOf(world: World): Promise<IncidentView[]> {
-  const { path, answer } = incidentRoutes.incidents;
+  const { path, answer } = routes.incidents;
   return (await get(world, path, answer)).items.toReversed();
 }
 
 /** A report that cannot be made counts as a wrong line. */
 export function reportOf(world: World, query: Readonly<Record<string, string>>): Promise<Report> {
-  const { path, answer } = incidentRoutes.report;
+  const { path, answer } = routes.report;
   return get(world, `${path}?${new URLSearchParams(query).toString()}`, answer).catch(
     (error: unknown) => ({ text: `The report failed: ${String(error)}`, findings: [] }),
   );

@@ -1,7 +1,7 @@
 // The cluster of a command with --database. Its transport repeats the look-up when an address fails or the token
 // expires, so a command that keeps running follows the masters. It reads the database at no other time.
 
-import { addresses } from "../../client/paths.ts";
+import { endpoints } from "../../protocol/endpoints.ts";
 import { onlyFromMaster } from "../../client/transport.ts";
 import type { Transport, TransportRequest, TransportResponse } from "../../client/transport.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
@@ -121,7 +121,7 @@ export class Follower {
   #credentials({ method, body }: TransportRequest, path: string): Record<string, string> {
     const { token, derivation } = this.#access;
     const authorization = `Bearer ${token}`;
-    const createsToken = method === "POST" && path === addresses.makeToken[1];
+    const createsToken = method === "POST" && path === endpoints.makeToken.path;
     if (!createsToken || typeof body !== "string") return { authorization };
     // This command has written the body.
     const terms = JSON.parse(body) as Record<string, unknown>;

@@ -15,7 +15,7 @@
 
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
 import { topicAt } from "../../protocol/model/topics.ts";
-import { producerPaths } from "../paths.ts";
+import { producerPaths } from "../../protocol/producer-paths.ts";
 import { newKey, backoffMs, failsOver, namedRetries, retryDelayMs } from "../retry.ts";
 import type { RequestOrder } from "../transport.ts";
 import { abortReason, atLimit, pause } from "../wait.ts";

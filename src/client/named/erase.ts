@@ -3,7 +3,7 @@
 import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
 import { invalid, SkeinError } from "../../protocol/errors.ts";
 import type { ErasureView } from "../../protocol/routes/tenant-routes.ts";
-import { producerPaths } from "../paths.ts";
+import { producerPaths } from "../../protocol/producer-paths.ts";
 import { newKey } from "../retry.ts";
 import type { SendNamed } from "./tries.ts";
 import type { NamedCallOptions } from "./types.ts";

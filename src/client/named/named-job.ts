@@ -8,7 +8,7 @@ import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait, ResultLine } from "../../protocol/job-lines.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { IdempotencyKeys, newClientId } from "../keys.ts";
-import { producerPaths } from "../paths.ts";
+import { producerPaths } from "../../protocol/producer-paths.ts";
 import { closable } from "../resume.ts";
 import type { StreamOptions, TaskStream } from "../task-stream.ts";
 import { WaitMultiplexer, type Waited } from "../wait-multiplexer.ts";

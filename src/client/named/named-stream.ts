@@ -1,6 +1,6 @@
 // Reads the stream of a named job through a `Send` that uses `fetch`, and so resolves to a `ReadBody`.
 
-import { queryText } from "../paths.ts";
+import { queryText } from "../query.ts";
 import { taskStream } from "../task-stream.ts";
 import type { Line } from "./named-job.ts";
 import { resend } from "./resend.ts";

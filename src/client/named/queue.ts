@@ -6,7 +6,7 @@ import { invalid } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { JobCountsView } from "../../protocol/summary-views.ts";
 import type { QueueView } from "../../protocol/views.ts";
-import { producerPaths } from "../paths.ts";
+import { producerPaths } from "../../protocol/producer-paths.ts";
 import { unlessMissing } from "./named-job.ts";
 import type { NamedQueue } from "./queue-types.ts";
 import { callsOf } from "./requests.ts";

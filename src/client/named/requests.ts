@@ -1,6 +1,6 @@
 // Builds the requests about a queue or a schedule.
 
-import { queryText, type Values } from "../paths.ts";
+import { queryText, type Values } from "../query.ts";
 import { stringifyExact } from "../../protocol/data/exact-json.ts";
 import { checkPlain } from "../../protocol/data/plain-json.ts";
 import type { CallRequest, SendNamed } from "./tries.ts";

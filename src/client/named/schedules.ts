@@ -7,7 +7,7 @@ import type {
   ScheduleChangedView,
   ScheduleView,
 } from "../../protocol/schedules/schedule-routes.ts";
-import { producerPaths } from "../paths.ts";
+import { producerPaths } from "../../protocol/producer-paths.ts";
 import { segment, unlessMissing } from "./named-job.ts";
 import { JsonText } from "../../protocol/data/exact-json.ts";
 import { sentJson, withoutFiles } from "../../protocol/data/sent-value.ts";

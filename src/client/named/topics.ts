@@ -5,7 +5,7 @@ import { invalid, SkeinError } from "../../protocol/errors.ts";
 import { addressOf } from "../../protocol/model/topics.ts";
 import type { SubscriptionView } from "../../protocol/topics/topic-routes.ts";
 import type { Topic } from "../../protocol/topics/topic.ts";
-import { producerPaths } from "../paths.ts";
+import { producerPaths } from "../../protocol/producer-paths.ts";
 import { segment, unlessMissing } from "./named-job.ts";
 import { callsOf, type Page } from "./requests.ts";
 import type { SendNamed } from "./tries.ts";

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { appLabel, hash, milliseconds, name } from "../fields.ts";
 import { limits } from "../limits.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { queuePatternShape } from "./app-scope.ts";
 import { may } from "./may.ts";
 import { endedTokensSchema, joinedSchema, roleSchema } from "./token-views.ts";
@@ -15,15 +15,11 @@ const queuePattern = z
 
 export const tokenRoutes = {
   whoami: {
-    method: "GET",
-    path: "/v1/whoami",
     may: [...may.viewOwn, "worker", "gateway", "producer", "invitation"],
     summary: "The name and role of the request's token",
     answer: whoamiSchema,
   },
   join: {
-    method: "POST",
-    path: "/v1/join",
     may: ["invitation"],
     summary: "Use an invitation to register a token by its hash; idempotent",
     body: z.strictObject({
@@ -37,8 +33,6 @@ export const tokenRoutes = {
     answer: joinedSchema,
   },
   leave: {
-    method: "POST",
-    path: "/v1/leave",
     may: [...may.signIn, "worker"],
     only: "The cluster's own token cannot be revoked.",
     summary: "Revoke the request's token, but not other tokens with the same name",
@@ -46,16 +40,12 @@ export const tokenRoutes = {
     answer: z.object({ name: z.string(), done: z.literal(true) }),
   },
   tokens: {
-    method: "GET",
-    path: "/v1/tokens",
     may: may.administer,
     summary: "Valid tokens and invitations, oldest first; all=1 includes revoked and expired ones",
     query: z.strictObject({ all: z.enum(["0", "1"]).default("0") }),
     answer: z.object({ items: z.array(tokenSchema) }),
   },
   makeToken: {
-    method: "POST",
-    path: "/v1/tokens",
     may: may.operate,
     only: "An operator may only invite workers. A browser session cannot create tokens.",
     status: 201,
@@ -81,8 +71,6 @@ export const tokenRoutes = {
     answer: tokenSchema,
   },
   endTokens: {
-    method: "DELETE",
-    path: "/v1/tokens/:name",
     may: may.signIn,
     only: "Only an admin may revoke tokens issued to another name.",
     summary:
@@ -90,4 +78,4 @@ export const tokenRoutes = {
     params: z.object({ name }),
     answer: endedTokensSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

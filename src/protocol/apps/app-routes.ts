@@ -7,7 +7,7 @@ import { batchSchema } from "./batch-schema.ts";
 import { jobUseSchema, slotUseSchema } from "../compute/use-view.ts";
 import { appLabel } from "../fields.ts";
 import { limits } from "../limits.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { manifestSchema } from "./manifest-schema.ts";
 import { appActivitySchema } from "./task-activity.ts";
 
@@ -88,15 +88,11 @@ export type AppView = z.infer<typeof appSchema>;
 
 export const appRoutes = {
   apps: {
-    method: "GET",
-    path: "/v1/apps",
     may: may.view,
     summary: "The apps that workers have loaded, with their versions and tasks, sorted by name",
     answer: z.object({ items: z.array(appSchema) }),
   },
   appActivity: {
-    method: "GET",
-    path: "/v1/apps:activity",
     may: may.view,
     summary: "The rate, failures, backlog, wait and run times of named tasks, worst first",
     query: z.strictObject({
@@ -113,8 +109,6 @@ export const appRoutes = {
     answer: appActivitySchema,
   },
   declareTasks: {
-    method: "POST",
-    path: "/v1/apps/:app/tasks",
     may: [...may.operate, "app", ...may.attempt],
     only: "A pass may define tasks only for the app of its own task.",
     summary: "Define the tasks that no worker has yet, so that their jobs can wait for a deploy",
@@ -124,11 +118,9 @@ export const appRoutes = {
     answer: z.object({ declared: z.array(z.string()) }),
   },
   removeApp: {
-    method: "DELETE",
-    path: "/v1/apps/:app",
     may: may.operate,
     summary: "Remove an app's versions that have no workers, which releases their task names",
     params: z.object({ app: appLabel }),
     answer: z.object({ name: z.string(), removed: z.array(z.string()) }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import { lazyObject } from "../lazy-object.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 
 const limitSchema = lazyObject(() => ({
   name: z.string(),
@@ -27,18 +27,14 @@ export type LimitView = z.infer<typeof limitSchema>;
 
 export const limitRoutes = {
   limits: {
-    method: "GET",
-    path: "/v1/limits",
     may: may.view,
     summary: "The limits on calls that tasks and steps have used, sorted by name",
     answer: z.object({ items: z.array(limitSchema) }),
   },
   resumeLimit: {
-    method: "DELETE",
-    path: "/v1/limits/:limit/pauses",
     may: may.operate,
     summary: "End the pauses of a limit, for all its tenants or keys",
     params: z.object({ limit: name }),
     answer: z.object({ name: z.string(), resumed: z.int() }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

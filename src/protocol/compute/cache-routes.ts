@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { hash } from "../fields.ts";
 import { limits } from "../limits.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { cacheKeySchema, factsSchema, missSchema, originSchema } from "./facts.ts";
 
 const { task, attempt } = factsSchema.shape;
@@ -20,11 +20,9 @@ export type CacheAnswer = z.infer<typeof answer>;
 
 export const cacheRoutes = {
   findCached: {
-    method: "POST",
-    path: "/v1/cache:find",
     may: may.work,
     summary: "Look up cached results for attempts assigned to this worker",
     body: z.strictObject({ attempts: z.array(question).max(limits.cacheQuestionsMax) }),
     answer: z.object({ answers: z.array(answer) }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

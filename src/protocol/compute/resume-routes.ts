@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobSpecSchema } from "../job-spec.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { namedFilesSchema } from "./facts.ts";
 
 /** The name and the hash of each file. */
@@ -47,12 +47,10 @@ export type EarlierTasks = z.infer<typeof page>;
 
 export const resumeRoutes = {
   earlierTasks: {
-    method: "POST",
-    path: "/v1/jobs:earlier",
     may: may.deploy,
     summary:
       "A page of the tasks of your maps that a resume with this spec continues, newest job first",
     body: z.strictObject({ spec: jobSpecSchema, from: position.optional() }),
     answer: page,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { hash, jobRef, page, pageQuery } from "../fields.ts";
 import { limits } from "../limits.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { blobsSchema, copiesSchema, freedSchema } from "./data-views.ts";
 import { nameDetailSchema, nameSchema } from "./data-views.ts";
 
@@ -19,8 +19,6 @@ const ownNames = "A submitter may replace and remove only its own kept values.";
 
 export const dataRoutes = {
   putPayload: {
-    method: "PUT",
-    path: "/v1/payloads/:hash",
     may: [...may.changeOwn, "worker"],
     summary: "Store bytes by their SHA-256; bundle=1 marks code, which stays with the masters",
     status: 201,
@@ -30,8 +28,6 @@ export const dataRoutes = {
     answer: stored,
   },
   postPayload: {
-    method: "POST",
-    path: "/v1/payloads",
     may: [...may.changeOwn, "worker"],
     summary: "Store bytes without knowing their hash in advance",
     status: 201,
@@ -39,8 +35,6 @@ export const dataRoutes = {
     answer: stored,
   },
   checkUpload: {
-    method: "POST",
-    path: "/v1/payloads:check",
     may: [...may.changeOwn, "worker"],
     summary:
       "Check whether an upload is needed and fits; bytes already stored are retained for another hour",
@@ -48,24 +42,18 @@ export const dataRoutes = {
     answer: z.object({ stored: stored.nullable() }),
   },
   payload: {
-    method: "GET",
-    path: "/v1/payloads/:hash",
     may: [...may.viewOwn, "worker"],
     summary: "Download stored bytes; supports Range",
     params: hashPath,
     gives: ["application/octet-stream"],
   },
   putSmallPayloads: {
-    method: "POST",
-    path: "/v1/payloads:small",
     may: [...may.changeOwn, "worker"],
     summary: "Store several payloads of up to 64 KiB each, base64-encoded",
     body: z.strictObject({ payloads: z.array(smallPayload).max(limits.smallPayloadsMax) }),
     answer: z.object({ hashes: z.array(hash) }),
   },
   smallPayloads: {
-    method: "GET",
-    path: "/v1/payloads:small",
     may: [...may.viewOwn, "worker"],
     summary: "Download several payloads of up to 64 KiB each in base64; others are omitted",
     query: z.strictObject({
@@ -76,23 +64,17 @@ export const dataRoutes = {
     answer: z.object({ payloads: z.array(z.string()) }),
   },
   payloadCopies: {
-    method: "GET",
-    path: "/v1/payloads/:hash/copies",
     may: may.view,
     summary: "The machines that have a copy of stored bytes",
     params: hashPath,
     answer: copiesSchema,
   },
   blobs: {
-    method: "GET",
-    path: "/v1/blobs",
     may: may.view,
     summary: "Storage used per worker, and the under-replicated blobs",
     answer: blobsSchema,
   },
   names: {
-    method: "GET",
-    path: "/v1/data",
     may: may.view,
     summary: "Kept values, sorted by name",
     query: z.strictObject({
@@ -104,8 +86,6 @@ export const dataRoutes = {
     answer: page(nameSchema),
   },
   kept: {
-    method: "GET",
-    path: "/v1/data/:name",
     may: [...may.view, "worker"],
     summary:
       "Download a kept file, a directory as a tar archive, or a value as JSON; supports Range",
@@ -114,16 +94,12 @@ export const dataRoutes = {
     gives: ["application/octet-stream", "application/json", "application/x-ndjson"],
   },
   nameInfo: {
-    method: "GET",
-    path: "/v1/data/:name/info",
     may: may.view,
     summary: "Where a kept value is stored, and which jobs use it",
     params: namePath,
     answer: nameDetailSchema,
   },
   keep: {
-    method: "PUT",
-    path: "/v1/data/:name",
     may: may.submit,
     only: ownNames,
     status: 201,
@@ -139,8 +115,6 @@ export const dataRoutes = {
     answer: nameSchema,
   },
   removeName: {
-    method: "DELETE",
-    path: "/v1/data/:name",
     may: may.submit,
     only: ownNames,
     summary: "Remove a name; its files are retained while still referenced",
@@ -148,8 +122,6 @@ export const dataRoutes = {
     answer: z.object({ name: z.string(), done: z.literal(true) }),
   },
   saved: {
-    method: "GET",
-    path: "/v1/attempt/saves",
     may: may.attempt,
     summary:
       "Download the task's last checkpoint, with its number in Skein-Step; 204 if there is none",
@@ -157,8 +129,6 @@ export const dataRoutes = {
     gives: ["application/octet-stream", "application/json", "application/x-ndjson"],
   },
   save: {
-    method: "PUT",
-    path: "/v1/attempt/saves/:step",
     may: may.attempt,
     summary:
       "Save a checkpoint for the task's next attempt: a JSON body as a value, any other body as a file",
@@ -168,12 +138,10 @@ export const dataRoutes = {
     answer: z.object({ step: z.int() }),
   },
   freeResults: {
-    method: "DELETE",
-    path: "/v1/jobs/:job/results",
     may: may.submit,
     only: "A submitter may change only its own jobs.",
     summary: "Free the stored inputs and results of a finished job",
     params: z.object({ job: jobRef }),
     answer: freedSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -6,7 +6,7 @@ import { may } from "../access/may.ts";
 import { name, reason } from "../fields.ts";
 import { limits } from "../limits.ts";
 import { hookEventTypes } from "../model/hooks.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import type { HookEvent } from "./hook-event.ts";
 
 const eventType = z.enum(hookEventTypes);
@@ -77,11 +77,9 @@ const workSchema = lazyObject(() => ({
 }));
 export type HookWorkView = z.infer<typeof workSchema>;
 
-const path = "/v1/hooks/:hook";
 const params = z.object({ hook: name });
 /** A pass is left out, because a task that is broken into must not make itself last. */
 const byOwner = {
-  path,
   may: may.deploy,
   only: "A submitter may change only its own hooks.",
   params,
@@ -89,15 +87,12 @@ const byOwner = {
 
 export const hookRoutes = {
   hooks: {
-    method: "GET",
-    path: "/v1/hooks",
     may: may.view,
     summary: "All hooks, sorted by name",
     answer: z.object({ items: z.array(hookSchema) }),
   },
-  hook: { method: "GET", path, may: may.view, summary: "One hook", params, answer: hookSchema },
+  hook: { may: may.view, summary: "One hook", params, answer: hookSchema },
   setHook: {
-    method: "PUT",
     ...byOwner,
     summary:
       "Create or replace a hook; the caller becomes its owner, and a paused hook stays paused",
@@ -105,23 +100,19 @@ export const hookRoutes = {
     answer: changedSchema,
   },
   pauseHook: {
-    method: "PATCH",
     ...byOwner,
     summary: "Pause or resume a hook; occurrences during a pause are delivered when it resumes",
     body: z.strictObject({ paused: z.boolean(), reason }),
     answer: changedSchema,
   },
   removeHook: {
-    method: "DELETE",
     ...byOwner,
     summary: "Remove a hook and its pending occurrences",
     answer: z.object({ name: z.string(), done: z.boolean() }),
   },
   hookWork: {
-    method: "GET",
-    path: "/v1/attempt/hook",
     may: may.attempt,
     summary: "The occurrence that triggered the attempt's hook job",
     answer: workSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

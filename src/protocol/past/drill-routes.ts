@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { hash } from "../fields.ts";
 import { jobIdPattern } from "../ids.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 
 const drillPath = z.object({ drill: z.string().regex(jobIdPattern, "16 lower-case hex digits") });
 
@@ -19,8 +19,6 @@ export type BegunDrill = z.infer<typeof begunSchema>;
 
 export const drillRoutes = {
   beginDrill: {
-    method: "PUT",
-    path: "/v1/drills/:drill",
     may: may.operate,
     summary: "Create a drill's job and admit its two workers; a repeated request only rechecks it",
     params: drillPath,
@@ -37,12 +35,10 @@ export const drillRoutes = {
     answer: begunSchema,
   },
   endDrill: {
-    method: "DELETE",
-    path: "/v1/drills/:drill",
     may: [...may.operate, "worker"],
     only: "A worker may end only its own drill.",
     summary: "End a drill's job, revoke its tokens and remove its workers; idempotent",
     params: drillPath,
     answer: z.object({ id: z.string(), done: z.literal(true) }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

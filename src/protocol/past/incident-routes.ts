@@ -4,7 +4,7 @@
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { when } from "./when-field.ts";
 
 /** One of the things that began together. */
@@ -101,24 +101,18 @@ export type LossView = z.infer<typeof lossSchema>;
 
 export const incidentRoutes = {
   incidents: {
-    method: "GET",
-    path: "/v1/incidents",
     may: may.view,
     summary: "Incidents, newest first; defaults to the last week",
     query: z.strictObject(span),
     answer: z.object({ items: z.array(incidentSchema), partial: z.string().optional() }),
   },
   report: {
-    method: "GET",
-    path: "/v1/report",
     may: may.view,
     summary: "A report on one incident or a time range; defaults to the last hour",
     query: z.strictObject({ ...span, incident: z.string().max(32).optional() }),
     answer: reportSchema,
   },
   loss: {
-    method: "GET",
-    path: "/v1/losses/:batch",
     may: may.view,
     summary: "The jobs that a loss of batches holds back, oldest first; the batch may be `all`",
     params: lossParams,
@@ -129,8 +123,6 @@ export const incidentRoutes = {
     answer: lossSchema,
   },
   acknowledgeLoss: {
-    method: "POST",
-    path: "/v1/losses/:batch/acknowledge",
     may: may.operate,
     summary: "Acknowledge a loss of batches, which releases its jobs; the batch may be `all`",
     params: lossParams,
@@ -144,4 +136,4 @@ export const incidentRoutes = {
       .default({}),
     answer: z.object({ batch: z.int(), done: z.literal(true) }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import type { When } from "./as-of.ts";
 import { when } from "./when-field.ts";
 
@@ -63,11 +63,9 @@ export type WhatIfQuestion = Omit<WhatIfInput, "since" | "until"> & {
 
 export const whatIfRoutes = {
   whatIf: {
-    method: "POST",
-    path: "/v1/what-if",
     may: may.deploy,
     summary: "Replay a past workload with different workers or queue settings; has no side effects",
     body: whatIfBody,
     answer: whatIfSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -7,7 +7,7 @@ import { jobSpecSchema, keySourceSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates } from "../model.ts";
 import { durationOptions, recordOf, type OptionRow } from "../model/job-options.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { waitQuery } from "./time-queries.ts";
 import { waiterQuery } from "./waiter-query.ts";
 import { jobSchema } from "../views.ts";
@@ -187,13 +187,10 @@ const resultSchema = z.object({
   }),
 });
 
-const path = "/v1/tasks/:task/jobs/:id";
 const mayRead = [...may.viewOwn, "producer"] as const;
 
 export const enqueueRoutes = {
   enqueue: {
-    method: "POST",
-    path: "/v1/enqueue",
     may: may.produce,
     summary:
       "Enqueue jobs by task name or publish messages, in order; each succeeds or fails independently",
@@ -208,8 +205,6 @@ export const enqueueRoutes = {
     }),
   },
   namedJob: {
-    method: "GET",
-    path,
     may: mayRead,
     summary:
       "The job with this caller-assigned id; ?wait=MS waits up to that long for it to finish",
@@ -218,8 +213,6 @@ export const enqueueRoutes = {
     answer: jobSchema,
   },
   namedResult: {
-    method: "GET",
-    path: `${path}/result`,
     may: mayRead,
     summary: "The job's state, with its result or error; ?wait=MS waits for it to finish",
     params: callerPath,
@@ -232,8 +225,6 @@ export const enqueueRoutes = {
     }),
   },
   namedResults: {
-    method: "POST",
-    path: "/v1/results",
     may: mayRead,
     summary:
       "The states and results of many named jobs, in order; ?wait=MS waits until at least one has finished",
@@ -249,8 +240,6 @@ export const enqueueRoutes = {
     }),
   },
   cancelNamedJob: {
-    method: "POST",
-    path: `${path}/cancel`,
     may: may.produce,
     summary: "Cancel the job with this caller-assigned id",
     params: callerPath,
@@ -258,8 +247,6 @@ export const enqueueRoutes = {
     answer: jobSchema,
   },
   retryNamedJob: {
-    method: "POST",
-    path: `${path}/retry`,
     may: may.produce,
     summary: "Retry the job with this caller-assigned id, as a new job that takes over the id",
     params: callerPath,
@@ -273,8 +260,6 @@ export const enqueueRoutes = {
     answer: jobSchema,
   },
   changeNamedJob: {
-    method: "PATCH",
-    path,
     may: may.produce,
     summary:
       "Change the time or priority of the job with this caller-assigned id, unless it is running",
@@ -283,8 +268,6 @@ export const enqueueRoutes = {
     answer: jobSchema,
   },
   changeJob: {
-    method: "PATCH",
-    path: "/v1/jobs/:job",
     may: may.produce,
     only: "Only a named job can be changed.",
     summary: "Change the time or priority of a named job, unless it is running",
@@ -292,4 +275,4 @@ export const enqueueRoutes = {
     body: changeSchema,
     answer: jobSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

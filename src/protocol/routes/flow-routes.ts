@@ -4,14 +4,12 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobRef, reason } from "../fields.ts";
 import { limits } from "../limits.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { taskSchema } from "../views.ts";
 import { force } from "./enqueue-routes.ts";
 
 export const flowRoutes = {
   waits: {
-    method: "PUT",
-    path: "/v1/attempt/waits/:job",
     may: may.attempt,
     summary: "Report that the attempt is waiting for a child, which releases its cpu and memory",
     params: z.object({ job: jobRef }),
@@ -19,16 +17,12 @@ export const flowRoutes = {
     answer: z.object({ asleep: z.boolean() }),
   },
   passed: {
-    method: "POST",
-    path: "/v1/attempt/passed",
     may: may.attempt,
     summary: "Report that the attempt continues past failed children, which then do not run again",
     body: z.strictObject({ children: z.array(jobRef).max(limits.childrenMax) }),
     answer: z.object({}),
   },
   retryTask: {
-    method: "POST",
-    path: "/v1/jobs/:job/tasks/:task/retry",
     may: may.changeOwn,
     only: "A submitter may change only its own jobs.",
     summary: "Retry a held task within its job",
@@ -37,8 +31,6 @@ export const flowRoutes = {
     answer: taskSchema,
   },
   markTask: {
-    method: "POST",
-    path: "/v1/jobs/:job/tasks/:task/mark",
     may: may.operate,
     summary: "Mark an unfinished task as succeeded or failed; its attempt is cancelled",
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
@@ -49,8 +41,6 @@ export const flowRoutes = {
     answer: taskSchema,
   },
   abandonTask: {
-    method: "POST",
-    path: "/v1/jobs/:job/tasks/:task/abandon",
     may: may.operate,
     summary: "Stop waiting for an attempt that has ignored its abort on a hosted worker",
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
@@ -58,4 +48,4 @@ export const flowRoutes = {
     /** `abandoned` is the attempt's number, or null if none was running. */
     answer: taskSchema.extend({ abandoned: z.number().nullable() }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -12,30 +12,24 @@ import {
   seriesSchema,
   streamSchema,
 } from "../picture-views.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 
 const params = z.object({ job: jobRef });
 const moment = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 
 export const pictureRoutes = {
   overview: {
-    method: "GET",
-    path: "/v1/overview",
     may: may.view,
     summary: "The cluster's health, load, and failures, at most half a second old",
     answer: overviewSchema,
   },
   series: {
-    method: "GET",
-    path: "/v1/series",
     may: may.view,
     summary: "The last 15 minutes or 24 hours in 10-second intervals, as seen by this master",
     query: z.object({ span: z.enum(["15m", "24h"]).default("15m") }),
     answer: seriesSchema,
   },
   stream: {
-    method: "GET",
-    path: "/v1/jobs/:job/stream",
     may: may.view,
     summary: "The task stream: a row per slot, a bar per attempt",
     params,
@@ -49,8 +43,6 @@ export const pictureRoutes = {
     answer: streamSchema,
   },
   grid: {
-    method: "GET",
-    path: "/v1/jobs/:job/grid",
     may: may.view,
     summary:
       "Task states, one byte per cell; tasks share a cell if there are more tasks than cells",
@@ -59,19 +51,15 @@ export const pictureRoutes = {
     answer: gridSchema,
   },
   errors: {
-    method: "GET",
-    path: "/v1/jobs/:job/errors",
     may: may.viewOwn,
     summary: "Errors of a job's attempts, grouped by similarity",
     params,
     answer: errorGroupsSchema,
   },
   graph: {
-    method: "GET",
-    path: "/v1/jobs/:job/graph",
     may: may.view,
     summary: "This job's dependencies and dependents",
     params,
     answer: jobGraphSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

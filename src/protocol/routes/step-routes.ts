@@ -5,7 +5,7 @@ import { may } from "../access/may.ts";
 import { jobRef, milliseconds, taggedField } from "../fields.ts";
 import { limits } from "../limits.ts";
 import { eventOutcomes, stepTypes, valueAskTypes } from "../model/steps.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { isStepName, stepNameRule } from "../apps/step-name.ts";
 import { stepsSchema } from "../apps/step-views.ts";
 import { callerPath } from "../fields.ts";
@@ -95,8 +95,6 @@ const sentSchema = z.object({ outcome: z.enum(eventOutcomes) });
 
 export const stepRoutes = {
   steps: {
-    method: "GET",
-    path: "/v1/jobs/:job/steps",
     may: may.viewOwn,
     summary: "The steps, waits and events of a job's task",
     params: z.object({ job: jobRef }),
@@ -104,8 +102,6 @@ export const stepRoutes = {
     answer: stepsSchema,
   },
   sendEvent: {
-    method: "POST",
-    path: "/v1/jobs/:job/events/:name",
     may: may.changeOwn,
     only: "A submitter may change only its own jobs.",
     summary: "Send an event to a job, which reads it with ctx.waitFor",
@@ -115,8 +111,6 @@ export const stepRoutes = {
     answer: sentSchema,
   },
   sendNamedEvent: {
-    method: "POST",
-    path: "/v1/tasks/:task/jobs/:id/events/:name",
     may: may.produce,
     summary: "Send an event to the named job with this caller-assigned id",
     params: callerPath.extend({ name }),
@@ -124,8 +118,6 @@ export const stepRoutes = {
     answer: sentSchema,
   },
   attemptSteps: {
-    method: "POST",
-    path: "/v1/attempt/steps",
     may: may.attempt,
     summary: "Record steps and waits of the attempt's task, and read its records",
     /** Without `add`, `wait` holds the request until there is a new record. */
@@ -159,8 +151,6 @@ export const stepRoutes = {
     }),
   },
   undoWork: {
-    method: "GET",
-    path: "/v1/attempt/undo",
     may: may.attempt,
     summary: "The outcome and records of the task that this attempt is undoing",
     answer: z.object({
@@ -185,4 +175,4 @@ export const stepRoutes = {
       }),
     }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { callerPath, jobRef } from "../fields.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 
 const query = z.strictObject({
   after: z.string().optional().meta({
@@ -15,8 +15,6 @@ const gives = ["text/event-stream"] as const;
 
 export const streamRoutes = {
   taskStream: {
-    method: "GET",
-    path: "/v1/jobs/:job/tasks/:task/stream",
     may: may.viewOwn,
     summary: "The values that a task emits, until it ends",
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),
@@ -24,8 +22,6 @@ export const streamRoutes = {
     gives,
   },
   namedStream: {
-    method: "GET",
-    path: "/v1/tasks/:task/jobs/:id/stream",
     may: [...may.viewOwn, "producer"],
     summary: "The values that the job with this caller-assigned id emits, until it ends",
     params: callerPath,
@@ -35,8 +31,6 @@ export const streamRoutes = {
     gives,
   },
   followJobs: {
-    method: "GET",
-    path: "/v1/jobs:follow",
     may: may.viewOwn,
     summary: "The states and progress of a tenant's jobs, as they change",
     query: z.strictObject({
@@ -53,4 +47,4 @@ export const streamRoutes = {
     }),
     gives,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

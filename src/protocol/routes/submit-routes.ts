@@ -6,7 +6,7 @@ import { may } from "../access/may.ts";
 import { jobIdPattern } from "../ids.ts";
 import { submitSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { jobSchema } from "../views.ts";
 import { waitQuery } from "./time-queries.ts";
 
@@ -69,8 +69,6 @@ const linesType = "application/x-ndjson";
 
 export const submitRoutes = {
   submit: {
-    method: "POST",
-    path: "/v1/jobs",
     may: may.createJobs,
     status: 201,
     summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to finish.",
@@ -90,8 +88,6 @@ export const submitRoutes = {
     answer: submittedSchema,
   },
   submitJobs: {
-    method: "POST",
-    path: "/v1/jobs:submit",
     may: may.createJobs,
     summary:
       "Submit several small jobs in one request; each succeeds or fails independently. With ?wait=MS the response has one line per submit, and another when its job finishes.",
@@ -112,8 +108,6 @@ export const submitRoutes = {
     }),
   },
   waitJobs: {
-    method: "POST",
-    path: "/v1/jobs:wait",
     may: [...may.viewOwn, "producer"],
     summary: "Stream one line per job as each finishes, for up to ?wait=MS",
     query: z.object({ wait: waitQuery.optional() }),
@@ -128,4 +122,4 @@ export const submitRoutes = {
     }),
     gives: [linesType],
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -4,13 +4,11 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobUseSchema } from "../compute/use-view.ts";
 import { flag, jobRef, listQuery, pageQuery } from "../fields.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { jobCountsSchema, jobErrorsSchema, queueActivitySchema } from "../summary-views.ts";
 
 export const summaryRoutes = {
   jobCounts: {
-    method: "GET",
-    path: "/v1/jobs:counts",
     may: may.viewOwn,
     summary:
       "The number of jobs that match a filter, by state; phases=true also counts them by phase",
@@ -18,24 +16,18 @@ export const summaryRoutes = {
     answer: jobCountsSchema,
   },
   jobErrors: {
-    method: "GET",
-    path: "/v1/jobs:errors",
     may: may.viewOwn,
     summary: "The failed jobs that match a filter, grouped by error",
     query: listQuery({ filter: pageQuery.filter }),
     answer: jobErrorsSchema,
   },
   jobUse: {
-    method: "GET",
-    path: "/v1/jobs/:job/use",
     may: may.viewOwn,
     summary: "The CPU and memory that a job's attempts have used, with advice on its needs",
     params: z.object({ job: jobRef }),
     answer: jobUseSchema,
   },
   queueActivity: {
-    method: "GET",
-    path: "/v1/queues:activity",
     may: may.view,
     summary: "Submitted and finished jobs and queue backlogs, over 15 minutes or 24 hours",
     query: z.strictObject({
@@ -45,4 +37,4 @@ export const summaryRoutes = {
     }),
     answer: queueActivitySchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

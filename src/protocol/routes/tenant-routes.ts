@@ -4,7 +4,7 @@ import { z } from "zod";
 import { name } from "../fields.ts";
 import { plainShape } from "../job-spec.ts";
 import { lazyObject } from "../lazy-object.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { waitQuery } from "./time-queries.ts";
 import { waiterQuery } from "./waiter-query.ts";
 
@@ -32,8 +32,6 @@ export type ErasureView = z.infer<typeof erasureSchema>;
 
 export const tenantRoutes = {
   eraseTenant: {
-    method: "POST",
-    path: "/v1/tenants:erase",
     may: ["operator", "admin", "app", "scopedPass", "pass"],
     only: "An app's token, or the pass of its task, erases only what belongs to that app.",
     summary:
@@ -53,4 +51,4 @@ export const tenantRoutes = {
     }),
     answer: erasureSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

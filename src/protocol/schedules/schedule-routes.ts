@@ -8,7 +8,7 @@ import { callerName, hash, milliseconds, name, page, pageQuery, reason } from ".
 import { jobSpecSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { endStates, overlaps } from "../model.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { jobSchema } from "../views.ts";
 import { givenSchema } from "../apps/given-options.ts";
 import { recordOf, refusedOptions } from "../model/job-options.ts";
@@ -139,7 +139,6 @@ const runSchema = lazyObject(() => ({
 }));
 export type ScheduleRunView = z.infer<typeof runSchema>;
 
-const path = "/v1/schedules/:schedule";
 /** With its app's prefix, a stored name may be longer than one that can be set. */
 const params = z.object({ schedule: z.string().min(1) });
 /** A pass is left out, because a task that is broken into must not make itself last. */
@@ -153,8 +152,6 @@ const byOwnerOrApp = { ...byOwner, may: [...may.deploy, "app"] } as const;
 
 export const scheduleRoutes = {
   schedules: {
-    method: "GET",
-    path: "/v1/schedules",
     may: may.viewOwn,
     summary: "Schedules, sorted by name",
     query: z.strictObject({
@@ -165,16 +162,12 @@ export const scheduleRoutes = {
     answer: page(scheduleSchema),
   },
   schedule: {
-    method: "GET",
-    path,
     may: may.view,
     summary: "One schedule, with its next runs and its last one",
     params,
     answer: scheduleSchema,
   },
   setSchedule: {
-    method: "PUT",
-    path,
     ...byOwnerOrApp,
     params: z.object({ schedule: callerName }),
     summary:
@@ -183,27 +176,21 @@ export const scheduleRoutes = {
     answer: changedSchema,
   },
   pauseSchedule: {
-    method: "PATCH",
-    path,
     ...byOwner,
     summary: "Pause or resume a schedule",
     body: z.strictObject({ paused: z.boolean(), reason }),
     answer: changedSchema,
   },
   removeSchedule: {
-    method: "DELETE",
-    path,
     ...byOwnerOrApp,
     summary: "Remove a schedule; its jobs keep running",
     answer: z.object({ name: z.string(), done: z.boolean() }),
   },
   runSchedule: {
-    method: "POST",
-    path: "/v1/schedules/:schedule/run",
     ...byOwner,
     status: 201,
     summary: "Run a schedule now; `scheduled` is the run's nominal time",
     body: z.strictObject({ scheduled: zonedTime.optional() }),
     answer: runSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

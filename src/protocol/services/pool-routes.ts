@@ -7,7 +7,7 @@ import { may } from "../access/may.ts";
 import { labels, name } from "../fields.ts";
 import { limits } from "../limits.ts";
 import { amountOf, parseMemoryMiB } from "../policy/units.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 
 /** A machine's name becomes a host name in most clouds. */
 export const poolNamePattern = /^[A-Za-z0-9][\w.-]{0,47}$/;
@@ -114,16 +114,12 @@ export type DemandView = z.infer<typeof demandSchema>;
 
 export const poolRoutes = {
   demand: {
-    method: "GET",
-    path: "/v1/demand",
     may: may.view,
     summary: "How many workers a pool needs, for a scaler such as KEDA",
     query: demandQuery,
     answer: demandSchema,
   },
   poolBeat: {
-    method: "POST",
-    path: "/v1/pools/:pool",
     may: may.operate,
     summary: "Report a pool's requested machines, and get its desired size",
     params: z.object({
@@ -132,7 +128,7 @@ export const poolRoutes = {
     body: poolBeatSchema,
     answer: poolAnswerSchema,
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;
 
 export function machineName(pool: string, number: number): string {
   return `${pool}-${number}`;

@@ -5,7 +5,7 @@ import { may } from "../access/may.ts";
 import { labels, milliseconds, name } from "../fields.ts";
 import { codeSchema, environmentSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 import { beatSchema, gatewaysSchema, tableSchema } from "./gateway-views.ts";
 import { envNamePattern } from "./names.ts";
 import { serviceChangedSchema, serviceDetailSchema } from "./service-views.ts";
@@ -64,32 +64,24 @@ export type ServiceChangeInput = z.input<typeof serviceChangeSchema>;
 
 export const serviceRoutes = {
   services: {
-    method: "GET",
-    path: "/v1/services",
     may: may.view,
     summary: "All services, sorted by name; on the leader, ?wait=MS waits for the first service",
     query: z.object({ wait }),
     answer: z.object({ items: z.array(serviceSchema) }),
   },
   service: {
-    method: "GET",
-    path: "/v1/services/:service",
     may: may.view,
     summary: "One service with its versions and replicas",
     params: servicePath,
     answer: serviceDetailSchema,
   },
   serviceWhy: {
-    method: "GET",
-    path: "/v1/services/:service/why",
     may: may.view,
     summary: "Explain what a service is doing or waiting for",
     params: servicePath,
     answer: serviceWhySchema,
   },
   setService: {
-    method: "PATCH",
-    path: "/v1/services/:service",
     may: may.deploy,
     only: ownServices,
     summary:
@@ -100,8 +92,6 @@ export const serviceRoutes = {
     answer: serviceChangedSchema,
   },
   removeService: {
-    method: "DELETE",
-    path: "/v1/services/:service",
     may: may.deploy,
     only: ownServices,
     summary: "Remove a service; ?wait=MS waits up to that long for its replicas to stop",
@@ -110,16 +100,12 @@ export const serviceRoutes = {
     answer: z.object({ name: z.string(), done: z.boolean() }),
   },
   gateways: {
-    method: "GET",
-    path: "/v1/gateways",
     may: may.submit,
     summary: "The gateway addresses and the key for calls; ?wait=MS waits for the first gateway",
     query: z.strictObject({ wait }),
     answer: gatewaysSchema,
   },
   gatewayBeat: {
-    method: "POST",
-    path: "/v1/gateways/:gateway",
     may: may.beat,
     only: "A gateway token is valid only for the gateway that it was issued to.",
     summary: "Report a gateway's status; ?wait=MS waits up to that long for a newer table",
@@ -129,4 +115,4 @@ export const serviceRoutes = {
     /** Null if the gateway has the newest table. */
     answer: z.object({ table: tableSchema.nullable() }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

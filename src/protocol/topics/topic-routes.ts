@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import { lazyObject } from "../lazy-object.ts";
-import type { Route } from "../route.ts";
+import type { RouteSpecs } from "../route.ts";
 
 const subscriptionSchema = lazyObject(() => ({
   topic: z.string(),
@@ -25,20 +25,16 @@ export type SubscriptionView = z.infer<typeof subscriptionSchema>;
 
 export const topicRoutes = {
   subscriptions: {
-    method: "GET",
-    path: "/v1/subscriptions",
     may: may.viewOwn,
     only: "An app sees only its own subscriptions.",
     summary: "The subscriptions of tasks to topics, sorted by topic and task",
     answer: z.object({ items: z.array(subscriptionSchema) }),
   },
   unsubscribe: {
-    method: "DELETE",
-    path: "/v1/subscriptions/:topic/:task",
     may: [...may.operate, "app"],
     only: "An app may end only its own subscriptions.",
     summary: "End a subscription that no running worker declares; its existing jobs are kept",
     params: z.object({ topic: name, task: name }),
     answer: z.object({ topic: z.string(), task: z.string() }),
   },
-} as const satisfies Record<string, Route>;
+} as const satisfies Partial<RouteSpecs>;

@@ -3,7 +3,7 @@
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../../client/client.ts";
 import { namedCalls } from "../../client/named/named-calls.ts";
-import { producerPaths } from "../../client/paths.ts";
+import { producerPaths } from "../../protocol/producer-paths.ts";
 import type { Transport } from "../../client/transport.ts";
 import { createProducer } from "../../producer/producer.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";

@@ -5,7 +5,7 @@
 // A probe that is given up leaves that connection open for the next (lib/http/pool.ts).
 // Masters that respond but stay unavailable count as failed too, because they may not know of their successor.
 
-import { addresses } from "../../client/paths.ts";
+import { endpoints } from "../../protocol/endpoints.ts";
 import { asRefusal } from "../../client/transport.ts";
 import type { Transport, TransportRequest, TransportResponse } from "../../client/transport.ts";
 import { atLimit } from "../../client/wait.ts";
@@ -86,7 +86,7 @@ export class WatchedTransport {
   }
 
   async #probe(master: string): Promise<Verdict> {
-    const [method, path] = addresses.whoami;
+    const { method, path } = endpoints.whoami;
     const { transport } = this.#inner;
     const over = new AbortController();
     const forget = atLimit({ ms: probeMs }, () => over.abort());

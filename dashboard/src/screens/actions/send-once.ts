@@ -4,7 +4,8 @@
 // A change that only sets a state, such as a pause, must not come here: its old key would swallow a later, intended one.
 
 import type { Answer, AskRequest } from "../../../../src/client/ask.ts";
-import { addresses, pathOf } from "../../../../src/client/paths.ts";
+import { endpoints } from "../../../../src/protocol/endpoints.ts";
+import { pathOf } from "../../../../src/client/paths.ts";
 import type { RouteName } from "../../../../src/protocol/routes.ts";
 import { client } from "../../api/client.ts";
 import { forgetKey, isUnknown, keyFor } from "./sending.ts";
@@ -14,7 +15,7 @@ export async function sendWithKey<Name extends RouteName>(
   name: Name,
   { params, json, waitMs }: AskRequest<Name>,
 ): Promise<Answer<Name>> {
-  const [method] = addresses[name];
+  const { method } = endpoints[name];
   const request = { method, path: pathOf(name, params), body: JSON.stringify(json ?? {}), waitMs };
   // The response is trusted, as it is in the client's own methods.
   return (await client.request({ ...request, key })) as Answer<Name>;

@@ -3,7 +3,7 @@
 
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { bulkMs } from "../../../../src/client/job-calls.ts";
+import { bulkMs } from "../../../../src/protocol/endpoints.ts";
 import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";

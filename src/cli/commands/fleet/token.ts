@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
-import { addresses } from "../../../client/paths.ts";
+import { endpoints } from "../../../protocol/endpoints.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { newToken } from "../../../protocol/access/token.ts";
@@ -127,7 +127,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
 
 function curlParts(url: string, fingerprint: string | null): string[] {
   const header = '-H "Authorization: Bearer $SKEIN_TOKEN"';
-  const [, path] = addresses.whoami;
+  const { path } = endpoints.whoami;
   if (fingerprint === null) return [`curl ${header}`, shellWord(url + path)];
   const [connectTo, whoami] = byFixedName(url, path);
   return [`curl -k --pinnedpubkey sha256//${fingerprint}`, `${connectTo} ${header}`, whoami];

@@ -7,7 +7,7 @@ import {
   positionPattern,
 } from "../../../protocol/outcome-stream.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import { eventStreamType } from "../../../protocol/routes.ts";
+import { eventStreamType } from "../../../protocol/routes/content-types.ts";
 import { afterIndex } from "../../storage/archive/timeline/timeline-order.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";

@@ -3,7 +3,7 @@
 import type { FastifyReply } from "fastify";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { eventStreamType } from "../../../protocol/routes.ts";
+import { eventStreamType } from "../../../protocol/routes/content-types.ts";
 import type { BodyStream } from "./body-stream.ts";
 import { answered, type ApiContext } from "./handler.ts";
 import { pulseHeaders, streamResponse } from "./stream-response.ts";

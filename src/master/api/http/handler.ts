@@ -3,7 +3,7 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
-import type { RouteName, routes } from "../../../protocol/routes.ts";
+import type { RouteName, Routes } from "../../../protocol/routes.ts";
 import type { LinkedRoute } from "../../../protocol/routes/link.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { TokenAuthenticator } from "../../access/bearers.ts";
@@ -52,7 +52,6 @@ export interface ApiContext {
   readonly hasOwnCertificate: boolean;
 }
 
-type Routes = typeof routes;
 type Parsed<Name extends RouteName, Part extends "params" | "query" | "body"> =
   Routes[Name] extends Readonly<Record<Part, infer Schema extends z.ZodType>>
     ? z.output<Schema>

@@ -13,7 +13,7 @@ import { pulseMs } from "../../../protocol/headers/own-headers.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedHashes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord, parsePosition } from "../../../protocol/outcome-stream.ts";
-import { outcomeStreamType } from "../../../protocol/routes.ts";
+import { outcomeStreamType } from "../../../protocol/routes/content-types.ts";
 import { ByteWriter } from "../../../protocol/varint.ts";
 import type { RecordedBlock } from "../../storage/archive/archive.ts";
 import type { BodyStream } from "../http/body-stream.ts";

@@ -1,7 +1,8 @@
 // Decides which calls of its page a mounted dashboard forwards (D23). The path that it forwards is built again from the
 // route's own, so no spelling of a path can reach another route.
 
-import { addresses, pathOf } from "../../../client/paths.ts";
+import { endpoints } from "../../../protocol/endpoints.ts";
+import { pathOf } from "../../../client/paths.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { RouteName } from "../../../protocol/routes.ts";
 
@@ -32,7 +33,7 @@ export function allowedCall(method: string, target: string): AllowedCall {
   const [path = "", ...rest] = target.split("?");
   const query = new URLSearchParams(rest.join("?"));
   for (const name of forwarded) {
-    const params = addresses[name][0] === method && paramsIn(path, addresses[name][1]);
+    const params = endpoints[name].method === method && paramsIn(path, endpoints[name].path);
     if (!params) continue;
     // With `waiting`, a GET records a wait in the name of any attempt, which can fail a job (F14).
     if (query.has("wait") || query.has("waiting") || query.getAll("follow").includes("1")) {

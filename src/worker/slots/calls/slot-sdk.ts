@@ -13,7 +13,7 @@ export { selectedJobs } from "../../../client/named/selected-jobs.ts";
 export { enqueueSql } from "../../../client/named/sql.ts";
 export type { Enqueued, JobToEnqueue, JobCalls } from "../../../client/named/types.ts";
 export type { WaiterName } from "../../../client/named/waiter-line.ts";
-export { producerPaths } from "../../../client/paths.ts";
+export { producerPaths } from "../../../protocol/producer-paths.ts";
 export type { Transport } from "../../../client/transport.ts";
 export type { Saved } from "../../../sdk/data/saves.ts";
 export type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
