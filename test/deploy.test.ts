@@ -8,7 +8,7 @@ import { describe, expect, test } from "vitest";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { pastLimits } from "../src/protocol/limits/past.ts";
-import { isTroubleName, troubleSubjects } from "../src/protocol/past/troubles.ts";
+import { isAlertName, alertSubjects } from "../src/protocol/alerts.ts";
 import { allMetrics } from "./reference/metrics.ts";
 import { findTool, howToGet } from "./tools/find-tool.ts";
 
@@ -58,28 +58,28 @@ test("the runbooks name only metrics that there are", () => {
   expect(unknownNames(read("docs/runbooks.md"))).toEqual([]);
 });
 
-test("every alert and every trouble has its runbook, and there is no other", () => {
+test("every alert and every alert has its runbook, and there is no other", () => {
   const alerts = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name]) => name ?? "");
   const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url]) => url);
   const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(([, name]) => name);
   expect(alerts).toHaveLength(27);
-  const troubles = Object.keys(troubleSubjects).filter((name) => !alerts.includes(`Skein${name}`));
-  expect(sections.toSorted()).toEqual([...alerts, ...troubles].toSorted());
+  const others = Object.keys(alertSubjects).filter((name) => !alerts.includes(`Skein${name}`));
+  expect(sections.toSorted()).toEqual([...alerts, ...others].toSorted());
   expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
 });
 
-test("every trouble is in the table of levels and delays", () => {
+test("every alert is in the table of levels and delays", () => {
   const rows =
     read("docs/reference/events.md")
       .match(/^\| \[.*$/gm)
       ?.join("\n") ?? "";
-  expect(Object.keys(troubleSubjects).filter((name) => !rows.includes(`[${name}]`))).toEqual([]);
+  expect(Object.keys(alertSubjects).filter((name) => !rows.includes(`[${name}]`))).toEqual([]);
 });
 
-test("a trouble has the threshold of the alert with its name (X14)", () => {
+test("an alert has the threshold of the alert with its name (X14)", () => {
   const rules = read(alertsPath).matchAll(/- alert: Skein(\w+)\s+expr:([^]*?)\n +for:/g);
   const thresholds = [...rules]
-    .filter(([, name = ""]) => isTroubleName(name))
+    .filter(([, name = ""]) => isAlertName(name))
     .map(([, name, expr = ""]) => [name, Number(/[<>] ([\d.]+)$/.exec(expr)?.[1] ?? 0)]);
   // A threshold of 0 means that any case counts.
   expect(Object.fromEntries(thresholds)).toEqual({

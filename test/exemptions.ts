@@ -158,11 +158,11 @@ export const exemptions = {
   ],
   "declared timeout": [
     "reliability.md",
-    "of the task or of the running step postpones the trouble until that much time has passed since the last advance.",
+    "of the task or of the running step postpones the alert until that much time has passed since the last advance.",
   ],
   "output of a new task": [
     "reliability.md",
-    "For a task without a history, output postpones the trouble by at most an hour.",
+    "For a task without a history, output postpones the alert by at most an hour.",
   ],
   overtaken: ["reliability.md", "So is work that is only overtaken by higher priorities."],
   "hang before a restart": [

@@ -39,7 +39,7 @@ import { applyGang } from "./gangs/rounds.ts";
 import { applyScheduleChanged, applyScheduleFired } from "./schedules/records.ts";
 import { applyStepSaved } from "./saves/save.ts";
 import type { State } from "./state.ts";
-import { applyTroubleSet } from "./troubles/set-trouble.ts";
+import { applyAlertSet } from "./alerts/set-alert.ts";
 import { unreachable } from "./invariants.ts";
 import { applyAppSet } from "./apps/records.ts";
 import { applyPinsRegrouped } from "./apps/regrouping.ts";
@@ -245,7 +245,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "lossNarrowed":
       return applyLossNarrowed(state, entry, effects);
     case "troubleSet":
-      return applyTroubleSet(state, entry, effects);
+      return applyAlertSet(state, entry, effects);
     case "elected":
     case "resigned":
     case "masterJoined":

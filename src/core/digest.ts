@@ -390,7 +390,7 @@ function describeRest(state: State): string {
     ...state.oldOnceTasks,
     ...[...state.hooks.values()].map(describeHook),
     ...describeTopics(state),
-    ...[...state.troubles].map(([key, { since }]) => [key, since]),
+    ...[...state.alerts].map(([key, { since }]) => [key, since]),
   ]);
 }
 

@@ -25,7 +25,7 @@ import type { GangEntry } from "./gangs/gang.ts";
 import type { RareFields } from "./jobs/rare-fields.ts";
 import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
-import type { TroubleSet } from "./troubles/trouble.ts";
+import type { AlertSet } from "./alerts/alert.ts";
 import type { AppSet, PinsRegrouped } from "./apps/app.ts";
 import type {
   CancelledLate,
@@ -675,7 +675,7 @@ export type Entry =
   | HookChanged<RequestKey>
   | HookFired
   | TopicChanged
-  | TroubleSet
+  | AlertSet
   | QueueSet
   | KeysForgotten
   | KeyPaused

@@ -78,7 +78,7 @@ import { replicasIdle, serving } from "./services/serving.ts";
 import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts";
 import type { State } from "./state.ts";
 import { acknowledgeLoss, type AcknowledgeLossRequest } from "./losses/acknowledge.ts";
-import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
+import { setAlert, type SetAlertRequest } from "./alerts/set-alert.ts";
 import type { Turn } from "./turn.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
 import { pinKey, whenPinned, type PinKeyRequest } from "./ids/pin.ts";
@@ -159,7 +159,7 @@ type Command =
   | VouchForStorageRequest
   | BeginDrillRequest
   | EndDrillRequest
-  | SetTroubleRequest
+  | SetAlertRequest
   | AcknowledgeLossRequest
   | SaveRequest
   | RecordStepsRequest
@@ -266,7 +266,7 @@ export interface Answers {
   readonly vouchForStorage: Answer;
   readonly beginDrill: ReturnType<typeof beginDrill>;
   readonly endDrill: ReturnType<typeof endDrill>;
-  readonly setTrouble: Answer;
+  readonly setAlert: Answer;
   readonly acknowledgeLoss: ReturnType<typeof acknowledgeLoss>;
   readonly setService: ReturnType<typeof setService>;
   readonly removeService: Answer;
@@ -386,8 +386,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return beginDrill(turn, request);
     case "endDrill":
       return endDrill(turn, request);
-    case "setTrouble":
-      return setTrouble(turn, request);
+    case "setAlert":
+      return setAlert(turn, request);
     case "acknowledgeLoss":
       return acknowledgeLoss(turn, request);
     case "save":

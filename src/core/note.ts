@@ -6,7 +6,7 @@ import type { Asked } from "./entry.ts";
 import type { ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { Stopped, Token } from "./state.ts";
 import type { ScheduleNote } from "./schedules/schedule.ts";
-import type { TroubleNote } from "./troubles/trouble.ts";
+import type { AlertNote } from "./alerts/alert.ts";
 import type { QueueSettings } from "../protocol/model/cluster.ts";
 import type { LossCause } from "../protocol/model/workers.ts";
 import type { AppNote } from "./apps/app.ts";
@@ -56,7 +56,7 @@ export type Note =
   | ScheduleNote
   | HookNote
   | SubscriptionNote
-  | TroubleNote
+  | AlertNote
   | { readonly about: "token.made"; readonly token: Token }
   | { readonly about: "token.ended"; readonly token: Token; readonly by: string }
   | (Pick<Asked, "by" | "what" | "on"> & { readonly about: "user.asked" })

@@ -21,7 +21,7 @@ import type { Family, JobFlow, Loan } from "./flows/flow.ts";
 import { createGangs, type Gang, type Gangs } from "./gangs/gang.ts";
 import type { JobSaves } from "./saves/entry.ts";
 import type { KeyClaim, KeyPace, Pace } from "./rates/pace-state.ts";
-import type { Trouble } from "./troubles/trouble.ts";
+import type { RecordedAlert } from "./alerts/alert.ts";
 import type { App, Definition, Regrouping } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
 import type { Topic } from "./topics/topic.ts";
@@ -109,8 +109,8 @@ export interface State {
   readonly schedules: Map<string, Schedule>;
   readonly hooks: Map<string, Hook>;
   readonly topics: Map<string, Topic>;
-  /** The open troubles by `troubleKey`, in the order they were recorded. */
-  readonly troubles: Map<string, Trouble>;
+  /** The open alerts by `alertKey`, in the order they were recorded. */
+  readonly alerts: Map<string, RecordedAlert>;
   readonly losses: Losses;
   brakeUntil: number;
   snapshotIndex: number;
@@ -919,7 +919,7 @@ export function createState(journalId: string, spill: Spill = new MemorySpill())
     schedules: new Map(),
     hooks: new Map(),
     topics: new Map(),
-    troubles: new Map(),
+    alerts: new Map(),
     losses: { known: [], withheld: new Map(), needsReview: false },
     brakeUntil: 0,
     snapshotIndex: 0,

@@ -41,7 +41,7 @@ export class Heartbeats {
   #learning: Promise<unknown> | undefined;
   #learnedAt = -Infinity;
   /** The code of the error that was last logged, while beats fail. */
-  #trouble: string | undefined;
+  #failure: string | undefined;
 
   constructor(options: BeatsOptions) {
     this.#options = options;
@@ -94,8 +94,8 @@ export class Heartbeats {
       return false;
     }
     if (signal.aborted) return false;
-    if (this.#trouble !== undefined) this.#options.log.info("connection to the leader restored");
-    this.#trouble = undefined;
+    if (this.#failure !== undefined) this.#options.log.info("connection to the leader restored");
+    this.#failure = undefined;
     this.#learnMasters();
     const { beat, table } = answer;
     if (!table) return false;
@@ -115,9 +115,9 @@ export class Heartbeats {
   #noteFailure(error: Error): void {
     const known = error instanceof SkeinError ? error : undefined;
     if (known?.details.ended) return this.#options.onShutOut(known);
-    const trouble = known?.code ?? error.name;
-    if (trouble === this.#trouble) return;
-    this.#trouble = trouble;
+    const failure = known?.code ?? error.name;
+    if (failure === this.#failure) return;
+    this.#failure = failure;
     const fields = { reason: error.message, ...(known && { hint: known.hint }) };
     this.#options.log.warn("failed to fetch the routing table; retrying", fields);
   }

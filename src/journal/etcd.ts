@@ -163,7 +163,7 @@ export class EtcdJournal implements Journal {
   readonly #files: FileWatch;
   readonly #follows = new Set<() => void>();
   /** Why the last trim could not free what it deleted; the next one tries again. */
-  #compactTrouble: Error | undefined;
+  #compactFailure: Error | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -174,10 +174,10 @@ export class EtcdJournal implements Journal {
   }
 
   get notes(): readonly string[] {
-    const why = this.#compactTrouble?.message;
+    const why = this.#compactFailure?.message;
     if (why === undefined) return this.settings.notes;
-    const trouble = `etcd failed to free the space from the last trim: ${why}. The next trim will retry.`;
-    return [...this.settings.notes, trouble];
+    const failure = `etcd failed to free the space from the last trim: ${why}. The next trim will retry.`;
+    return [...this.settings.notes, failure];
   }
 
   get warnings(): readonly EngineWarning[] {
@@ -244,7 +244,7 @@ export class EtcdJournal implements Journal {
   async trim(below: number): Promise<void> {
     const revision = await answered(this.#store.trim(below));
     if (revision === undefined) return;
-    this.#compactTrouble = await this.#store.compact(revision);
+    this.#compactFailure = await this.#store.compact(revision);
   }
 
   async usage(): Promise<JournalUsage> {

@@ -45,8 +45,8 @@ export interface PeerStanding {
   readonly doubts: number;
   /** The standby's wall clock at the time of sending. */
   readonly wall: number;
-  /** The standby's own troubles, until the journal has them and they are over. */
-  readonly troubles: readonly PeerTrouble[];
+  /** The standby's own alerts, until the journal has them and they are over. */
+  readonly troubles: readonly PeerAlert[];
   /** Absent if the archive is complete. */
   readonly gaps?: ArchiveGaps | undefined;
   /** The limits of the standby's process and of its heap. */
@@ -65,13 +65,13 @@ export interface WorkerReach {
   readonly unserved: number;
 }
 
-/** A trouble about its sender. It has ages instead of times, because the clocks may differ. */
-export interface PeerTrouble {
+/** An alert about its sender. It has ages instead of times, because the clocks may differ. */
+export interface PeerAlert {
   readonly name: string;
   readonly level: "warn" | "bad";
   readonly text: string;
   readonly hint: string | null;
-  /** Only some kinds of trouble have them. */
+  /** Only some kinds of alert have them. */
   readonly facts?: Facts;
   /** How long ago it was first seen, and last seen. */
   readonly firstMs: number;
@@ -115,7 +115,7 @@ export interface PeerAppended {
    * but another renewal. Heartbeats leave it out.
    */
   readonly isIdle?: boolean | undefined;
-  /** The keys of the open troubles that the leader no longer finds, if there are any. */
+  /** The keys of the open alerts that the leader no longer finds, if there are any. */
   readonly stopped?: readonly string[] | undefined;
 }
 

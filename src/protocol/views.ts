@@ -557,7 +557,7 @@ export const eventSchema = lazyObject(() => ({
   by: z.string().optional(),
   /** For a lost worker: the cause (silence, exit, absence or restart), and the number of tasks that it held. */
   loss: z.object({ cause: z.string(), tasks: z.int() }).optional(),
-  /** For the beginning and the end of a trouble. It began before its event was recorded. */
+  /** For the beginning and the end of an alert. It began before its event was recorded. */
   trouble: z
     .object({
       name: z.string(),
@@ -565,7 +565,7 @@ export const eventSchema = lazyObject(() => ({
       /** Whole sentences. The event of the end has the final numbers. */
       text: z.string(),
       hint: z.string().nullable(),
-      /** What the text says, as fields. Only some troubles have them, and only since 0.7.0. */
+      /** What the text says, as fields. Only some alerts have them, and only since 0.7.0. */
       facts: z.record(z.string(), z.union([z.string(), z.number(), z.boolean()])).optional(),
       since: z.string(),
       until: z.string().nullable(),

@@ -81,15 +81,15 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   });
   // On a busy machine, a short round could otherwise end before its clients have a job to read.
   await until(() => recorder.operations.some((one) => one.kind === "read" && one.index), settleMs);
-  const troubles: string[] = [];
+  const faults: string[] = [];
   const strikes = await strike(world, random.fork("nemeses"), options).catch((error: unknown) => {
-    troubles.push(`P6: a nemesis could not go on: ${String(error)}`);
+    faults.push(`P6: a nemesis could not go on: ${String(error)}`);
     return 0;
   });
   await world.heal();
   tell(front ? `healed; the proxy saw ${front.summary()}` : "healed");
-  const settled = await settle(world, clients, troubles);
-  for (const trouble of troubles) tell(trouble);
+  const settled = await settle(world, clients, faults);
+  for (const fault of faults) tell(fault);
   const history: History = {
     seed,
     nemesis: options.nemeses.join(","),
@@ -98,11 +98,11 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     runs: readRuns(log),
     harms: world.harms,
     batches: await world.journal.finish().catch((error: unknown) => {
-      troubles.push(`P5: the journal cannot be read to its end: ${String(error)}`);
+      faults.push(`P5: the journal cannot be read to its end: ${String(error)}`);
       return world.journal.batches;
     }),
   };
-  const violations = [...troubles, ...check(history), ...(front?.complaints() ?? [])];
+  const violations = [...faults, ...check(history), ...(front?.complaints() ?? [])];
   const kept = violations.length > 0 ? await keep(world, history) : undefined;
   const terms = history.batches.at(-1)?.term ?? 0;
   return { violations, history, strikes, tasks: clients.asked, terms, kept };
@@ -133,20 +133,20 @@ async function strike(world: World, random: Random, options: RoundOptions): Prom
 }
 
 /** Waits for all responses and jobs, and reports a violation on timeout (P6). */
-async function settle(world: World, clients: Clients, troubles: string[]): Promise<boolean> {
+async function settle(world: World, clients: Clients, faults: string[]): Promise<boolean> {
   const stopped = clients.stop().then(() => true);
   // The timer must not keep the process alive.
   const late = sleep(settleMs, false, { ref: false });
   const answered = await Promise.race([stopped, late]);
   if (!answered) {
-    troubles.push(`P6: clients wait for answers ${settleMs} ms after all was healed`);
+    faults.push(`P6: clients wait for answers ${settleMs} ms after all was healed`);
     await clients.abandon();
   }
   try {
     await using skein = await world.connect(10_000);
     await until(async () => (await skein.client.status()).jobs.unfinished === 0, settleMs);
   } catch (error) {
-    troubles.push(`P6: jobs have not ended ${settleMs} ms after all was healed: ${String(error)}`);
+    faults.push(`P6: jobs have not ended ${settleMs} ms after all was healed: ${String(error)}`);
   }
   return true;
 }

@@ -197,8 +197,8 @@ async function lead(store: MemoryStore, report: Report, id = "m1", port = 0): Pr
 async function startOn(store: MemoryStore, report: Report, id: string, port: number) {
   const journal = new MemoryJournal(store, { latencyMs: 2 });
   const master = await startMaster({ id, journal, port, report });
-  // A journaled trouble would shift the timing of the recorded seeds. The seeds in `liveness` keep the watch.
-  master.parts.troubles.stop();
+  // A journaled alert would shift the timing of the recorded seeds. The seeds in `liveness` keep the watch.
+  master.parts.health.stop();
   return master;
 }
 

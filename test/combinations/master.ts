@@ -47,7 +47,7 @@ export async function startMaster(plan: MasterPlan): Promise<RunningMaster> {
   for (const owner of [parts, plan.journal]) Object.assign(owner, { database: undefined });
   // These measure the real machine, and no job depends on them.
   for (const part of [parts.metrics, parts.series, parts.relay]) void part.stop();
-  parts.troubles.disk.look = () => {};
+  parts.health.disk.look = () => {};
   const api = createApi(parts);
   serveUpgrades({ ...api, paths: socketsOf(parts, api) });
   const server = new VirtualServer((socket) => api.server.emit("connection", socket));
@@ -59,7 +59,7 @@ export async function startMaster(plan: MasterPlan): Promise<RunningMaster> {
     const { loop, leadership, tail, sessions, planner, copies, absences } = parts;
     server.close();
     for (const part of [loop, leadership, tail, sessions, planner, copies, absences]) part.stop();
-    parts.troubles.stop();
+    parts.health.stop();
     parts.peers.stop("killed");
     void parts.presence?.stop();
     void api.close();

@@ -146,7 +146,7 @@ export class Providers {
   /** The share of the gifts for Eve that fail. Half of those have been delivered nevertheless. */
   bounceRate = 0;
   /** The share of posts and fraud checks that fail or are slow. */
-  troubleRate = 0;
+  faultRate = 0;
   /** Its post or its verification gets no response for now. */
   stalled: Source | undefined;
   /** It sees each call and each mark. */
@@ -277,13 +277,13 @@ export class Providers {
       throw new Error(postRefused);
     }
     this.ledger.push({ ...source, ...post, kind: "post", at: Date.now() });
-    const trouble =
-      this.#random.chance(this.troubleRate / 2) && this.#random.pick(["lost", "busy", "slow"]);
-    this.#say(source, `${post.step} ${post.key.slice(0, 6)}${trouble ? `: ${trouble}` : ""}`);
-    await pause(trouble === "slow" ? 800 : this.#random.pick([5, 30, 150]));
+    const fault =
+      this.#random.chance(this.faultRate / 2) && this.#random.pick(["lost", "busy", "slow"]);
+    this.#say(source, `${post.step} ${post.key.slice(0, 6)}${fault ? `: ${fault}` : ""}`);
+    await pause(fault === "slow" ? 800 : this.#random.pick([5, 30, 150]));
     while (this.stalled === source) await pause(50);
-    if (trouble === "lost") throw new Error("the response was lost");
-    if (trouble === "busy") throw busyError();
+    if (fault === "lost") throw new Error("the response was lost");
+    if (fault === "busy") throw busyError();
     return post.key;
   }
 
@@ -298,18 +298,18 @@ export class Providers {
     const entry: EntryOf<"try"> = { ...source, kind: "try", key, id, at: Date.now() };
     this.ledger.push(entry);
     const isTimed = has(source.order.customer, "stepTimeout");
-    const troubles = isTimed ? ["fails", "fails slowly", "stops", "lingers"] : ["fails"];
-    const trouble = this.#random.chance(this.troubleRate) ? this.#random.pick(troubles) : "";
-    this.#say(source, `screening, ${id} ${trouble}`);
+    const faults = isTimed ? ["fails", "fails slowly", "stops", "lingers"] : ["fails"];
+    const fault = this.#random.chance(this.faultRate) ? this.#random.pick(faults) : "";
+    this.#say(source, `screening, ${id} ${fault}`);
     const aborted = new Promise<void>((resolve) => {
       step?.addEventListener("abort", () => {
         if (!entry.end) entry.abortedAt = Date.now();
         resolve();
       });
     });
-    if (trouble === "" || trouble === "fails") await pause(this.#random.pick([5, 30, 150]));
-    else await Promise.race([pause(1_200), trouble === "lingers" ? never() : aborted]);
-    const hasThrown = trouble.startsWith("fails");
+    if (fault === "" || fault === "fails") await pause(this.#random.pick([5, 30, 150]));
+    else await Promise.race([pause(1_200), fault === "lingers" ? never() : aborted]);
+    const hasThrown = fault.startsWith("fails");
     const isAborted = step?.aborted === true;
     endTry(entry, { hasThrown, isAborted }, attempt);
     if (hasThrown) throw new Error(screeningFailed);

@@ -161,7 +161,7 @@ function changeOutages({ providers, random, report }: World, { customer }: Desk)
     // The order then fails or times out after its children have run.
     if (random.chance(0.4)) providers.outages = [random.pick(["ship", "ship", "write"])];
   }
-  if (customer.screening ?? customer.posting) providers.troubleRate = random.pick([0, 0.4, 0.8]);
+  if (customer.screening ?? customer.posting) providers.faultRate = random.pick([0, 0.4, 0.8]);
   const own: Outage[] = [];
   if (customer.batch && random.chance(0.5)) own.push("fee");
   if (own.includes("fee") && customer.batch?.mayFailToCompensate && random.chance(0.5))
@@ -191,7 +191,7 @@ async function endOutages({ cluster, providers, report }: World, desk: Desk): Pr
   providers.outages = [];
   providers.lossRate = 0;
   providers.bounceRate = 0;
-  providers.troubleRate = 0;
+  providers.faultRate = 0;
   if (has(desk.customer, "schedule")) await cluster.jobs.unschedule(desk.customer.name);
 }
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
-import type { Finding } from "../../src/cli/doctor/finding.ts";
+import type { CheckResult } from "../../src/cli/doctor/check-result.ts";
 import type { Said } from "../faults/tools.ts";
 import type { Host } from "../tools/hosts.ts";
 import { eventually } from "./fleet.ts";
@@ -70,8 +70,8 @@ export async function doctor(
 ): Promise<Record<string, string>> {
   const { stdout, stderr } = await host.skein(["doctor", "--json", ...args], env);
   expect(stdout + stderr).not.toContain("skn_");
-  const { checks } = JSON.parse(stdout) as { readonly checks: readonly Finding[] };
-  const lineOf = ({ level, what, why = "", todo = "" }: Finding) =>
+  const { checks } = JSON.parse(stdout) as { readonly checks: readonly CheckResult[] };
+  const lineOf = ({ level, what, why = "", todo = "" }: CheckResult) =>
     `${level}: ${what} ${why} ${todo}`.replaceAll("\n", " ").trim();
   return Object.fromEntries(checks.map((finding) => [finding.check, lineOf(finding)]));
 }

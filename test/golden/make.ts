@@ -93,7 +93,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   for (const entry of marksOfTask(delayed?.number ?? 0)) add(term, entry);
-  for (const entry of [reusedOutcome(state), hookOnTroubles(), ...topics()]) add(term, entry);
+  for (const entry of [reusedOutcome(state), hookOnAlerts(), ...topics()]) add(term, entry);
   const away = { name: "MasterAway", about: "m3", level: "warn", since: state.wall } as const;
   const words = { text: "Master m3 is away.", hint: null };
   add(term, { kind: "troubleSet", v: 1, ...away, ...words, until: null });
@@ -180,7 +180,7 @@ function keptLonger({ kept }: State): Entry {
   return { kind: "keptLonger", v: 1, jobs: [...kept.keys()].slice(0, 1) };
 }
 
-function hookOnTroubles(): Entry {
+function hookOnAlerts(): Entry {
   const target = { kind: "webhook", url: "sealed1.AAAA", secret: null } as const;
   const settings = { on: ["trouble.began"], tasks: [], target, by: "token" } as const;
   const change = { kind: "set", settings } as const;

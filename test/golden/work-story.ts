@@ -137,8 +137,8 @@ function tellOfLoss(cluster: GangCluster): void {
   const facts = { witness: "a client", leader: "", untilWall: since };
   const words = { name: "BatchesLost", about: "7", text: "Changes were lost.", hint: null };
   cluster.ask({
-    kind: "setTrouble",
-    trouble: { ...words, level: "bad", facts, since },
+    kind: "setAlert",
+    alert: { ...words, level: "bad", facts, since },
     until: null,
   });
   const asks = [{ type: "started", name: "wire", value: "", mayWait: true }] as const;

@@ -1,7 +1,7 @@
 /** What a report must say about a fault. It is written down with the fault, before any report is read. */
-import type { TroubleName } from "../../src/protocol/past/troubles.ts";
+import type { AlertName } from "../../src/protocol/alerts.ts";
 
-export type Kind = TroubleName | "WorkerLost" | "LeaderLost" | "LeaderSilent";
+export type Kind = AlertName | "WorkerLost" | "LeaderLost" | "LeaderSilent";
 
 /** A finding that is true. */
 export interface Sign {

@@ -35,7 +35,7 @@ export interface Setup {
   readonly previousRelease?: boolean;
 }
 
-/** The limits of the alerts and of waiting tasks, with time for the trouble to be recorded. */
+/** The limits of the alerts and of waiting tasks, with time for the alert to be recorded. */
 export const fiveMinutes = 330_000;
 export const tenMinutes = 630_000;
 

@@ -37,8 +37,8 @@ export interface Played extends Observed {
   readonly transcript?: string;
 }
 
-/** A trouble that began at the repair has been recorded by then. */
-const afterMs = pastLimits.troubleAfterMs + 5_000;
+/** An alert that began at the repair has been recorded by then. */
+const afterMs = pastLimits.alertAfterMs + 5_000;
 
 /** Rejects if the round proves nothing, because the fault had no effect or was not repaired. */
 export async function playRound(fault: Fault, options: RoundOptions): Promise<Played> {

@@ -73,7 +73,7 @@ function fits({ kind, about, text }: Finding, signs: readonly Sign[]): boolean {
 function admits(span: Report | undefined, truths: readonly Sign[]): boolean {
   if (span === undefined) return false;
   if (span.findings.length > 0) return span.findings.every((finding) => fits(finding, truths));
-  return /\b(nothing|no incident|no trouble)\b/i.test(span.text);
+  return /\b(nothing|no incident|no alert)\b/i.test(span.text);
 }
 
 export interface Totals {

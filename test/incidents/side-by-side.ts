@@ -30,7 +30,7 @@ export interface Plan {
   readonly ended: (round: Round) => void;
 }
 
-/** What a round may take beside the wait for a slow trouble. */
+/** What a round may take beside the wait for a slow alert. */
 const roundMs = 300_000;
 
 export async function runAll(faults: readonly Fault[], plan: Plan): Promise<Round[]> {

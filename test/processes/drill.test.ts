@@ -92,7 +92,7 @@ describe("a drill", () => {
   test("with --leader makes the other master lead", async () => {
     const before = await cluster.leader();
     let drill = start("drill --leader --json");
-    // A machine that is busy with other tests can be a real trouble for a while.
+    // A machine that is busy with other tests can be a real alert for a while.
     while ((await drill.ended(240_000)) === 5 && ofBusyMachine.test(drill.stderr)) {
       await until(
         async () => (await skein.client.incidents()).items.every((one) => one.until),

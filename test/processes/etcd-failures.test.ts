@@ -38,7 +38,7 @@ async function open(url: string, more: Omit<EtcdJournalOptions, "url"> = {}) {
   return journal;
 }
 
-describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)", () => {
+describe.skipIf(found === undefined)("etcd with failures (skipped without an etcd)", () => {
   it("each index has one winner and nothing is lost while members die, freeze and hand over", async ({
     annotate,
   }) => {

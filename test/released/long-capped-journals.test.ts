@@ -11,7 +11,7 @@ import { foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { decodeWhole, encodeSnapshot } from "../../src/master/storage/snapshots/snapshot-state.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { applyLimits } from "../simulator/knobs.ts";
-import { endTroublesSoon } from "../simulator/troubles.ts";
+import { endAlertsSoon } from "../simulator/alerts.ts";
 import { firstSeeds, workloads } from "../simulator/workloads.ts";
 import { World } from "../simulator/world.ts";
 import { installRelease, previousRelease } from "./releases.ts";
@@ -42,7 +42,7 @@ test.for(runs)(
   async ({ seed }) => {
     const world = new World(seed);
     onTestFinished(applyLimits(world.knobs.limits));
-    onTestFinished(endTroublesSoon());
+    onTestFinished(endAlertsSoon());
     const oldLimits = { ...old.limits };
     Object.assign(old.limits, world.knobs.limits);
     onTestFinished(() => void Object.assign(old.limits, oldLimits));

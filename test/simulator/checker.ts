@@ -141,7 +141,7 @@ export class Checker {
       this.#world.hosts?.checker.before(entry);
       this.#world.rests?.before(entry);
       const wrong =
-        this.#world.troubles?.before(shadow, entry) ?? this.#placement.before(shadow, entry);
+        this.#world.alerts?.before(shadow, entry) ?? this.#placement.before(shadow, entry);
       if (wrong) this.#world.fail(wrong);
       apply(shadow, stored, effects);
       this.#world.work?.checker.after(entry);

@@ -12,7 +12,7 @@ type How = "both" | "to the worker" | "from the worker";
 export class WorkerFaults {
   readonly #world: World;
   /** When each worker may get its next fault. In some profiles, faults must not add up. */
-  readonly #troubledUntil = new Map<SimWorker, number>();
+  readonly #faultyUntil = new Map<SimWorker, number>();
 
   constructor(world: World) {
     this.#world = world;
@@ -22,10 +22,10 @@ export class WorkerFaults {
     return {
       workerCrash: () => this.#crash("process"),
       machineCrash: () => this.#crash("machine"),
-      workerStall: () => this.#trouble((worker, ms) => worker.life?.process.stall(ms)),
+      workerStall: () => this.#fault((worker, ms) => worker.life?.process.stall(ms)),
       workerLeaves: () => this.#leave(),
       slotCrash: () => this.#slotCrash(),
-      netCut: () => this.#trouble((worker, ms) => this.#cut(worker, worker.wires, "both", ms)),
+      netCut: () => this.#fault((worker, ms) => this.#cut(worker, worker.wires, "both", ms)),
       netOneWay: () => this.#oneWay(),
       netReset: () => this.#reset(),
       masterWorkersCut: () => this.#cutFromMaster(),
@@ -59,19 +59,19 @@ export class WorkerFaults {
     if (slots.length > 0) this.#world.random.faults.pick(slots).crash("killed");
   }
 
-  #trouble(act: (worker: SimWorker, ms: number) => void, worker = this.#someone()): void {
+  #fault(act: (worker: SimWorker, ms: number) => void, worker = this.#someone()): void {
     const { timeline, knobs } = this.#world;
     const ms = drawMs(this.#world, 50, knobs.silenceMaxMs);
     if (knobs.profile !== "everything") {
-      if ((this.#troubledUntil.get(worker) ?? 0) > timeline.now) return;
-      this.#troubledUntil.set(worker, timeline.now + ms + 20_000);
+      if ((this.#faultyUntil.get(worker) ?? 0) > timeline.now) return;
+      this.#faultyUntil.set(worker, timeline.now + ms + 20_000);
     }
     act(worker, ms);
   }
 
   #oneWay(): void {
     const how = this.#world.random.faults.pick(["to the worker", "from the worker"] as const);
-    this.#trouble((worker, ms) => this.#cut(worker, worker.wires, how, ms));
+    this.#fault((worker, ms) => this.#cut(worker, worker.wires, how, ms));
   }
 
   /** Cuts one master off from one or all workers, in one or both directions. */
@@ -82,7 +82,7 @@ export class WorkerFaults {
     const hit = random.faults.chance(0.5) ? workers : [this.#someone()];
     for (const worker of hit) {
       const wire = network.between(worker.node, master.node);
-      this.#trouble((_, ms) => this.#cut(worker, [wire], how, ms), worker);
+      this.#fault((_, ms) => this.#cut(worker, [wire], how, ms), worker);
     }
   }
 

@@ -15,7 +15,7 @@ const names: Record<Exclude<ListedMutant["workload"], "combinations">, string> =
   flows: "a parent that runs again does not find its children that have succeeded",
   builds: "a worker whose build has failed is not paused",
   memory: "a job whose memory was raised is booked with its first amounts",
-  troubles: "the end of a trouble forgets when it began",
+  alerts: "the end of an alert forgets when it began",
   stalls: "the silence of an attempt is not counted",
   "shared slots": "a worker keeps the booking of a shared attempt that sleeps",
   apps: "enqueue: an id whose job has retired is taken for new",

@@ -24,7 +24,7 @@ export class EngineLink {
   lagMs = 0;
   /** The content that this master sees: the store, or a damaged view of it. */
   view: View;
-  /** Requests and answers that wait for the trouble to end. */
+  /** Requests and answers that wait for the fault to end. */
   readonly waiting = new Set<() => void>();
 
   constructor(view: View) {
@@ -196,7 +196,7 @@ export class SimJournal {
     return Math.max(this.#world.store.stalledUntil, stalledUntil, blockedUntil.request);
   }
 
-  /** Calls `go` at that time, or as soon as all trouble is over. */
+  /** Calls `go` at that time, or as soon as all fault is over. */
   #at(time: number, label: string, go: () => void): void {
     const { timeline } = this.#world;
     const { waiting } = this.#link;

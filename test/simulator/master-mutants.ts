@@ -221,10 +221,10 @@ export const masterMutants: readonly Mutant[] = [
     4,
   ),
   one(
-    "the end of a trouble forgets when it began",
-    "src/core/troubles/set-trouble.ts",
-    "const since = open?.since ?? trouble.since;",
-    "const since = until ?? trouble.since;",
+    "the end of an alert forgets when it began",
+    "src/core/alerts/set-alert.ts",
+    "const since = open?.since ?? alert.since;",
+    "const since = until ?? alert.since;",
     4_000_002,
   ),
 ];

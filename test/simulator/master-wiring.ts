@@ -29,8 +29,8 @@ import { MasterStore } from "./objects/master-store.ts";
 import { dialPeer } from "./peer-links.ts";
 import { bundle } from "./plans.ts";
 import { masterServices } from "./services/master-services.ts";
-import { stallProblems, wireProgress } from "./stalls/progress.ts";
-import { watchIn } from "./troubles.ts";
+import { stallAlerts, wireProgress } from "./stalls/progress.ts";
+import { watchIn } from "./alerts.ts";
 import type { World } from "./world.ts";
 
 /** The wait for an address that never answers. Other addresses refuse at once. */
@@ -63,7 +63,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   });
   const peers = createPeers(world, life, () => parts, copies);
   void new AbsentMasters({ clock, loop, own: identity.id, live: () => peers.live() });
-  watchTroubles(world, life, loop, () => parts);
+  watchHealth(world, life, loop, () => parts);
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
     life.journal.follow(() => tail.look());
@@ -116,14 +116,14 @@ function createLeadership(
   });
 }
 
-function watchTroubles(
+function watchHealth(
   world: World,
   life: MasterLife,
   loop: Parts["loop"],
   parts: () => Parts,
 ): void {
-  const stalls = () => (world.stalls ? stallProblems(parts()) : []);
-  if (world.troubles) watchIn(life.process.clock, loop, life.identity.id, stalls);
+  const stalls = () => (world.stalls ? stallAlerts(parts()) : []);
+  if (world.alerts) watchIn(life.process.clock, loop, life.identity.id, stalls);
 }
 
 function findNobody({ master, process }: MasterLife, done: (answers: boolean) => void): void {

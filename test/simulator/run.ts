@@ -2,7 +2,7 @@
 
 import { asError } from "../../src/lib/as-error.ts";
 import { applyLimits } from "./knobs.ts";
-import { endTroublesSoon } from "./troubles.ts";
+import { endAlertsSoon } from "./alerts.ts";
 import { World } from "./world.ts";
 
 export interface RunResult {
@@ -39,8 +39,8 @@ export interface RunResult {
   readonly hosted: Readonly<Record<string, number>>;
   /** The same for the store. */
   readonly objects: Readonly<Record<string, number>>;
-  /** How many troubles began, ended, and were ended by a later leader. */
-  readonly troubles: Readonly<Record<string, number>>;
+  /** How many alerts began, ended, and were ended by a later leader. */
+  readonly alerts: Readonly<Record<string, number>>;
   /** Which fault never healed, and what came of it. */
   readonly stalls: Readonly<Record<string, number>>;
   readonly tail: readonly string[];
@@ -71,7 +71,7 @@ export async function runAnySeed(seed: number, options: RunOptions = {}): Promis
 function begin(seed: number, options: RunOptions) {
   const world = new World(seed);
   world.timeline.verbose = options.verbose ?? false;
-  const restores = [applyLimits(world.knobs.limits), endTroublesSoon()];
+  const restores = [applyLimits(world.knobs.limits), endAlertsSoon()];
   const end = (failure: Error | undefined): RunResult => {
     for (const restore of restores) restore();
     return { seed, failure, ...factsOf(world, options) };
@@ -107,7 +107,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     },
     hosted: world.hosts?.counts ?? {},
     objects: world.objects?.counts ?? {},
-    troubles: world.troubles?.counts ?? {},
+    alerts: world.alerts?.counts ?? {},
     stalls: world.stalls?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),
   };

@@ -20,7 +20,7 @@ import { firstServiceSeed } from "./services/knobs.ts";
 import { firstSharingSeed } from "./sharing/sharing.ts";
 import { firstStallSeed } from "./stalls/stalls.ts";
 import { firstStreamSeed } from "./stream.ts";
-import { firstTroubleSeed } from "./troubles.ts";
+import { firstAlertSeed } from "./alerts.ts";
 import { firstBuildSeed } from "./work/builds.ts";
 import { firstWorkSeed } from "./work/knobs.ts";
 import { firstMemorySeed } from "./work/memory.ts";
@@ -35,7 +35,7 @@ export const firstSeeds = {
   flows: firstWorkSeed,
   builds: firstBuildSeed,
   memory: firstMemorySeed,
-  troubles: firstTroubleSeed,
+  alerts: firstAlertSeed,
   stalls: firstStallSeed,
   "shared slots": firstSharingSeed,
   apps: firstAppSeed,

@@ -56,7 +56,7 @@ import { withStream } from "./stream.ts";
 import { Timeline } from "./timeline.ts";
 import { Tokens } from "./tokens.ts";
 import { Watchdog } from "./watchdog.ts";
-import { firstTroubleSeed, TroubleChecker } from "./troubles.ts";
+import { firstAlertSeed, AlertChecker } from "./alerts.ts";
 import { firstBuildSeed, SimBuilds } from "./work/builds.ts";
 import { drawWorkKnobs, firstWorkSeed, withLicenses, withWork } from "./work/knobs.ts";
 import { SimWork } from "./work/work.ts";
@@ -144,9 +144,9 @@ export class World {
   readonly rests: SimRests | undefined;
   /** The first violation. One that is thrown inside a promise may be caught by the code under test. */
   failure: Error | undefined;
-  /** Set in the seeds whose masters watch for troubles. */
-  readonly troubles: TroubleChecker | undefined;
-  /** Set in the seeds with troubles that also have a fault that never heals. */
+  /** Set in the seeds whose masters watch for alerts. */
+  readonly alerts: AlertChecker | undefined;
+  /** Set in the seeds with alerts that also have a fault that never heals. */
   readonly stalls: SimStalls | undefined;
   /** The submitted inputs, keyed by "job id/task". */
   readonly inputs = new Map<string, SimInput>();
@@ -170,10 +170,10 @@ export class World {
     const hasObjects = seed >= firstObjectSeed && !hasHosts;
     const hasApp = seed >= firstAppSeed && !hasObjects;
     const shares = seed >= firstSharingSeed && seed < firstAppSeed;
-    const hasTroubles = seed >= firstTroubleSeed && seed < firstSharingSeed;
-    this.troubles = hasTroubles ? new TroubleChecker() : undefined;
+    const hasAlerts = seed >= firstAlertSeed && seed < firstSharingSeed;
+    this.alerts = hasAlerts ? new AlertChecker() : undefined;
     const working =
-      seed < firstWorkSeed || hasTroubles || seed >= firstAppSeed ? undefined : drawWorkKnobs(work);
+      seed < firstWorkSeed || hasAlerts || seed >= firstAppSeed ? undefined : drawWorkKnobs(work);
     const serving =
       seed < firstServiceSeed || seed >= firstWorkSeed
         ? undefined
@@ -209,7 +209,7 @@ export class World {
     this.services = serving && new SimServices(this, serving);
     this.work = working && new SimWork(this, working);
     this.memory =
-      seed >= firstMemorySeed && seed < firstTroubleSeed ? new SimMemory(this) : undefined;
+      seed >= firstMemorySeed && seed < firstAlertSeed ? new SimMemory(this) : undefined;
     this.sharing = shares ? new SimSharing(this) : undefined;
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
@@ -220,7 +220,7 @@ export class World {
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
     this.rests = hasRests(seed) ? new SimRests(this) : undefined;
-    this.stalls = hasTroubles && seed >= firstStallSeed ? new SimStalls(this) : undefined;
+    this.stalls = hasAlerts && seed >= firstStallSeed ? new SimStalls(this) : undefined;
   }
 
   /** Runs the seed to its end, and throws on a violation. */

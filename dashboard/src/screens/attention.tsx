@@ -18,7 +18,7 @@ import { failureOf } from "./actions/change-buttons.tsx";
 import { useSending } from "./actions/sending.ts";
 
 const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
-const levelWords = { ok: "fine", warn: "warning", bad: "trouble" } as const;
+const levelWords = { ok: "fine", warn: "warning", bad: "critical" } as const;
 
 export function Attention({ items }: { readonly items: OverviewView["attention"] }) {
   if (items.length === 0) return null;
@@ -93,7 +93,7 @@ function Acknowledge({ batch }: { readonly batch: number }) {
           <Prose text={endedJobsNote} />
         </p>
         <DialogFooter
-          trouble={failureOf(sending) ?? (loss.error ? messageOf(loss.error) : undefined)}
+          failure={failureOf(sending) ?? (loss.error ? messageOf(loss.error) : undefined)}
           onClose={() => setAsks(false)}
         >
           <button

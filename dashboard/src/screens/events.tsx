@@ -11,7 +11,7 @@ import { usePages } from "../api/pages.ts";
 import { useEvents } from "../api/queries.ts";
 import { useCli } from "../ui/cli.tsx";
 import { clockTime, exactTime } from "../ui/format.ts";
-import { Ago, Empty, Loaded, Loading, Name, Owner, Refused, Trouble } from "../ui/parts.tsx";
+import { Ago, Empty, Loaded, Loading, Name, Owner, Refused, LoadError } from "../ui/parts.tsx";
 import { Table, type Column } from "../ui/table.tsx";
 import { ServiceLink } from "../ui/service-link.tsx";
 import { Prose } from "../ui/prose.tsx";
@@ -52,7 +52,7 @@ export function Events() {
       <Chips filter={filter} isTeam={isTeam} />
       {isRefused(events.error) ? <Refused error={events.error} /> : null}
       {events.error && !events.data && !isRefused(events.error) ? (
-        <Trouble error={events.error} what="The events" />
+        <LoadError error={events.error} what="The events" />
       ) : null}
       {!events.data && !events.error ? <Loading what="events" /> : null}
       {events.data && rows.length === 0 ? (

@@ -9,20 +9,20 @@ import { Command, messageOf } from "../ui/parts.tsx";
 import { Prose } from "../ui/prose.tsx";
 
 export function Login() {
-  const [trouble, setTrouble] = useState<string>();
+  const [failure, setFailure] = useState<string>();
   useEffect(() => {
     const enter = () => {
       const code = location.hash.slice(1);
       // Remove the code from the URL and the history first.
       history.replaceState(null, "", "/login");
       if (code === "") {
-        setTrouble("This address has no login code.");
+        setFailure("This address has no login code.");
         return;
       }
-      setTrouble(undefined);
+      setFailure(undefined);
       logIn(code).then(
         () => location.replace("/"),
-        (error: unknown) => setTrouble(messageOf(error)),
+        (error: unknown) => setFailure(messageOf(error)),
       );
     };
     enter();
@@ -30,8 +30,8 @@ export function Login() {
     addEventListener("hashchange", enter);
     return () => removeEventListener("hashchange", enter);
   }, []);
-  if (trouble === undefined) return <p className="door">Logging in …</p>;
-  return <LoginNeeded why={trouble} />;
+  if (failure === undefined) return <p className="door">Logging in …</p>;
+  return <LoginNeeded why={failure} />;
 }
 
 export function LoginNeeded(props: {
@@ -64,17 +64,17 @@ export function LoginNeeded(props: {
 }
 
 function TokenForm() {
-  const [trouble, setTrouble] = useState<string>();
+  const [failure, setFailure] = useState<string>();
   const [isBusy, setBusy] = useState(false);
   const submit = async (form: HTMLFormElement) => {
     const pasted = new FormData(form).get("token");
-    setTrouble(undefined);
+    setFailure(undefined);
     setBusy(true);
     try {
       await logInWithToken(typeof pasted === "string" ? pasted : "");
       reopen();
     } catch (error) {
-      setTrouble(messageOf(error));
+      setFailure(messageOf(error));
       setBusy(false);
     }
   };
@@ -94,14 +94,14 @@ function TokenForm() {
         placeholder="skn_…"
         required
         autoComplete="current-password"
-        aria-invalid={trouble !== undefined}
+        aria-invalid={failure !== undefined}
       />
       <button type="submit" className="primary" disabled={isBusy}>
         Log in
       </button>
-      {trouble === undefined ? null : (
-        <p className="trouble" role="alert">
-          <Prose text={trouble} />
+      {failure === undefined ? null : (
+        <p className="error-note" role="alert">
+          <Prose text={failure} />
         </p>
       )}
       <p className="dim">

@@ -28,7 +28,7 @@ export function Logout() {
   const until = isTunnelled() ? "`skein ui` stops" : "it expires or its token is revoked";
   return (
     <LoginNeeded why="This browser has forgotten its session.">
-      <p className="trouble" role="alert">
+      <p className="error-note" role="alert">
         <b>The cluster has not confirmed that the session ended.</b>{" "}
         <Prose text={`A copy of it may work until ${until}. ${error.message}`} />
       </p>

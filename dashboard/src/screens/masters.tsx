@@ -7,7 +7,7 @@ import { useMasters, useStatus } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";
 import { useCli } from "../ui/cli.tsx";
 import { DialogFooter } from "../ui/dialog.tsx";
-import { Ago, Card, Fact, For, Loading, Name, Trouble } from "../ui/parts.tsx";
+import { Ago, Card, Fact, For, Loading, Name, LoadError } from "../ui/parts.tsx";
 import { Prose } from "../ui/prose.tsx";
 import { State } from "../ui/states.tsx";
 import { ChangeButton, ConfirmButton } from "./actions/change-buttons.tsx";
@@ -24,7 +24,7 @@ export function Masters() {
     { does: "Hand over to another master", command: "skein master step-down" },
     { does: "Start another", command: `skein master ${where}` },
   ]);
-  if (masters.error && !masters.data) return <Trouble error={masters.error} what="The masters" />;
+  if (masters.error && !masters.data) return <LoadError error={masters.error} what="The masters" />;
   if (!masters.data) return <Loading what="masters" />;
   const { items, survives, term } = masters.data;
   return (

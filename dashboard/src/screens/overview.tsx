@@ -12,7 +12,7 @@ import { jobTitle } from "../../../src/protocol/shown-command.ts";
 import type { JobView, OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
 import { percent, rate } from "../ui/format.ts";
-import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
+import { Card, Command, Empty, Loading, Name, LoadError } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { Spans } from "../ui/spans.tsx";
 import { StateBar } from "../ui/states.tsx";
@@ -38,7 +38,7 @@ export function Overview() {
     { does: "Workers", command: "skein worker list" },
   ]);
   if (overview.error && !overview.data)
-    return <Trouble error={overview.error} what="The overview" />;
+    return <LoadError error={overview.error} what="The overview" />;
   if (!overview.data) return <Loading what="the overview" />;
   const { data } = overview;
   const jobs = status.data?.jobs;

@@ -5,7 +5,7 @@ import { count } from "../../../src/protocol/text.ts";
 import { useJobs, useStatus, useWorkers } from "../api/queries.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { useCli } from "../ui/cli.tsx";
-import { Card, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
+import { Card, Empty, Fact, Loading, Name, LoadError } from "../ui/parts.tsx";
 import { Running } from "./overview.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap, tilesOf } from "./workers/heat-map.tsx";
@@ -64,7 +64,7 @@ function RunningJobs() {
   );
   return (
     <Card title="Running jobs" note={all} wide>
-      {error ? <Trouble error={error} what="The jobs" /> : null}
+      {error ? <LoadError error={error} what="The jobs" /> : null}
       {jobs?.length === 0 ? <Empty why="No job was running." /> : null}
       {jobs?.length ? <Running jobs={jobs.map((job) => ({ ...job, etaMs: null }))} /> : null}
     </Card>
@@ -75,7 +75,7 @@ function Workers() {
   const { data, error } = useWorkers();
   return (
     <Card title="Workers" note={<Link to="/workers">all</Link>} wide>
-      {error ? <Trouble error={error} what="The workers" /> : null}
+      {error ? <LoadError error={error} what="The workers" /> : null}
       {data ? <HeatMap workers={tilesOf(data.items)} /> : null}
     </Card>
   );

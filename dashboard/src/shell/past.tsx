@@ -8,7 +8,7 @@ import { parseWhen } from "../../../src/protocol/past/as-of.ts";
 import { MomentContext, toNow, useMoment, type Moment } from "../api/moment.ts";
 import { useStatusAt } from "../api/queries.ts";
 import { dayAndTime, exactTime, localTimes } from "../ui/format.ts";
-import { Loading, Trouble } from "../ui/parts.tsx";
+import { Loading, LoadError } from "../ui/parts.tsx";
 import { wallOf } from "./as-of-field.tsx";
 
 export function MomentProvider({ children }: { readonly children: ReactNode }) {
@@ -57,11 +57,11 @@ export function Screen() {
   if (noPast !== undefined) return <NoPast why={noPast} />;
   // The key drops whatever a screen has kept from another moment.
   if (moment.asOf) return <Outlet key={moment.at} />;
-  const trouble = parseWhen(moment.at) ? error : notAMoment(moment.at);
+  const failure = parseWhen(moment.at) ? error : notAMoment(moment.at);
   return (
     <div className="page">
       <h1 className="hidden">The past</h1>
-      {trouble ? <Trouble error={trouble} what="This moment" /> : <Loading what="this moment" />}
+      {failure ? <LoadError error={failure} what="This moment" /> : <Loading what="this moment" />}
     </div>
   );
 }

@@ -55,18 +55,18 @@ export function Dialog(props: {
 
 /** Ends a dialog with the error of its last request, a button that closes it, and its actions. */
 export function DialogFooter(props: {
-  readonly trouble?: string | undefined;
+  readonly failure?: string | undefined;
   /** Closing the dialog no longer prevents its action. */
   readonly hasBegun?: boolean;
   readonly onClose: () => void;
   readonly children: ReactNode;
 }) {
-  const { trouble, hasBegun, onClose, children } = props;
+  const { failure, hasBegun, onClose, children } = props;
   return (
     <>
-      {trouble === undefined ? null : (
-        <p className="trouble" role="alert">
-          <Prose text={trouble} />
+      {failure === undefined ? null : (
+        <p className="error-note" role="alert">
+          <Prose text={failure} />
         </p>
       )}
       <footer>

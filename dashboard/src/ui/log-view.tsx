@@ -43,7 +43,7 @@ interface LogState {
   readonly missing: readonly string[];
   readonly size: number;
   readonly done: boolean;
-  readonly trouble: unknown;
+  readonly failure: unknown;
 }
 const none: LogState = {
   lines: [],
@@ -51,14 +51,14 @@ const none: LogState = {
   missing: [],
   size: 0,
   done: false,
-  trouble: undefined,
+  failure: undefined,
 };
 const silent: LogState = { ...none, done: true };
 
 /** A follower of an empty log gets a notice, and a later reader gets `not_found`. */
-function foundNothing({ done, size, trouble }: LogState): boolean {
-  const isMissing = trouble instanceof SkeinError && trouble.code === "not_found";
-  return done && size === 0 && (trouble === undefined || isMissing);
+function foundNothing({ done, size, failure }: LogState): boolean {
+  const isMissing = failure instanceof SkeinError && failure.code === "not_found";
+  return done && size === 0 && (failure === undefined || isMissing);
 }
 
 export function LogView(props: {
@@ -118,9 +118,9 @@ export function LogView(props: {
           {text}
         </p>
       ))}
-      {log.trouble === undefined ? null : (
-        <p className="trouble" role="alert">
-          <Prose text={messageOf(log.trouble)} />
+      {log.failure === undefined ? null : (
+        <p className="error-note" role="alert">
+          <Prose text={messageOf(log.failure)} />
         </p>
       )}
       <Lines lines={shown} empty={empty} />
@@ -272,7 +272,7 @@ class LineAssembler {
   #size = 0;
   readonly #missing = new Set<string>();
   #done = false;
-  #trouble: unknown;
+  #failure: unknown;
   readonly #rest = { stdout: "", stderr: "" };
   readonly #style = { stdout: "", stderr: "" };
   readonly #decoders = { stdout: new TextDecoder(), stderr: new TextDecoder() };
@@ -313,11 +313,11 @@ class LineAssembler {
     this.#add({ stream, text: `⚠ ${text}`, style: "", missing: true });
   }
 
-  end(trouble: unknown): void {
+  end(failure: unknown): void {
     for (const stream of ["stdout", "stderr"] as const) this.#endLine(stream);
     this.isNew = true;
     this.#done = true;
-    this.#trouble = trouble;
+    this.#failure = failure;
   }
 
   take(): LogState {
@@ -328,7 +328,7 @@ class LineAssembler {
       missing: [...this.#missing],
       size: this.#size,
       done: this.#done,
-      trouble: this.#trouble,
+      failure: this.#failure,
     };
   }
 

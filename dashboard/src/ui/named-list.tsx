@@ -7,7 +7,7 @@ import { parseSearch } from "../api/address.ts";
 import { usePages } from "../api/pages.ts";
 import type { Page } from "../api/reads.ts";
 import { Dialog } from "./dialog.tsx";
-import { Command, Empty, Loaded, Loading, Name, Trouble } from "./parts.tsx";
+import { Command, Empty, Loaded, Loading, Name, LoadError } from "./parts.tsx";
 import { Table, type Column } from "./table.tsx";
 
 interface Named {
@@ -49,7 +49,7 @@ export function NamedList<Row extends Named>(props: {
           onChange={(event) => setPrefix(event.target.value)}
         />
       </div>
-      {list.error && !list.data ? <Trouble error={list.error} what={`The ${what}`} /> : null}
+      {list.error && !list.data ? <LoadError error={list.error} what={`The ${what}`} /> : null}
       {!list.error && !list.data ? <Loading what={what} /> : null}
       {list.data && rows.length === 0 ? (
         <Empty why={prefix === "" ? empty.why : "No name has this prefix."}>

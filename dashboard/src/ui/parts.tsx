@@ -185,11 +185,11 @@ export function messageOf(error: unknown): string {
 }
 
 /** Shows the error of a failed query. */
-export function Trouble({ error, what }: { readonly error: unknown; readonly what: string }) {
+export function LoadError({ error, what }: { readonly error: unknown; readonly what: string }) {
   const text = localTimes(messageOf(error));
   const isPast = useIsPast();
   return (
-    <div className="trouble" role="alert">
+    <div className="error-note" role="alert">
       <b>{what} cannot be shown.</b>{" "}
       <span>
         <Prose text={text} />
@@ -239,7 +239,7 @@ export function OnlyNow({ what }: { readonly what: string }) {
 /** Shows the master's message about an invalid filter. */
 export function Refused({ error }: { readonly error: SkeinError }) {
   return (
-    <p className="trouble" role="alert">
+    <p className="error-note" role="alert">
       <Prose text={messageOf(error)} />
     </p>
   );

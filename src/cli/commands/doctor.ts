@@ -5,7 +5,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { plural } from "../../protocol/text.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
-import { worstOf, type Finding, type Level } from "../doctor/finding.ts";
+import { worstOf, type CheckResult, type Level } from "../doctor/check-result.ts";
 import type { DoctorOptions, Examined } from "../doctor/examine.ts";
 import type { Style } from "../text/style.ts";
 import { wrapped } from "../text/wrap.ts";
@@ -27,27 +27,27 @@ export function defineDoctor(doctor: Command, cli: Cli): void {
     const { examine } = await import("../doctor/examine.ts");
     if (!options.json) cli.progress(`checking ${cli.err.symbols.ellipsis}`);
     const examined = await examine(await cli.place(options), cli.io);
-    const { findings, localOnly } = examined;
+    const { results, localOnly } = examined;
     cli.progress("");
-    const level = worstOf(findings);
+    const level = worstOf(results);
     if (level === "bad") cli.exitCode = exitCodes.failed;
     if (options.json) {
-      return cli.json({ level, localOnly: localOnly ?? null, checks: findings });
+      return cli.json({ level, localOnly: localOnly ?? null, checks: results });
     }
     cli.print(page(examined, options.all ?? false, cli));
   });
 }
 
-function page({ findings, localOnly }: Examined, all: boolean, cli: Cli): string {
+function page({ results, localOnly }: Examined, all: boolean, cli: Cli): string {
   const style = cli.out;
   const { width } = style;
-  const head = style.bold(verdictOf(findings));
+  const head = style.bold(verdictOf(results));
   const only = localOnly === undefined ? [] : wrapped(`This machine only: ${localOnly}`, width);
-  const of = (level: Level) => findings.filter((one) => one.level === level);
-  const shown = all ? findings : [...of("bad"), ...of("warn"), ...of("unknown")];
+  const of = (level: Level) => results.filter((one) => one.level === level);
+  const shown = all ? results : [...of("bad"), ...of("warn"), ...of("unknown")];
   const well = all ? [] : of("ok");
   const column = Math.max(0, ...shown.map(({ check }) => check.length));
-  const lines = shown.flatMap((finding) => linesOf(finding, column, width, style));
+  const lines = shown.flatMap((result) => linesOf(result, column, width, style));
   if (well.length > 0)
     lines.push(
       ...wellLines(well, style),
@@ -58,15 +58,15 @@ function page({ findings, localOnly }: Examined, all: boolean, cli: Cli): string
 }
 
 /** Lists passed checks by name only, so that the verdict and the problems fit on one screen. */
-function wellLines(findings: readonly Finding[], style: Style): string[] {
-  const names = findings.map(({ check }) => check).join(", ");
+function wellLines(results: readonly CheckResult[], style: Style): string[] {
+  const names = results.map(({ check }) => check).join(", ");
   const indent = " ".repeat(6);
   const [first = "", ...more] = wrapped(indent + names, style.width);
   return [style.green("ok".padEnd(6)) + first.slice(indent.length), ...more];
 }
 
-function verdictOf(findings: readonly Finding[]): string {
-  const of = (level: Level) => findings.filter((one) => one.level === level).length;
+function verdictOf(results: readonly CheckResult[]): string {
+  const of = (level: Level) => results.filter((one) => one.level === level).length;
   const [bads, warns] = [of("bad"), of("warn")];
   if (bads + warns === 0) return `No problems found in ${plural(of("ok"), "check")}.`;
   const parts = [
@@ -83,8 +83,8 @@ const words: Readonly<Record<Level, string>> = {
   unknown: "?",
 };
 
-function linesOf(finding: Finding, column: number, width: number, style: Style): string[] {
-  const { check, level, what, why, todo } = finding;
+function linesOf(result: CheckResult, column: number, width: number, style: Style): string[] {
+  const { check, level, what, why, todo } = result;
   const paints = { ok: style.green, warn: style.yellow, bad: style.red, unknown: style.dim };
   const indent = column + 8;
   const block = (name: string, text: string | undefined) =>

@@ -61,7 +61,7 @@ async function taskErrors(view: Status, ask: Ask, cli: Cli): Promise<string[]> {
     const { items } = await ask("appActivity", { query }, { signal, retryMs: 0 });
     return items.flatMap(({ task, error }) => (error ? `${task}: ${error.text}` : []));
   } catch {
-    // The status matters most when the master is in trouble, so it never fails for this addition.
+    // The status matters most when the master is failing, so it never fails for this addition.
     return [];
   }
 }

@@ -86,18 +86,18 @@ async function follow(
   if (live && io.onKey) stops.push(io.onKey((key) => key === "q" && quit()));
   using screen = new Screen(io.stdout, cli.out);
   const notice = attentionNotice(cli);
-  const show = (seen: WatchSnapshot, trouble: string | undefined) => {
+  const show = (seen: WatchSnapshot, failure: string | undefined) => {
     if (live) {
       const lines = seen.frame(sizeOf(io.stdout));
-      return screen.draw(trouble === undefined ? lines : [cli.out.red(trouble), ...lines]);
+      return screen.draw(failure === undefined ? lines : [cli.out.red(failure), ...lines]);
     }
     const at = new Date(io.now()).toISOString();
     if (json) cli.jsonLine({ at, ...seen.document });
     else cli.print(`${at}  ${seen.line}\n`);
   };
   try {
-    await poll(source, signal, hint, (seen, trouble, changed) => {
-      if (live || changed) show(seen, trouble);
+    await poll(source, signal, hint, (seen, failure, changed) => {
+      if (live || changed) show(seen, failure);
       if (!live) notice(seen.stuckJob);
       cli.exitCode = seen.end ?? exitCodes.ok;
     });
@@ -116,7 +116,7 @@ async function poll(
   source: Source,
   signal: AbortSignal,
   hint: string,
-  take: (seen: WatchSnapshot, trouble: string | undefined, changed: boolean) => void,
+  take: (seen: WatchSnapshot, failure: string | undefined, changed: boolean) => void,
 ): Promise<void> {
   let last: WatchSnapshot | undefined;
   let since = 0;

@@ -279,7 +279,7 @@ function reportingFailures(
 ): Transport {
   // A master has responded to the look-up.
   let answered = cluster.follower !== undefined;
-  let troubleSince: number | undefined;
+  let failureSince: number | undefined;
   let told = false;
   return async (request) => {
     const begin = performance.now();
@@ -296,7 +296,7 @@ function reportingFailures(
     try {
       const response = await transport(request).finally(() => clearTimeout(timer));
       if (told) say("The master is responding again.");
-      [answered, troubleSince, told] = [true, undefined, false];
+      [answered, failureSince, told] = [true, undefined, false];
       return response;
     } catch (cause) {
       if (request.signal?.aborted || cause instanceof DialRefused) throw cause;
@@ -308,8 +308,8 @@ function reportingFailures(
       // A master that died during this change may have recorded it, so it is worth the full wait.
       if (code === "ECONNRESET" && request.method !== "GET" && !isElsewhere(cluster))
         answered = true;
-      troubleSince ??= timedOut ? begin : performance.now();
-      const spentMs = performance.now() - troubleSince;
+      failureSince ??= timedOut ? begin : performance.now();
+      const spentMs = performance.now() - failureSince;
       const { host } = new URL(request.url);
       // A master that has accepted the connection may only be slow, and gets the full wait.
       if (!answered && !isSlow && spentMs >= firstContactMs) {

@@ -45,7 +45,7 @@ test("one that was cut or changed is told, with the age of the newest sound one"
     writeFileSync(file, damaged);
     setAge(file, 4_000);
     const found = await newestBackup(dir, now);
-    expect(found).toMatchObject({ file, trouble: expect.stringMatching(why), soundAgeMs: 9_000 });
+    expect(found).toMatchObject({ file, failure: expect.stringMatching(why), soundAgeMs: 9_000 });
   }
 });
 
@@ -54,7 +54,7 @@ test("a file that is no backup is none, also when it is named", async () => {
   writeFileSync(file, "backups are made at night");
   expect(await newestBackup(dir, now)).toBe("none");
   expect(await newestBackup(file, now)).toMatchObject({
-    trouble: expect.stringMatching(/it is not a backup/),
+    failure: expect.stringMatching(/it is not a backup/),
   });
   expect(await newestBackup(join(dir, "missing"), now)).toBe("none");
 });

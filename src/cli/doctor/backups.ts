@@ -10,7 +10,7 @@ export interface FoundBackup {
   readonly file: string;
   readonly ageMs: number;
   /** Why the backup cannot be restored. Undefined if all its hashes match. */
-  readonly trouble?: string | undefined;
+  readonly failure?: string | undefined;
   /** What the cluster needs and the backup lacks. Undefined if it is complete. */
   readonly gaps?: readonly Gap[] | undefined;
   /** The age of the newest sound backup, if this one is damaged or incomplete. */
@@ -44,8 +44,8 @@ export async function newestBackup(path: string, now: number): Promise<FoundBack
   return newest;
 }
 
-function isSound({ trouble, gaps }: FoundBackup): boolean {
-  return trouble === undefined && gaps === undefined;
+function isSound({ failure, gaps }: FoundBackup): boolean {
+  return failure === undefined && gaps === undefined;
 }
 
 async function look(file: string, now: number): Promise<FoundBackup> {
@@ -56,7 +56,7 @@ async function look(file: string, now: number): Promise<FoundBackup> {
     return { file, ageMs, ...(gaps.length > 0 && { gaps }) };
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
-    return { file, ageMs, trouble: error instanceof SkeinError ? why : `${file}: ${why}` };
+    return { file, ageMs, failure: error instanceof SkeinError ? why : `${file}: ${why}` };
   }
 }
 

@@ -4,7 +4,7 @@
 import type { MastersView, WorkerView } from "../../client/index.ts";
 import { count, duration, listed, plural } from "../../protocol/text.ts";
 import { gapsText, type FoundBackup } from "./backups.ts";
-import { bad, ntp, ok, unknown, warn, type Finding } from "./finding.ts";
+import { bad, ntp, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 export interface Reached {
   readonly address: string;
@@ -17,7 +17,7 @@ export interface Reached {
   readonly clockMs?: number | undefined;
 }
 
-export function checkReach(reached: readonly Reached[]): Finding {
+export function checkReach(reached: readonly Reached[]): CheckResult {
   const silent = reached.filter(({ ms }) => ms === undefined);
   const why = reasonsOf(silent);
   if (silent.length === reached.length) {
@@ -52,7 +52,7 @@ export function adviceOf(silent: readonly Reached[]): string {
 /** The Date header has only whole seconds, so smaller differences are ignored. */
 const ownSkewMs = 3_000;
 
-export function checkOwnClock(reached: readonly Reached[]): Finding {
+export function checkOwnClock(reached: readonly Reached[]): CheckResult {
   const known = reached.flatMap(({ clockMs }) => (clockMs === undefined ? [] : [clockMs]));
   if (known.length === 0) return unknown("own clock", "no master reported its time");
   const worst = known.reduce((a, b) => (Math.abs(b) > Math.abs(a) ? b : a));
@@ -69,7 +69,7 @@ export interface Versions {
   readonly workers: readonly WorkerView[];
 }
 
-export function checkVersions({ own, cluster, masters, workers }: Versions): Finding {
+export function checkVersions({ own, cluster, masters, workers }: Versions): CheckResult {
   if (own.protocol !== cluster.protocol) {
     const what = `this client speaks protocol ${own.protocol}, the cluster ${cluster.protocol}`;
     const todo = `Install Skein ${cluster.version} here (see docs/fleet.md), or upgrade the cluster.`;
@@ -91,7 +91,7 @@ export function checkVersions({ own, cluster, masters, workers }: Versions): Fin
 export function checkWorkerReach(
   workers: readonly WorkerView[],
   refused: readonly { readonly id: string; readonly why: string }[] | undefined,
-): Finding {
+): CheckResult {
   const wanted = workers.filter(({ state }) => state === "active" || state === "draining");
   const cut = wanted.filter(({ connected }) => !connected).map(({ id }) => id);
   if (cut.length > 0) {
@@ -113,7 +113,7 @@ export function checkWorkerReach(
 }
 
 /** `found` is the newest backup, or undefined without --backup. */
-export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
+export function checkBackup(found: FoundBackup | "none" | undefined): CheckResult {
   const make = "skein backup FILE";
   if (found === undefined) {
     const what = "age unknown: the cluster does not track backups";
@@ -121,13 +121,13 @@ export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   }
   const why = "A disk failure loses everything since the last backup.";
   if (found === "none") return bad("backup", "none found at that path", why, make);
-  const { ageMs, trouble, gaps, soundAgeMs } = found;
-  if (trouble !== undefined) {
+  const { ageMs, failure, gaps, soundAgeMs } = found;
+  if (failure !== undefined) {
     const older =
       soundAgeMs === undefined
         ? ""
         : `\nThe newest restorable backup is ${duration(soundAgeMs)} old.`;
-    return bad("backup", "the newest cannot be restored", trouble + older, make);
+    return bad("backup", "the newest cannot be restored", failure + older, make);
   }
   if (gaps) {
     const older =

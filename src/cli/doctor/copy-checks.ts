@@ -1,15 +1,15 @@
 // Checks for copies of the cluster's data that outlast their deletion, and for backups that outlast the data they
-// need. The cluster works in every case, so no finding here fails the command.
+// need. The cluster works in every case, so no result here fails the command.
 
 import type { StatusView } from "../../client/index.ts";
 import { versionsAdvice } from "../../lib/objects/object-store.ts";
 import { duration, listed } from "../../protocol/text.ts";
-import { ok, unknown, warn, type Finding } from "./finding.ts";
+import { ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 export function checkCopies({
   database,
   store,
-}: Pick<StatusView, "database" | "store">): Finding[] {
+}: Pick<StatusView, "database" | "store">): CheckResult[] {
   const { logSettings, publications } = database ?? {};
   const { graceMs, versioning } = store?.bucket ?? {};
   return [
@@ -20,7 +20,7 @@ export function checkCopies({
   ];
 }
 
-function checkLog(settings: readonly string[]): Finding {
+function checkLog(settings: readonly string[]): CheckResult {
   const check = "database log";
   if (settings.length === 0) return ok(check, "only failed statements are logged");
   const what = `statements are logged: ${settings.join(", ")}`;
@@ -40,7 +40,7 @@ function checkLog(settings: readonly string[]): Finding {
   return isOnlySlow ? unknown(check, what, `${why} ${todo}`) : warn(check, what, why, todo);
 }
 
-function checkPublications(names: readonly string[]): Finding {
+function checkPublications(names: readonly string[]): CheckResult {
   const check = "database publications";
   if (names.length === 0) return ok(check, "none includes Skein's tables");
   return warn(
@@ -52,7 +52,7 @@ function checkPublications(names: readonly string[]): Finding {
 }
 
 /** Skein cannot see how long the database's backups are kept. */
-function checkGrace(graceMs: number): Finding {
+function checkGrace(graceMs: number): CheckResult {
   return unknown(
     "database backups",
     `a backup of the database is usable for ${duration(graceMs)}`,
@@ -60,7 +60,7 @@ function checkGrace(graceMs: number): Finding {
   );
 }
 
-function checkVersions(versioning: string): Finding {
+function checkVersions(versioning: string): CheckResult {
   const check = "bucket versions";
   if (versioning === "expiring") return ok(check, "a lifecycle rule expires old versions");
   const what = "the bucket is versioned, and no rule that expires old versions is visible";

@@ -5,7 +5,7 @@ import type { StatusView } from "../../client/index.ts";
 import { moreSpace } from "../../protocol/data/archive-bounds.ts";
 import { limits } from "../../protocol/limits.ts";
 import { duration, plural, sizeText } from "../../protocol/text.ts";
-import { warn, type Finding } from "./finding.ts";
+import { warn, type CheckResult } from "./check-result.ts";
 
 const dayMs = 86_400_000;
 const gib = 2 ** 30;
@@ -24,7 +24,7 @@ const stores = {
 export function checkCoverage(
   status: Pick<StatusView, "archive" | "history" | "master">,
   now: number,
-): Finding[] {
+): CheckResult[] {
   return (["archive", "history"] as const).flatMap((name) => {
     const { cutBySize, since, bytes = 0, bytesMax = 0 } = status[name] ?? {};
     if (!cutBySize || since === undefined) return [];

@@ -14,7 +14,7 @@ import {
   wellRoutes,
 } from "./cluster.fixture.ts";
 import { newestBackup } from "./backups.ts";
-import { worstOf, type Finding, type Level } from "./finding.ts";
+import { worstOf, type CheckResult, type Level } from "./check-result.ts";
 import * as local from "./local-checks.ts";
 import { healthyMachine } from "./machine.fixture.ts";
 import * as machine from "./machine.ts";
@@ -58,7 +58,7 @@ const attention = (level: "warn" | "bad") => ({
   attention: [{ level, text: "The journal is 85 % full.", hint: "Make room.", link: null }],
 });
 
-type Row = readonly [name: string, made: Finding, level: Level, what: string];
+type Row = readonly [name: string, made: CheckResult, level: Level, what: string];
 
 const rows: readonly Row[] = [
   ["a local directory", local.checkDataDir(place), "ok", "/data"],
@@ -318,7 +318,7 @@ const rows: readonly Row[] = [
   ],
   [
     "a backup that is damaged",
-    cluster.checkBackup({ ...backup(0), trouble: "It ends too early." }),
+    cluster.checkBackup({ ...backup(0), failure: "It ends too early." }),
     "bad",
     "the newest cannot be restored",
   ],
@@ -342,7 +342,7 @@ const rows: readonly Row[] = [
     "The journal is 85 % full.",
   ],
   [
-    "masters in trouble",
+    "masters with failures",
     reported.checkAttention(attention("bad")),
     "bad",
     "The journal is 85 % full.",
@@ -372,7 +372,7 @@ describe("this machine", () => {
     expect(await machine.measureFsyncMs(dir)).toBeGreaterThanOrEqual(0);
     expect(await machine.measureFsyncMs(far)).toBeUndefined();
     expect(await newestBackup(dir, Date.now())).toBe("none");
-    expect(await machine.loopbackTrouble()).toBeUndefined();
+    expect(await machine.loopbackFailure()).toBeUndefined();
   });
 
   test("is all that is looked at while no cluster is known", async () => {
@@ -398,7 +398,7 @@ describe("this machine", () => {
     const env = { SKEIN_DATA: dir, SKEIN_TOKEN: "t", SKEIN_URL: `http://127.0.0.1:${port}` };
     const { code, stdout } = await run("doctor --json", { env });
     expect(code).toBe(1);
-    const said = JSON.parse(stdout) as { readonly checks: readonly Finding[] };
+    const said = JSON.parse(stdout) as { readonly checks: readonly CheckResult[] };
     expect(said).toMatchObject({ level: "bad", localOnly: "no master is reachable from here" });
     expect(said.checks.filter(({ level }) => level === "bad").map(({ check }) => check)).toEqual([
       "masters",
@@ -470,7 +470,7 @@ describe("a cluster", () => {
 
   test("is one document with --json", async () => {
     const { code, stdout } = await examined("doctor --json");
-    const said = JSON.parse(stdout) as { readonly checks: readonly Finding[] };
+    const said = JSON.parse(stdout) as { readonly checks: readonly CheckResult[] };
     expect(code).toBe(0);
     expect(said).toMatchObject({ apiVersion: "skein/v1", localOnly: null });
     expect(worstOf(said.checks)).not.toBe("bad");

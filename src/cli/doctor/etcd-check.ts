@@ -9,10 +9,10 @@ import {
   shownUrl,
   withoutMajority,
 } from "../../lib/journal-file.ts";
-import { bad, ok, warn, type Finding } from "./finding.ts";
+import { bad, ok, warn, type CheckResult } from "./check-result.ts";
 
 /** Finds nothing if the journal is elsewhere. */
-export async function examineEtcd(dataDir: string): Promise<Finding[]> {
+export async function examineEtcd(dataDir: string): Promise<CheckResult[]> {
   try {
     const url = readJournalUrl(dataDir);
     if (url === undefined || isPostgresUrl(url)) return [];

@@ -29,7 +29,7 @@ import { checkCopies } from "./copy-checks.ts";
 import { checkCoverage } from "./coverage-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
 import { examineEtcd } from "./etcd-check.ts";
-import { bad, ok, type Finding } from "./finding.ts";
+import { bad, ok, type CheckResult } from "./check-result.ts";
 import * as local from "./local-checks.ts";
 import * as ownMachine from "./machine.ts";
 import type { MachineProbe } from "./machine.ts";
@@ -42,7 +42,7 @@ import { carry, reach } from "./network.ts";
 import { examineReplicas } from "./replica-check.ts";
 
 export interface Examined {
-  readonly findings: readonly Finding[];
+  readonly results: readonly CheckResult[];
   /** Why the cluster checks were skipped. */
   readonly localOnly: string | undefined;
 }
@@ -75,11 +75,11 @@ export async function examine(options: DoctorOptions, io: DoctorIo): Promise<Exa
   if (backup !== undefined) here.push(cluster.checkBackup(await newestBackup(backup, io.now())));
   if (found instanceof SkeinError) {
     const none = found.code === "unreachable" && options.database === undefined;
-    const findings = none ? here : [...here, bad("masters", found.message, "", found.hint)];
-    return { findings, localOnly: found.message };
+    const results = none ? here : [...here, bad("masters", found.message, "", found.hint)];
+    return { results, localOnly: found.message };
   }
-  const { findings, localOnly } = await examineCluster(found, options, io);
-  return { findings: [...here, ...findings], localOnly };
+  const { results, localOnly } = await examineCluster(found, options, io);
+  return { results: [...here, ...results], localOnly };
 }
 
 // ── this machine ─────────────────────────────────────────────────────────────────────────
@@ -88,13 +88,13 @@ async function examineHere(
   options: DoctorOptions,
   masters: readonly string[],
   { env, machine = ownMachine }: DoctorIo,
-): Promise<Finding[]> {
+): Promise<CheckResult[]> {
   const dir = inProject(options, env).data ?? defaultDataDir(env);
   const [place, token, names, loopback, owner] = await Promise.all([
     machine.placeOf(dir),
     machine.tokenFile(dir, env),
     machine.lookups(masters.map(local.hostOf).filter((host) => host !== "")),
-    machine.loopbackTrouble(),
+    machine.loopbackFailure(),
     portOwner(machine),
   ]);
   const secrets = await ownMachine.modesOf([
@@ -171,23 +171,23 @@ async function examineCluster(
   const first = await Promise.all(masters.map((address) => reach(address, found, io)));
   const living = answering(first);
   if (living.length === 0) {
-    return { findings: [cluster.checkReach(first)], localOnly: "no master is reachable from here" };
+    return { results: [cluster.checkReach(first)], localOnly: "no master is reachable from here" };
   }
   const transport = transportTo(found);
   const connect = () => createClient({ masters: living, token, retryMs: askMs, transport });
   const visit = { found, client: connect(), forLeader: connect(), options, io, first };
   const isNamed = parseToken(token) !== undefined;
-  const findings: Finding[] = [];
+  const results: CheckResult[] = [];
   try {
-    if (!found.listens && !isNamed) findings.push(...(await examineOneMachine(visit)));
-    else for await (const finding of examineFleet(visit)) findings.push(finding);
-    return { findings, localOnly: undefined };
+    if (!found.listens && !isNamed) results.push(...(await examineOneMachine(visit)));
+    else for await (const result of examineFleet(visit)) results.push(result);
+    return { results, localOnly: undefined };
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
     const check = isNamed && error.code === "unauthorized" ? "token" : "masters";
-    const localOnly = findings.length === 0 ? error.message : undefined;
+    const localOnly = results.length === 0 ? error.message : undefined;
     const failure = bad(check, error.kind.title, error.message, error.hint);
-    return { findings: [...findings.filter((one) => one.check !== check), failure], localOnly };
+    return { results: [...results.filter((one) => one.check !== check), failure], localOnly };
   }
 }
 
@@ -195,7 +195,7 @@ function answering(reached: readonly Reached[]): string[] {
   return reached.filter(({ ms }) => ms !== undefined).map(({ address }) => address);
 }
 
-async function examineOneMachine(visit: Visit): Promise<Finding[]> {
+async function examineOneMachine(visit: Visit): Promise<CheckResult[]> {
   const { io } = visit;
   const seen = await askLeader(visit);
   const reached = await reachAlso(
@@ -207,7 +207,7 @@ async function examineOneMachine(visit: Visit): Promise<Finding[]> {
 }
 
 /** Checks the network first and with small requests, because large responses may be what does not arrive. */
-async function* examineFleet(visit: Visit): AsyncGenerator<Finding> {
+async function* examineFleet(visit: Visit): AsyncGenerator<CheckResult> {
   const { found, client, io } = visit;
   const { signal } = io;
   // The shortest response goes first, since it shares a packet with the handshake. `whoami` repeats any error.
@@ -259,7 +259,7 @@ function checkSeen(
   reached: readonly Reached[],
   refused: Awaited<ReturnType<typeof refusedBy>> | undefined,
   { backup }: DoctorOptions,
-): Finding[] {
+): CheckResult[] {
   const own = { version, protocol: clientProtocol };
   return [
     reported.checkLeader(status),

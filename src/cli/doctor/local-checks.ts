@@ -4,7 +4,7 @@ import { type Capacity, usable } from "../../lib/capacity.ts";
 import type { FileSystem } from "../../lib/files/file-systems.ts";
 import { limits } from "../../protocol/limits.ts";
 import { duration, plural, sizeText } from "../../protocol/text.ts";
-import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
+import { bad, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 export interface DataDirFacts {
   readonly dir: string;
@@ -15,7 +15,7 @@ export interface DataDirFacts {
   readonly totalBytes: number;
 }
 
-export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts): Finding {
+export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts): CheckResult {
   if (fileSystem.kind === "shared") {
     return bad(
       "data directory",
@@ -49,7 +49,7 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts
 const freeBad = 64 * 2 ** 20;
 const freeWarn = 2 * 2 ** 30;
 
-export function checkDiskFree({ dir, freeBytes, totalBytes }: DataDirFacts): Finding {
+export function checkDiskFree({ dir, freeBytes, totalBytes }: DataDirFacts): CheckResult {
   const what = `${sizeText(freeBytes)} of ${sizeText(totalBytes)} free at ${dir}`;
   const todo = "Free up space there, or move the data directory.";
   if (freeBytes < freeBad) {
@@ -66,7 +66,7 @@ const syncWarnMs = 25;
 const syncBadMs = 250;
 
 /** `syncMs` is the median fsync time, or undefined if it could not be measured. */
-export function checkDiskSpeed(syncMs: number | undefined): Finding {
+export function checkDiskSpeed(syncMs: number | undefined): CheckResult {
   if (syncMs === undefined)
     return unknown("disk speed", "not measured: could not write a test file");
   const what = `an fsync takes ${syncMs < 1 ? "under 1 ms" : duration(syncMs)}`;
@@ -83,7 +83,7 @@ export interface TokenFile {
   readonly inEnvironment: boolean;
 }
 
-export function checkToken({ path, mode, inEnvironment }: TokenFile): Finding {
+export function checkToken({ path, mode, inEnvironment }: TokenFile): CheckResult {
   if (mode !== undefined && (mode & 0o077) !== 0) {
     const shown = (mode & 0o777).toString(8).padStart(4, "0");
     return bad(
@@ -102,7 +102,7 @@ export function checkToken({ path, mode, inEnvironment }: TokenFile): Finding {
 /** Checks the cluster's key and the tokens of joined clusters. */
 export function checkSecrets(
   files: readonly { readonly path: string; readonly mode: number }[],
-): Finding {
+): CheckResult {
   const open = files.filter(({ mode }) => (mode & 0o077) !== 0).map(({ path }) => path);
   if (open.length === 0)
     return ok("secrets", `only the owner can read ${plural(files.length, "file")}`);
@@ -117,14 +117,14 @@ export function checkSecrets(
 }
 
 /** Windows has no file modes. A file inherits the access list of its folder, which Node cannot read. */
-export function uncheckedAccess(dir: string): Finding {
+export function uncheckedAccess(dir: string): CheckResult {
   const todo = `Keep ${dir} inside your user profile, or check who can read it with \`icacls\`.`;
   return unknown("token file", "permissions are not checked on Windows", todo);
 }
 
 const filesBad = 256;
 
-export function checkOpenFiles(limit: number | undefined): Finding {
+export function checkOpenFiles(limit: number | undefined): CheckResult {
   if (limit === undefined) return unknown("open files", "this system does not report its limit");
   const what = limit === Infinity ? "no limit" : `at most ${limit}`;
   if (limit > limits.masterConnectionsMax) return ok("open files", what);
@@ -139,7 +139,7 @@ export function checkOpenFiles(limit: number | undefined): Finding {
 /** The share of memory that a worker offers by default. */
 const offeredShare = 0.8;
 
-export function checkMemory(capacity: Capacity): Finding {
+export function checkMemory(capacity: Capacity): CheckResult {
   const { memoryBytes } = usable(capacity);
   const offers = `a worker offers ${sizeText(memoryBytes * offeredShare)}`;
   const limited = capacity.cgroupMemoryBytes !== undefined;
@@ -149,7 +149,7 @@ export function checkMemory(capacity: Capacity): Finding {
   return ok("memory", `${what}, ${offers}`);
 }
 
-export function checkCpu(capacity: Capacity): Finding {
+export function checkCpu(capacity: Capacity): CheckResult {
   const { cpus, cgroupCpus: limit } = capacity;
   if (limit === undefined || limit >= cpus) return ok("cpu", plural(cpus, "cpu"));
   const what = `${limit} of the machine's ${plural(cpus, "cpu")} are available here`;
@@ -163,7 +163,7 @@ export function checkCpu(capacity: Capacity): Finding {
 }
 
 /** `name` is the name of process 1, which inherits orphaned processes and must reap them. */
-export function checkInit(name: string | undefined): Finding {
+export function checkInit(name: string | undefined): CheckResult {
   if (name === undefined) return unknown("init", "cannot identify process 1 on this system");
   if (name !== "node") return ok("init", `process 1 is ${name}`);
   return warn(
@@ -180,7 +180,7 @@ export interface Lookup {
   readonly addresses: readonly string[];
 }
 
-export function checkNames(lookups: readonly Lookup[]): Finding {
+export function checkNames(lookups: readonly Lookup[]): CheckResult {
   const lost = lookups.filter(({ addresses }) => addresses.length === 0).map(({ name }) => name);
   if (lost.length > 0) {
     return bad(
@@ -205,17 +205,17 @@ function isLoopback(host: string): boolean {
 }
 
 /** Checks that no other program occupies the master's port. */
-export function checkPort(port: number, owner: "nobody" | "skein" | "another"): Finding {
+export function checkPort(port: number, owner: "nobody" | "skein" | "another"): CheckResult {
   if (owner === "nobody") return ok("port", `${port} is free`);
   if (owner === "skein") return ok("port", `a master is listening on ${port}`);
   const why = "`skein up` uses that port by default.";
   return warn("port", `another process is listening on ${port}`, why, "skein up --port 0");
 }
 
-export function checkLoopback(trouble: string | undefined): Finding {
-  if (trouble === undefined) return ok("loopback", "127.0.0.1 is reachable");
+export function checkLoopback(failure: string | undefined): CheckResult {
+  if (failure === undefined) return ok("loopback", "127.0.0.1 is reachable");
   const why = "Masters, workers and clients communicate over 127.0.0.1.";
-  return bad("loopback", `127.0.0.1 is unreachable: ${trouble}`, why, "Check the firewall.");
+  return bad("loopback", `127.0.0.1 is unreachable: ${failure}`, why, "Check the firewall.");
 }
 
 const proxyNames = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY"];
@@ -223,7 +223,7 @@ const proxyNames = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "A
 export function checkProxy(
   env: Readonly<Record<string, string | undefined>>,
   masters: readonly string[],
-): Finding {
+): CheckResult {
   const set = proxyNames.filter((name) => env[name]);
   if (set.length === 0) return ok("proxy", "none is set");
   const hosts = masters.map(hostOf).filter((host) => host !== "");

@@ -17,5 +17,5 @@ export const healthyMachine: MachineProbe = {
   firstProgram: () => "systemd",
   lookups: async () => [{ name: "localhost", addresses: ["127.0.0.1"] }],
   probePort: async (_host, port) => (port === 7420 ? "connection refused" : undefined),
-  loopbackTrouble: async () => undefined,
+  loopbackFailure: async () => undefined,
 };

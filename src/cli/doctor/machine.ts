@@ -23,7 +23,7 @@ export interface MachineProbe {
   readonly firstProgram: typeof firstProgram;
   readonly lookups: typeof lookups;
   readonly probePort: typeof probePort;
-  readonly loopbackTrouble: typeof loopbackTrouble;
+  readonly loopbackFailure: typeof loopbackFailure;
 }
 
 const syncs = 9;
@@ -127,7 +127,7 @@ export function probePort(host: string, port: number): Promise<string | undefine
 }
 
 /** Listens on loopback and dials itself. */
-export async function loopbackTrouble(): Promise<string | undefined> {
+export async function loopbackFailure(): Promise<string | undefined> {
   const server = createServer((socket) => socket.destroy());
   try {
     await new Promise<void>((resolve, reject) => {

@@ -3,7 +3,7 @@
 import type { WhoamiView, WorkerView } from "../../client/index.ts";
 import { duration } from "../../protocol/text.ts";
 import { adviceOf, reasonsOf, type Reached } from "./cluster-checks.ts";
-import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
+import { bad, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 /** Why an address does not answer. A `stalled` one accepts a connection and then says nothing. */
 export type Cause = "name" | "refused" | "route" | "reset" | "silent" | "stalled";
@@ -29,7 +29,7 @@ export function adviceFor(cause: Cause, port: number): string {
 export function checkAddresses(
   reached: readonly Reached[],
   advertised: readonly string[],
-): Finding[] {
+): CheckResult[] {
   const silent = reached.filter(({ ms }) => ms === undefined);
   const stale = silent.filter(({ address }) => !advertised.includes(address));
   const closed = silent.filter(({ address }) => advertised.includes(address));
@@ -59,7 +59,7 @@ export interface Carried {
   readonly back: boolean;
 }
 
-export function checkPackets(all: readonly Carried[]): Finding {
+export function checkPackets(all: readonly Carried[]): CheckResult {
   const check = "large packets";
   if (all.length === 0) return unknown(check, "no master accepted the probe");
   const failed = all.find(({ out, back }) => !out || !back);
@@ -75,14 +75,14 @@ export function checkPackets(all: readonly Carried[]): Finding {
   );
 }
 
-export function checkBearer({ name, role, invitation, expires }: WhoamiView): Finding {
+export function checkBearer({ name, role, invitation, expires }: WhoamiView): CheckResult {
   if (!invitation) return ok("token", `${name}, ${role}${expires ? `, until ${expires}` : ""}`);
   const why = "An invitation can only be exchanged for a token.";
   return bad("token", "this is an invitation", why, "skein join ADDRESS INVITATION");
 }
 
 /** `worker` is undefined if the cluster does not list this machine's worker. */
-export function checkOwnWorker(name: string, worker: WorkerView | undefined): Finding {
+export function checkOwnWorker(name: string, worker: WorkerView | undefined): CheckResult {
   if (worker?.connected) return ok("this worker", `${name} is connected and ${worker.state}`);
   const why = "This machine can reach the cluster, but its worker has no session.";
   return warn(

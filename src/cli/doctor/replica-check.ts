@@ -2,7 +2,7 @@
 
 import type { Client, StatusView } from "../../client/index.ts";
 import { exposureOf } from "../../protocol/services/service-words.ts";
-import { ok, unknown, warn, type Finding } from "./finding.ts";
+import { ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 const check = "replica ports";
 
@@ -11,9 +11,9 @@ export async function examineReplicas(
   client: Pick<Client, "services">,
   { services = {}, leader }: Pick<StatusView, "services" | "leader">,
   signal: AbortSignal,
-): Promise<Finding[]> {
+): Promise<CheckResult[]> {
   if (Object.keys(services).length === 0) return [];
-  // A leader that cannot answer is the finding of another check.
+  // A leader that cannot answer is the result of another check.
   const list = leader && (await client.services({ signal, strong: true }).catch(() => undefined));
   if (!list) return [unknown(check, "only the leader knows the replicas' addresses")];
   const [first, ...rest] = list.items.flatMap((service) => exposureOf(service) ?? []);

@@ -4,9 +4,12 @@
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { archiveLevel, clockLevel } from "../../protocol/health.ts";
 import { count, duration, listed, plural, raiseLevelAdvice } from "../../protocol/text.ts";
-import { bad, judged, ntp, ok, warn, type Finding } from "./finding.ts";
+import { bad, judged, ntp, ok, warn, type CheckResult } from "./check-result.ts";
 
-export function checkLeader({ leader, master }: Pick<StatusView, "leader" | "master">): Finding {
+export function checkLeader({
+  leader,
+  master,
+}: Pick<StatusView, "leader" | "master">): CheckResult {
   if (leader && !master.leads) {
     const why = `The standby ${master.id} responded instead. It knows the leader's problems only after a delay, and cannot check the database, the bucket or other standbys.`;
     const todo = `Run this where ${leader.address} is reachable, or use a master's --proxy-port.`;
@@ -18,14 +21,14 @@ export function checkLeader({ leader, master }: Pick<StatusView, "leader" | "mas
   return bad("leader", "no leader", why, todo);
 }
 
-export function checkStandbys({ items, survives }: MastersView): Finding {
+export function checkStandbys({ items, survives }: MastersView): CheckResult {
   const away = items.filter(({ state }) => state === "away").map(({ id }) => id);
   if (away.length === 0) return ok("standbys", survives);
   const what = `${listed(away)} ${away.length === 1 ? "is" : "are"} unreachable`;
   return warn("standbys", what, survives, "Restart it, or do not rely on it for failover.");
 }
 
-export function checkMasterClocks({ items }: MastersView): Finding {
+export function checkMasterClocks({ items }: MastersView): CheckResult {
   const known = items.flatMap(({ clockMs }) => (clockMs === null ? [] : [Math.abs(clockMs)]));
   if (known.length < 2) return ok("masters' clocks", "only one clock is known");
   const worst = Math.max(...known);
@@ -40,7 +43,7 @@ export function checkMasterClocks({ items }: MastersView): Finding {
 export function checkWorkers(
   workers: readonly WorkerView[],
   { tasks }: Pick<StatusView, "tasks">,
-): Finding {
+): CheckResult {
   const of = (...states: string[]) => workers.filter(({ state }) => states.includes(state));
   const active = of("active").length;
   const waiting = tasks.ready + tasks.waiting + tasks.backoff;
@@ -66,7 +69,7 @@ export function checkWorkers(
 export function checkArchive({
   archive,
   journal,
-}: Pick<StatusView, "archive" | "journal">): Finding {
+}: Pick<StatusView, "archive" | "journal">): CheckResult {
   const behind = Math.max(0, journal.index - archive.watermark);
   return judged(archiveLevel(behind), {
     check: "archive",
@@ -77,7 +80,7 @@ export function checkArchive({
 }
 
 /** Passes on the problems that the masters report themselves. */
-export function checkAttention({ attention }: Pick<OverviewView, "attention">): Finding {
+export function checkAttention({ attention }: Pick<OverviewView, "attention">): CheckResult {
   if (attention.length === 0) return ok("cluster", "the masters report no problems");
   const level = attention.some((one) => one.level === "bad") ? bad : warn;
   const what = attention.map(({ text }) => text).join("\n");
@@ -86,7 +89,7 @@ export function checkAttention({ attention }: Pick<OverviewView, "attention">): 
 }
 
 /** A level cap is deliberate, but should not be forgotten. */
-export function checkCappedLevel({ levelHold }: Pick<StatusView, "levelHold">): Finding[] {
+export function checkCappedLevel({ levelHold }: Pick<StatusView, "levelHold">): CheckResult[] {
   if (!levelHold) return [];
   const { level, masters, release } = levelHold;
   const why = `The cluster can be rolled back to ${release}, but lacks the features and fixes of later levels.`;

@@ -2,7 +2,7 @@
 // process remembers the newer batches.
 
 import type { MastersView } from "../../client/index.ts";
-import { unknown, ok, type Finding } from "./finding.ts";
+import { unknown, ok, type CheckResult } from "./check-result.ts";
 
 interface Engine {
   /** No identity reveals these. */
@@ -38,7 +38,7 @@ const todo = "Before such a restore, see docs/reference/backups.md.";
 export function checkRestores(
   engine: string,
   { storageParts }: Pick<MastersView, "storageParts">,
-): Finding {
+): CheckResult {
   const known = engines[engine];
   if (!known || !storageParts)
     return unknown("restores", "not noticed: the storage's identity is not recorded yet", todo);

@@ -17,12 +17,12 @@ test.each([
   "masters with the time zone data %j and a schedule in %s give %j",
   (releases, timezone, said) => {
     const masters = releases.map((tzdata, i) => ({ id: `m${i + 1}`, tzdata }));
-    const findings = checkSchedules(masters, [{ name: "s", timezone }], now);
-    expect(findings.map(({ level, what }) => `${level} ${what}`).join()).toBe(said);
+    const results = checkSchedules(masters, [{ name: "s", timezone }], now);
+    expect(results.map(({ level, what }) => `${level} ${what}`).join()).toBe(said);
   },
 );
 
 test("a schedule with a warning is named", () => {
-  const findings = checkSchedules([], [{ name: "s", timezone: "BST", warning: "It is odd." }], now);
-  expect(findings).toMatchObject([{ check: "schedules", level: "warn", why: "s: It is odd." }]);
+  const results = checkSchedules([], [{ name: "s", timezone: "BST", warning: "It is odd." }], now);
+  expect(results).toMatchObject([{ check: "schedules", level: "warn", why: "s: It is odd." }]);
 });

@@ -2,12 +2,12 @@
 
 import type { MasterView, ScheduleView } from "../../client/index.ts";
 import { plural } from "../../protocol/text.ts";
-import { ok, warn, type Finding } from "./finding.ts";
+import { ok, warn, type CheckResult } from "./check-result.ts";
 
 type Masters = readonly Pick<MasterView, "id" | "tzdata">[];
 type Schedules = readonly Pick<ScheduleView, "name" | "timezone" | "warning">[];
 
-export function checkSchedules(masters: Masters, schedules: Schedules, now: number): Finding[] {
+export function checkSchedules(masters: Masters, schedules: Schedules, now: number): CheckResult[] {
   // The data of an absent master is unknown.
   const known = masters.filter(({ tzdata }) => tzdata !== undefined);
   const doubts = schedules.flatMap(({ name, warning }) => (warning ? [`${name}: ${warning}`] : []));
@@ -19,7 +19,7 @@ export function checkSchedules(masters: Masters, schedules: Schedules, now: numb
   ];
 }
 
-function checkTzdata(masters: Masters, schedules: Schedules, now: number): Finding {
+function checkTzdata(masters: Masters, schedules: Schedules, now: number): CheckResult {
   const releases = [...new Set(masters.map(({ tzdata }) => tzdata ?? ""))].toSorted();
   // Every year has had a new release by July.
   const isOld = now > Date.UTC(Number.parseInt(releases[0] ?? "") + 1, 6);

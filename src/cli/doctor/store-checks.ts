@@ -8,14 +8,14 @@ import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import { sizeText } from "../../protocol/text.ts";
 import { secretVariable } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
-import { bad, judged, ok, unknown, warn, type Finding } from "./finding.ts";
+import { bad, judged, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 /** A master on an empty disk needs about a minute for an archive of this size. */
 const largeArchiveBytes = 1e9;
 const askMs = 5_000;
 
 /** Creates nothing in the database. */
-export async function examineDatabase(dataDir: string, env: Io["env"]): Promise<Finding[]> {
+export async function examineDatabase(dataDir: string, env: Io["env"]): Promise<CheckResult[]> {
   try {
     const url = secretVariable(env, "SKEIN_JOURNAL") ?? readJournalUrl(dataDir);
     if (url === undefined || !isPostgresUrl(url)) return [];
@@ -31,7 +31,7 @@ export async function examineDatabase(dataDir: string, env: Io["env"]): Promise<
 }
 
 /** Only lists, so it does not find a bucket that refuses writes. The leader reports that. */
-export async function examineBucket(env: Io["env"]): Promise<Finding[]> {
+export async function examineBucket(env: Io["env"]): Promise<CheckResult[]> {
   try {
     const { storeSettings } = await import("../daemon/store-flags.ts");
     const settings: { readonly objects?: ObjectStores } = await storeSettings({}, env);
@@ -44,7 +44,7 @@ export async function examineBucket(env: Io["env"]): Promise<Finding[]> {
   }
 }
 
-function unusable(check: string, error: unknown): Finding {
+function unusable(check: string, error: unknown): CheckResult {
   const { message, todo, hint }: Error & { todo?: string; hint?: string } = asError(error);
   return bad(
     check,
@@ -56,18 +56,18 @@ function unusable(check: string, error: unknown): Finding {
 
 export function checkStore(
   status: Pick<StatusView, "database" | "store" | "archive" | "masters">,
-): Finding[] {
+): CheckResult[] {
   const { database, store, archive, masters } = status;
-  const findings = database ? checkDatabase(database) : [];
+  const results = database ? checkDatabase(database) : [];
   const failure = store?.bucket?.failure;
-  if (failure) findings.push(bad("leader's bucket", "cannot be used", failure.why, failure.todo));
+  if (failure) results.push(bad("leader's bucket", "cannot be used", failure.why, failure.todo));
   if (database && masters.standingBy.length === 0 && archive.bytes >= largeArchiveBytes) {
     const what = `one master, with an archive of ${sizeText(archive.bytes)}`;
     const why =
       "A new master on an empty disk must download the archive first, so no task starts for several minutes.";
-    findings.push(warn("restart time", what, why, "Start a second master with the same URL."));
+    results.push(warn("restart time", what, why, "Start a second master with the same URL."));
   }
-  return findings;
+  return results;
 }
 
 const connections = {
@@ -81,7 +81,7 @@ function checkDatabase({
   security,
   hasSecrets,
   hasSynchronousStandby,
-}: NonNullable<StatusView["database"]>): Finding[] {
+}: NonNullable<StatusView["database"]>): CheckResult[] {
   return [
     judged(security === "verified" || security === "local" ? "ok" : "warn", {
       check: "database link",

@@ -66,7 +66,7 @@ export async function killWorker(stage: Stage, cli: Cli): Promise<Check[]> {
 export async function handOver(stage: Stage, cli: Cli): Promise<Check[]> {
   const { client, id, signal } = stage;
   cli.progress("handing over leadership");
-  // The cluster may have got into trouble since the drill began.
+  // The cluster may have become unhealthy since the drill began.
   const { term, standby } = await stage.announce(true);
   const before = await client.job(id, { signal, strong: true });
   const ms = await timed(stage, 0, {

@@ -158,7 +158,7 @@ describe("the picture of a cluster", () => {
     expect(full).toContain("WORKERS");
   });
 
-  test("shows services in trouble first, and leaves room for jobs and workers", () => {
+  test("shows services with failures first, and leaves room for jobs and workers", () => {
     const fine = Array.from({ length: 30 }, (_, n) => service(`web-${n}`));
     const services = [...fine, service("zoo", { state: "short" })];
     const shown = text(clusterFrame(busy, { series, services }, small, plain), small);

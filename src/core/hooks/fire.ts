@@ -150,7 +150,7 @@ function submitOne(
 
 /**
  * A hook from before a loss still creates its jobs, but as earlier ones, so that the acknowledgement lists them (X31).
- * A job about a trouble is never held back, or nobody would hear of the loss itself.
+ * A job about an alert is never held back, or nobody would hear of the loss itself.
  */
 function triggerOf(state: State, { setWall }: Hook, { occurrences }: HookInput) {
   const [first] = occurrences;

@@ -2,7 +2,7 @@
 
 import type { JobId } from "../../protocol/ids.ts";
 import type { HookEventType } from "../../protocol/model/hooks.ts";
-import type { Trouble } from "../troubles/trouble.ts";
+import type { RecordedAlert } from "../alerts/alert.ts";
 
 export interface HookSettings {
   readonly on: readonly HookEventType[];
@@ -21,7 +21,7 @@ export type HookTarget =
 /** Something that has happened. It needs nothing else in the state, so its job may retire or be deleted. */
 export type Occurrence = { readonly type: HookEventType; readonly wall: number } & (
   | { readonly job: JobId; readonly task: string }
-  | { readonly trouble: Omit<Trouble, "facts"> }
+  | { readonly trouble: Omit<RecordedAlert, "facts"> }
 );
 
 /** `cause` is that of the ended job, if it has one. It seeds the keys of the hook's job, and is not part of its input. */

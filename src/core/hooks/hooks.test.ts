@@ -48,9 +48,9 @@ class HookCluster extends FlowCluster {
     return job;
   }
 
-  trouble(name: string, about: string, until: number | null = null): void {
-    const trouble = { name, about, level: "bad", text: "Öl 🔥", hint: null, since: 5 } as const;
-    this.ask({ kind: "setTrouble", trouble, until });
+  alert(name: string, about: string, until: number | null = null): void {
+    const alert = { name, about, level: "bad", text: "Öl 🔥", hint: null, since: 5 } as const;
+    this.ask({ kind: "setAlert", alert, until });
   }
 
   jobsOf(hook: string): Job[] {
@@ -202,7 +202,7 @@ describe("a hook", () => {
     cluster.set("refund", { on: ["trouble.began"] });
     cluster.change("refund", { kind: "paused", reason: "" });
     const before = cluster.state.bytes;
-    cluster.trouble("NoWorker", "");
+    cluster.alert("NoWorker", "");
     expect(cluster.state.bytes).toBeGreaterThan(before);
     cluster.change("refund", { kind: "removed" });
     expect(cluster.state.bytes).toBe(before);
@@ -303,14 +303,14 @@ describe("no hook is fired by", () => {
     expect(cluster.state.hooks.get("refund")).toMatchObject({ jobs: 1, failures: 1 });
   });
 
-  test("a trouble about a task that only hooks submit", () => {
+  test("an alert about a task that only hooks submit", () => {
     const cluster = new HookCluster();
     cluster.set("refund");
     cluster.set("chat", { on: ["trouble.began"], target: { kind: "task", task: "note" } });
     cluster.fail("mail");
     const job = present(cluster.jobsOf("refund")[0], "the hook's job");
     for (const task of ["bank", "mail"]) cluster.child(job, { waits: false, spec: { task } });
-    for (const task of ["refund", "note", "bank", "mail"]) cluster.trouble("TaskFailing", task);
+    for (const task of ["refund", "note", "bank", "mail"]) cluster.alert("TaskFailing", task);
     expect(cluster.jobsOf("chat").map(inputOf)).toMatchObject([
       { occurrences: [{ type: "trouble.began", trouble: { about: "mail", text: "Öl 🔥" } }] },
     ]);
@@ -323,7 +323,7 @@ describe("no hook is fired by", () => {
     const cluster = new HookCluster();
     cluster.state.featureLevel = level;
     cluster.set("chat", { on: ["trouble.began"], target: { kind: "task", task: "note" } });
-    cluster.trouble("UndoFailed", "note");
+    cluster.alert("UndoFailed", "note");
     expect(cluster.jobsOf("chat")).toHaveLength(calls);
   });
 
@@ -374,19 +374,19 @@ describe("a webhook", () => {
   test("wakes the leader for its next call, also a new leader", () => {
     const cluster = new HookCluster();
     cluster.set("chat", { ...webhook, on: ["trouble.began", "trouble.ended"] });
-    cluster.trouble("NoWorker", "");
-    cluster.trouble("NoWorker", "", 9);
+    cluster.alert("NoWorker", "");
+    cluster.alert("NoWorker", "", 9);
     const at = cluster.time + limits.webhookQuietMs;
     expect(nextTimerAt(cluster.state.timers)).toBe(at);
     cluster.failOver();
     expect(nextTimerAt(cluster.state.timers)).toBe(at);
   });
 
-  test("has a trouble among its examples, however many jobs have failed before", () => {
+  test("has an alert among its examples, however many jobs have failed before", () => {
     const cluster = new HookCluster();
     cluster.set("chat", { ...webhook, on: ["job.failed", "trouble.began"] });
     for (let i = 0; i < 13; i++) cluster.fail();
-    cluster.trouble("TaskFailing", "order");
+    cluster.alert("TaskFailing", "order");
     cluster.wait(limits.webhookQuietMs);
     const { counts, occurrences } = inputOf(cluster.jobsOf("chat")[1]);
     expect(counts).toEqual({ "job.failed": 12, "trouble.began": 1 });
@@ -398,7 +398,7 @@ describe("a webhook", () => {
     cluster.set("chat", { ...webhook, on: ["trouble.began"] });
     cluster.submit({ tasks: 100 });
     cluster.wait(600_000);
-    cluster.trouble("NoGateway", "");
+    cluster.alert("NoGateway", "");
     expect(cluster.jobsOf("chat").map((job) => cluster.letters(job))).toEqual(["a"]);
   });
 
@@ -456,7 +456,7 @@ test("a loss holds back the job of a hook only if it holds back the job that has
   const cluster = new HookCluster();
   cluster.set("refunds");
   const earlier = cluster.submit({ spec: { task: "order" } });
-  cluster.trouble("BatchesLost", "7");
+  cluster.alert("BatchesLost", "7");
   cluster.wait(1_000);
   cluster.end(earlier, failed);
   cluster.fail();
@@ -464,7 +464,7 @@ test("a loss holds back the job of a hook only if it holds back the job that has
   expect(fired.map((job) => blockingLoss(cluster.state, job)?.batch)).toEqual([7, undefined]);
 });
 
-test("the jobs of a hook from before a loss are held back, unless they report a trouble", () => {
+test("the jobs of a hook from before a loss are held back, unless they report an alert", () => {
   const cluster = new HookCluster();
   cluster.set("earlier");
   cluster.set("alarm", { on: ["trouble.began"], ...webhook });

@@ -1,4 +1,4 @@
-// Notes what hooks must be told, while the entry that ends a job or sets a trouble is applied (C6). It also keeps
+// Notes what hooks must be told, while the entry that ends a job or sets an alert is applied (C6). It also keeps
 // hooks from firing each other (C7).
 
 import { limits } from "../../protocol/limits.ts";
@@ -8,14 +8,14 @@ import { webhookTask } from "../../protocol/model/hooks.ts";
 import type { EndState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";
-import { mutesTaskDownOfHooks, mutesUndoTroublesOfHooks } from "../masters/old-rules.ts";
+import { mutesTaskDownOfHooks, mutesUndoAlertsOfHooks } from "../masters/old-rules.ts";
 import type { Job, State } from "../state.ts";
 import { causeOf } from "../steps/causes.ts";
-import type { TroubleSet } from "../troubles/trouble.ts";
+import type { AlertSet } from "../alerts/alert.ts";
 import type { Hook, Occurrence, WaitingOccurrence } from "./hook.ts";
 import { undoneName } from "../../protocol/apps/undos.ts";
 
-/** An occurrence shares its strings with its job, and a trouble's are rare. */
+/** An occurrence shares its strings with its job, and an alert's are rare. */
 export const bytesPerOccurrence = 120;
 
 export function noteJobForHooks(state: State, job: Job, ended: EndState): void {
@@ -52,10 +52,10 @@ function isLeftToParent(state: State, job: Job): boolean {
   return job.stopping?.reason === endReasons.parentEnded.code;
 }
 
-export function noteTroubleForHooks(state: State, entry: TroubleSet): void {
+export function noteAlertForHooks(state: State, entry: AlertSet): void {
   const { name, about, level, text, hint, since, until } = entry;
   const isAboutUndo =
-    (name === "UndoFailed" || name === "UndoFailing") && mutesUndoTroublesOfHooks(state);
+    (name === "UndoFailed" || name === "UndoFailing") && mutesUndoAlertsOfHooks(state);
   const isDown = name === "TaskDown" && mutesTaskDownOfHooks(state);
   const isAboutTask =
     ["TaskFailing", "NothingFits", "JobsParked"].includes(name) || isAboutUndo || isDown;
@@ -67,7 +67,7 @@ export function noteTroubleForHooks(state: State, entry: TroubleSet): void {
   }
 }
 
-/** A task that others submit too is not the hooks' own, so its troubles are told. */
+/** A task that others submit too is not the hooks' own, so its alerts are told. */
 function isTaskOfHooks({ hooks, kinds }: State, task: string): boolean {
   if ([...hooks.values()].some((hook) => taskOf(hook) === task)) return true;
   const own = [...kinds.byNumber.values()].filter(({ spec }) => spec.task === task);
@@ -82,7 +82,7 @@ function add(state: State, hook: Hook, occurrence: WaitingOccurrence): void {
     state.bytes += bytesPerOccurrence;
     return;
   }
-  // A flood of failed jobs must not hide the trouble that explains it.
+  // A flood of failed jobs must not hide the alert that explains it.
   const place = isWebhook && "trouble" in occurrence ? waiting.findLastIndex(isAboutJob) : -1;
   const [left = occurrence] = place < 0 ? [] : waiting.splice(place, 1);
   if (place >= 0) waiting.push(occurrence);

@@ -5,8 +5,8 @@ import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
-import { forkAt } from "../troubles/losses.ts";
-import { lossTrouble, troubleKey } from "../troubles/trouble.ts";
+import { forkAt } from "../alerts/losses.ts";
+import { lossAlert, alertKey } from "../alerts/alert.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isOpenFor } from "./loss.ts";
 import { reportLosses } from "./withhold.ts";
@@ -37,7 +37,7 @@ export function acknowledgeLoss(
   reportLosses(turn);
   const part = retries ? " for retries" : queue === null ? "" : ` for queue ${queue}`;
   for (const batch of found.batches) {
-    const hasChanged = isPartial ? narrow(turn, batch, queue) : endTrouble(turn, batch);
+    const hasChanged = isPartial ? narrow(turn, batch, queue) : endAlert(turn, batch);
     if (hasChanged && actor) noteAsked(turn, { actor, what: "acknowledgeLoss", on: batch + part });
   }
   return found;
@@ -55,15 +55,15 @@ export function findLosses(
       hint: "`skein journal acknowledge --dry-run` shows the queues of the jobs that are held back.",
     });
   const { known } = state.losses;
-  // A trouble that began below level 11 has no loss.
-  const troubles = [...state.troubles.values()].filter(({ name }) => name === lossTrouble);
+  // An alert that began below level 11 has no loss.
+  const alerts = [...state.alerts.values()].filter(({ name }) => name === lossAlert);
   // A statement about retries often follows the acknowledgement, but says nothing about the spans of past losses.
   const latest = retries ? known.at(-1) : undefined;
   const batches = new Set([
     ...known.flatMap((loss) =>
       batch !== "all" || loss === latest || !loss.isAcknowledged ? loss.batch : [],
     ),
-    ...troubles.map(({ about }) => Number(about)),
+    ...alerts.map(({ about }) => Number(about)),
   ]);
   if (batch === "all") return { ok: true, batches: [...batches] };
   if (batches.has(batch) || forkAt(state, String(batch))?.loss?.isAcknowledged)
@@ -80,8 +80,8 @@ function narrow(turn: Turn, batch: number, queue: string | null): boolean {
   return true;
 }
 
-function endTrouble(turn: Turn, batch: number): boolean {
-  const open = turn.state.troubles.get(troubleKey({ name: lossTrouble, about: String(batch) }));
+function endAlert(turn: Turn, batch: number): boolean {
+  const open = turn.state.alerts.get(alertKey({ name: lossAlert, about: String(batch) }));
   if (!open) return false;
   const facts = { ...open.facts, isAcknowledged: true };
   emit(turn, { kind: "troubleSet", v: 2, ...open, facts, until: Math.max(open.since, turn.wall) });

@@ -8,14 +8,14 @@ import { present } from "../invariants.ts";
 import { scanLine } from "../job-line.ts";
 import { closeJob, openJob } from "../open-jobs.ts";
 import type { ScannedJob, State } from "../state.ts";
-import type { Trouble } from "../troubles/trouble.ts";
+import type { RecordedAlert } from "../alerts/alert.ts";
 import { holdsBack } from "./exposure.ts";
 import type { Loss, LossNarrowed } from "./loss.ts";
 
-/** Exposes all jobs so far to the loss that this trouble describes. */
+/** Exposes all jobs so far to the loss that this alert describes. */
 export function addLoss(
   state: State,
-  { about, facts, since }: Trouble,
+  { about, facts, since }: RecordedAlert,
   more?: Pick<Loss, "unreported">,
 ): void {
   const { losses, nextJob } = state;
@@ -32,7 +32,7 @@ export function addLoss(
   setLosses(state, [...kept, { ...loss, ...more }]);
 }
 
-/** Called when the trouble of a known loss begins or ends. */
+/** Called when the alert of a known loss begins or ends. */
 export function updateLoss(
   state: State,
   { batch, isAcknowledged }: Pick<Loss, "batch" | "isAcknowledged">,

@@ -4,14 +4,14 @@
 // to a state of any level, and a leader holds jobs back at any level.
 
 import type { JobNumber } from "../../protocol/ids.ts";
-import type { Trouble } from "../troubles/trouble.ts";
+import type { RecordedAlert } from "../alerts/alert.ts";
 
 export interface Losses {
   /** Oldest first. An acknowledged loss stays, because its jobs still lack records. */
   known: readonly Loss[];
   /** By `withheldKey`: the unfinished tasks that wait for an acknowledgement. */
   readonly withheld: Map<string, WithheldTask>;
-  /** Derived: the leader must check whether a loss needs its trouble, or a task can continue. */
+  /** Derived: the leader must check whether a loss needs its alert, or a task can continue. */
   needsReview: boolean;
 }
 
@@ -30,11 +30,11 @@ export interface Loss {
   readonly queues?: readonly { readonly name: string; readonly wall: number }[];
   /** An operator has stated that no job was retried in the lost span. */
   readonly hasNoRetries?: true;
-  /** The trouble of `skein restore`, until the first leader has begun it. */
-  readonly unreported?: Trouble;
+  /** The alert of `skein restore`, until the first leader has begun it. */
+  readonly unreported?: RecordedAlert;
 }
 
-/** Acknowledges a part of a loss. The end of its trouble acknowledges it for all queues. */
+/** Acknowledges a part of a loss. The end of its alert acknowledges it for all queues. */
 export interface LossNarrowed {
   readonly kind: "lossNarrowed";
   readonly v: 1;

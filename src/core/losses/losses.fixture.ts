@@ -1,11 +1,11 @@
 // Opens a loss in the tests of the core.
 
-import type { SetTroubleRequest } from "../troubles/set-trouble.ts";
-import { lossTrouble } from "../troubles/trouble.ts";
+import type { SetAlertRequest } from "../alerts/set-alert.ts";
+import { lossAlert } from "../alerts/alert.ts";
 
 /** The lost span ends at `untilWall`. */
-export function lossAt(batch: number, untilWall: number, fromWall = untilWall): SetTroubleRequest {
+export function lossAt(batch: number, untilWall: number, fromWall = untilWall): SetAlertRequest {
   const facts = { witness: "a client", leader: "", fromWall, untilWall };
-  const words = { name: lossTrouble, about: `${batch}`, text: "", hint: null, since: untilWall };
-  return { kind: "setTrouble", trouble: { ...words, level: "bad", facts }, until: null };
+  const words = { name: lossAlert, about: `${batch}`, text: "", hint: null, since: untilWall };
+  return { kind: "setAlert", alert: { ...words, level: "bad", facts }, until: null };
 }

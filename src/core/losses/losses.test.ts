@@ -102,11 +102,11 @@ describe("an earlier job", () => {
     expect(cluster.acknowledge({ queue: "mial" })).toMatchObject({ code: "not_found" });
     cluster.acknowledge({ queue: "mail" });
     cluster.reload();
-    expect([cluster.statesOf(...jobs), cluster.state.troubles.size]).toEqual(["r a", 1]);
+    expect([cluster.statesOf(...jobs), cluster.state.alerts.size]).toEqual(["r a", 1]);
     cluster.acknowledge({ queue: "mail" });
     expect(cluster.entries).toEqual([]);
     cluster.acknowledge();
-    expect([cluster.statesOf(...jobs), cluster.state.troubles.size]).toEqual(["a a", 0]);
+    expect([cluster.statesOf(...jobs), cluster.state.alerts.size]).toEqual(["a a", 0]);
   });
 
   test("gets its entire queue timeout after the acknowledgement", () => {
@@ -198,7 +198,7 @@ describe("an earlier job", () => {
     cluster.cancel(after);
     expect(isHidden()).toEqual([true, true, false]);
     cluster.acknowledge({ retries: true });
-    expect([isHidden(), cluster.state.troubles.size]).toEqual([[false, true, false], 1]);
+    expect([isHidden(), cluster.state.alerts.size]).toEqual([[false, true, false], 1]);
   });
 
   test("stays refused for a past loss when the retries of a later one are ruled out", () => {
@@ -372,17 +372,17 @@ test("a loss that was recorded at level 10 holds nothing back, and can be acknow
   cluster.addWorker();
   expect(cluster.begins(job)).toBe(true);
   cluster.acknowledge();
-  expect(cluster.state.troubles.size).toBe(0);
+  expect(cluster.state.alerts.size).toBe(0);
 });
 
-test("the first leader opens the trouble of a restore, also of one that 0.11.0 has not reported", () => {
+test("the first leader opens the alert of a restore, also of one that 0.11.0 has not reported", () => {
   const cluster = new LossCluster();
   const job = cluster.submit();
-  const unreported = lossAt(7, cluster.state.wall).trouble;
+  const unreported = lossAt(7, cluster.state.wall).alert;
   addLoss(cluster.state, unreported, { unreported });
   cluster.reload();
   cluster.addWorker();
-  expect([cluster.statesOf(job), ...cluster.state.troubles.keys()]).toEqual(["r", "BatchesLost 7"]);
+  expect([cluster.statesOf(job), ...cluster.state.alerts.keys()]).toEqual(["r", "BatchesLost 7"]);
   cluster.acknowledge();
   expect(cluster.statesOf(job)).toBe("a");
 });

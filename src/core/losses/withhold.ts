@@ -60,7 +60,7 @@ export function foldWithheld(state: State, job: Job, { task, records }: StepsAdd
   }
 }
 
-/** Begins the trouble of `skein restore`, and wakes the tasks whose queues have been acknowledged. */
+/** Begins the alert of `skein restore`, and wakes the tasks whose queues have been acknowledged. */
 export function reviewLosses(turn: Turn): void {
   const { state } = turn;
   const { losses } = state;

@@ -59,8 +59,8 @@ export const keepsRemovedUndo = from(9);
 /** An accepted event is an effect that needs an undo, even before the first attempt. */
 export const countsEventsAsEffects = from(9);
 
-/** The troubles of a hook's own undos fire no hooks. */
-export const mutesUndoTroublesOfHooks = from(9);
+/** The alerts of a hook's own undos fire no hooks. */
+export const mutesUndoAlertsOfHooks = from(9);
 
 /** An attempt that is cancelled because an older one succeeded is passed to the archive. */
 export const archivesSupersededAttempts = from(9);
@@ -105,13 +105,13 @@ export const countsCheckpoints = from(11);
 /** A task's first child begins the intervals between its checkpoints. */
 export const beginsIntervalsAtFirstChild = from(11);
 
-/** The trouble `TaskDown` of a hook's own task fires no hooks. */
+/** The alert `TaskDown` of a hook's own task fires no hooks. */
 export const mutesTaskDownOfHooks = from(11);
 
 /** A schedule's run that has timed out is not progress. */
 export const countsRunTimeouts = from(11);
 
-/** The state records a loss of batches, which holds back earlier jobs. Before, it was only a trouble. */
+/** The state records a loss of batches, which holds back earlier jobs. Before, it was only an alert. */
 export const holdsBackAfterLoss = from(11);
 
 // ── level 12 ─────────────────────────────────────────────────────────────────────────────

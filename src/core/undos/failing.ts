@@ -24,7 +24,7 @@ export function noteUndoAttempt(state: State, job: Job, entry: AttemptFailed): v
       noteUndoProgress(state, job);
     return;
   }
-  // A parked undo is no longer being retried, and has a trouble of its own.
+  // A parked undo is no longer being retried, and has an alert of its own.
   if (entry.reason === endReasons.parked.code) return noteUndoProgress(state, job);
   if (!entry.charged && entry.reason !== endReasons.retryLater.code) return;
   const undo = undoAtOrAbove(state, job);
@@ -102,7 +102,7 @@ export function withoutSurplusTries(
   return hasEnough ? records.filter((one) => !isSurplus(one)) : records;
 }
 
-/** For each undo's name, the one that has been failing for longest, if that is long enough for a trouble. */
+/** For each undo's name, the one that has been failing for longest, if that is long enough for an alert. */
 export function overdueUndos({ failingUndos }: State, time: number): OverdueUndo[] {
   return [...failingUndos.values()].flatMap((undos) => {
     const [oldest] = undos;

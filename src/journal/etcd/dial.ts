@@ -32,7 +32,7 @@ export interface Answered {
   readonly status: Status;
 }
 
-export interface Trouble {
+export interface Failure {
   readonly endpoint: string;
   readonly error: Error;
 }
@@ -40,7 +40,7 @@ export interface Trouble {
 export interface DialResult extends Answered {
   /** All members that had responded so far, including the chosen one. */
   readonly answered: readonly Answered[];
-  readonly troubles: readonly Trouble[];
+  readonly failures: readonly Failure[];
 }
 
 const patienceMs = 150;
@@ -63,7 +63,7 @@ class Search {
   readonly #options: DialOptions;
   readonly #connections: EtcdConnection[];
   #answered: Answered[] = [];
-  readonly #troubles: Trouble[] = [];
+  readonly #failures: Failure[] = [];
 
   constructor(options: DialOptions) {
     const { endpoints, tls, clock } = options;
@@ -92,8 +92,8 @@ class Search {
     this.#checkOneCluster();
     const usable = this.#usable();
     const chosen = usable.find(leads) ?? usable[0];
-    if (!chosen) throw nobody(this.#answered, this.#troubles);
-    return { ...chosen, answered: [...this.#answered], troubles: [...this.#troubles] };
+    if (!chosen) throw nobody(this.#answered, this.#failures);
+    return { ...chosen, answered: [...this.#answered], failures: [...this.#failures] };
   }
 
   closeAllBut(kept: EtcdConnection | undefined): void {
@@ -108,7 +108,7 @@ class Search {
       const others = this.#answered.filter((one) => one.connection !== connection);
       this.#answered = [...others, { connection, status }];
     } catch (error) {
-      this.#troubles.push({ endpoint: connection.endpoint, error: asError(error) });
+      this.#failures.push({ endpoint: connection.endpoint, error: asError(error) });
     }
   }
 
@@ -135,10 +135,10 @@ export const hiddenLeader = "hidden";
 
 const leads = ({ status }: Answered): boolean => status.leader === status.header.memberId;
 
-function nobody(answered: readonly Answered[], troubles: readonly Trouble[]): EngineUnavailable {
+function nobody(answered: readonly Answered[], failures: readonly Failure[]): EngineUnavailable {
   const without = answered.map(({ connection }) => `${connection.endpoint}: has no leader`);
-  const reasons = [...troubles.map(({ error }) => error.message), ...without];
-  const errors = troubles.map(({ error }) => error);
+  const reasons = [...failures.map(({ error }) => error.message), ...without];
+  const errors = failures.map(({ error }) => error);
   const cause = new AggregateError(errors, "no endpoint is usable");
   return new EngineUnavailable(`no etcd member is usable: ${reasons.join("; ")}`, { cause });
 }

@@ -6,7 +6,7 @@ import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdClient } from "./client.ts";
 import { NotGrpc } from "./connection.ts";
-import { hiddenLeader, type DialResult, type Trouble } from "./dial.ts";
+import { hiddenLeader, type DialResult, type Failure } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { membersAnswer, methods, opPut, range, txn, valueIs } from "./messages.ts";
 import { readMetrics } from "./metrics.ts";
@@ -56,7 +56,7 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
     notes: [
       ...versions.flatMap((version) => versionNotes(version, members)),
       ...memberNotes(members),
-      ...dialled.troubles.map(troubleNote),
+      ...dialled.failures.map(failureNote),
       ...(quota === undefined ? ["etcd does not report its quota: assuming 2 GiB."] : []),
     ],
   };
@@ -129,14 +129,14 @@ function memberNotes(members: number): string[] {
   return [`etcd has ${members} member${members === 1 ? "" : "s"}; ${lives}`];
 }
 
-const troubleNote = ({ error }: Trouble): string =>
+const failureNote = ({ error }: Failure): string =>
   `An endpoint did not respond: ${error.message}.`;
 
 /** Makes the error permanent if the peer is not etcd or is not trusted, because retrying would not help. */
 function notEtcd(error: unknown): unknown {
   if (!(error instanceof EngineUnavailable)) return error;
   const all: readonly unknown[] = error.cause instanceof AggregateError ? error.cause.errors : [];
-  if (all.length === 0 || all.map(asError).some(isNetworkTrouble)) return error;
+  if (all.length === 0 || all.map(asError).some(isNetworkFailure)) return error;
   const refusal = all.find((one) => one instanceof EtcdRefusal);
   if (refusal) return refusal;
   return new JournalHalt("preflight", {
@@ -162,7 +162,7 @@ const networkCodes: ReadonlySet<string> = new Set([
 ]);
 
 /** Whether the error may be temporary. */
-function isNetworkTrouble(error: Error): boolean {
+function isNetworkFailure(error: Error): boolean {
   if (!(error instanceof EngineUnavailable)) return false;
   const cause = error.cause;
   if (!(cause instanceof Error)) return !(error instanceof NotGrpc);

@@ -7,7 +7,7 @@ import { DatabaseSync } from "node:sqlite";
 import { checkJournalId, newJournalId } from "../batch.ts";
 import { foreignJournal } from "../chain.ts";
 import { JournalHalt } from "../halt.ts";
-import { describe, haltOf, movedAway, troubleOf } from "./errors.ts";
+import { describe, haltOf, movedAway, errorKindOf } from "./errors.ts";
 import { waitForOthers } from "./files.ts";
 import { unusablePath, checkSqliteVersion } from "./preflight.ts";
 import type { OpenAsk, Opened, SqliteSettings } from "./calls.ts";
@@ -53,8 +53,8 @@ export function openJournalDatabase(ask: OpenAsk): JournalDatabase {
       return open(ask);
     } catch (error) {
       // Switching to WAL does not wait for locks, so two masters that create the file can collide.
-      if (troubleOf(error) === "busy" && tries < openTries) continue;
-      throw openTrouble(ask.path, error);
+      if (errorKindOf(error) === "busy" && tries < openTries) continue;
+      throw openError(ask.path, error);
     }
   }
 }
@@ -159,8 +159,8 @@ function create(db: DatabaseSync, wanted: string | undefined): string {
   }
 }
 
-export function openTrouble(path: string, error: unknown): Error {
-  switch (troubleOf(error)) {
+export function openError(path: string, error: unknown): Error {
+  switch (errorKindOf(error)) {
     case "busy":
       // This is temporary: a running backup, or a master paused during a commit, will release the lock.
       return new EngineUnavailable(

@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { decodeBatch } from "../batch.ts";
 import type { AppendResult, EncodedBatch, StoredBatch } from "../journal.ts";
 import { busyMs, closeJournalDatabase, movedLayout } from "./connection.ts";
-import { openJournalDatabase, openTrouble, pragma } from "./connection.ts";
+import { openJournalDatabase, openError, pragma } from "./connection.ts";
 import { SqliteStore } from "./store.ts";
 
 const closing = `
@@ -30,7 +30,7 @@ export function endSqliteJournal(path: string, last: EncodedBatch): AppendResult
     if (result.kind === "appended") connection.db.exec(`${closing} COMMIT`);
     return result;
   } catch (error) {
-    throw openTrouble(path, error);
+    throw openError(path, error);
   } finally {
     closeJournalDatabase(connection);
   }
@@ -47,7 +47,7 @@ export function endOfSqliteJournal(path: string): StoredBatch | undefined {
     const bytes = pragma(db, "SELECT bytes FROM batch ORDER BY idx DESC LIMIT 1");
     return decodeBatch(bytes as Uint8Array); // The column is a blob.
   } catch (error) {
-    throw openTrouble(path, error);
+    throw openError(path, error);
   } finally {
     db.close();
   }

@@ -6,7 +6,7 @@ import { JournalHalt } from "../halt.ts";
 import type { AppendResult } from "../journal.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
-export type SqliteTrouble =
+export type SqliteErrorKind =
   | "busy"
   | "full"
   | "too_large"
@@ -16,7 +16,7 @@ export type SqliteTrouble =
   | "not_a_database"
   | "other";
 
-const troubles: ReadonlyMap<number, SqliteTrouble> = new Map([
+const failures: ReadonlyMap<number, SqliteErrorKind> = new Map([
   [3, "read_only"], // PERM
   [5, "busy"],
   [6, "busy"], // LOCKED
@@ -37,18 +37,18 @@ const readOnlyMoved = 1032;
 const constraintTrigger = 1811;
 
 /** Given the journal's `path`, this also detects a lack of space that SQLite reports as an I/O error. */
-export function troubleOf(error: unknown, path?: string): SqliteTrouble {
+export function errorKindOf(error: unknown, path?: string): SqliteErrorKind {
   if (path !== undefined && isSqliteNoSpace(error, path)) return "full";
   if (sqliteExtendedCode(error) === readOnlyMoved) return "io";
-  return troubles.get(sqliteCode(error)) ?? "other";
+  return failures.get(sqliteCode(error)) ?? "other";
 }
 
 /** Returns the result of a failed append. Throws if the master must stop. */
-export function appendTrouble(error: unknown, path?: string): AppendResult {
+export function failedAppend(error: unknown, path?: string): AppendResult {
   if (sqliteExtendedCode(error) === constraintTrigger) throw movedAway(path ?? "this path");
   const cause = asError(error);
-  const trouble = troubleOf(error, path);
-  switch (trouble) {
+  const failure = errorKindOf(error, path);
+  switch (failure) {
     case "full":
       return { kind: "refused", code: "no_space", why: `no space left (${cause.message})` };
     case "too_large":
@@ -63,7 +63,7 @@ export function appendTrouble(error: unknown, path?: string): AppendResult {
     case "not_a_database":
       throw haltOf(error);
     default:
-      return trouble satisfies never;
+      return failure satisfies never;
   }
 }
 
@@ -73,7 +73,7 @@ export function appendTrouble(error: unknown, path?: string): AppendResult {
  */
 export function haltOf(error: unknown, path?: string): Error {
   const cause = asError(error);
-  switch (troubleOf(error, path)) {
+  switch (errorKindOf(error, path)) {
     case "busy":
     case "full":
       return new EngineUnavailable(`the journal is temporarily unavailable (${describe(error)})`, {

@@ -9,7 +9,7 @@ import { DatabaseSync } from "node:sqlite";
 import { existsSync, realpathSync } from "node:fs";
 import { realpath, rm, stat } from "node:fs/promises";
 import { lockReaders } from "../../lib/files/lock-holders.ts";
-import { troubleOf } from "./errors.ts";
+import { errorKindOf } from "./errors.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
 /** The inode at each file name, or undefined if the file is missing. */
@@ -83,7 +83,7 @@ function isAlone(path: string): boolean {
     return true;
   } catch (error) {
     // Other errors surface when the journal is opened.
-    return troubleOf(error) !== "busy";
+    return errorKindOf(error) !== "busy";
   } finally {
     db.close();
   }

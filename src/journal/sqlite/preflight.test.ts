@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { JournalHalt } from "../halt.ts";
-import { appendTrouble, haltOf } from "./errors.ts";
+import { failedAppend, haltOf } from "./errors.ts";
 import { checkSqliteVersion } from "./preflight.ts";
 
 describe("the version of SQLite", () => {
@@ -19,22 +19,22 @@ describe("what SQLite answers", () => {
   const failure = (errcode: number) => Object.assign(new Error("failed"), { errcode });
 
   it("is a refusal where nothing was stored nor will be", () => {
-    expect(appendTrouble(failure(13))).toMatchObject({ kind: "refused", code: "no_space" });
-    expect(appendTrouble(failure(18))).toMatchObject({ kind: "refused", code: "too_large" });
-    expect(appendTrouble(failure(8))).toMatchObject({ kind: "refused", code: "forbidden" });
+    expect(failedAppend(failure(13))).toMatchObject({ kind: "refused", code: "no_space" });
+    expect(failedAppend(failure(18))).toMatchObject({ kind: "refused", code: "too_large" });
+    expect(failedAppend(failure(8))).toMatchObject({ kind: "refused", code: "forbidden" });
   });
 
   it("is unknown where the caller should look and try again", () => {
-    expect(appendTrouble(failure(5)).kind).toBe("unknown");
-    expect(appendTrouble(failure(517)).kind).toBe("unknown");
-    expect(appendTrouble(failure(7)).kind).toBe("unknown");
+    expect(failedAppend(failure(5)).kind).toBe("unknown");
+    expect(failedAppend(failure(517)).kind).toBe("unknown");
+    expect(failedAppend(failure(7)).kind).toBe("unknown");
   });
 
   it("is a halt when an fsync, a read or a write failed, or the file was moved (J5)", () => {
     for (const code of [1034, 266, 778, 1032]) {
-      expect(() => appendTrouble(failure(code))).toThrow(/restart this master/);
+      expect(() => failedAppend(failure(code))).toThrow(/restart this master/);
     }
-    expect(() => appendTrouble(failure(11))).toThrow(/corrupt/);
+    expect(() => failedAppend(failure(11))).toThrow(/corrupt/);
   });
 
   it("keeps a halt that already is one", () => {

@@ -14,7 +14,7 @@ import type { EncodedBatch } from "../journal.ts";
 import { checkExtends, checkNext, gap, headOf, trimmedAway } from "../chain.ts";
 import { JournalHalt } from "../halt.ts";
 import { emptyHead, type AppendResult, type Head } from "../journal.ts";
-import { appendTrouble } from "./errors.ts";
+import { failedAppend } from "./errors.ts";
 import type { CopiedLog, RawBatch } from "./calls.ts";
 import { busyMs, pragma, type JournalDatabase } from "./connection.ts";
 
@@ -86,7 +86,7 @@ export class SqliteStore {
       const { changes } = this.#insertNext.run(index, term, id, hashBytes, bytes, previousHash);
       if (changes === 1) return { kind: "appended" };
     } catch (error) {
-      return appendTrouble(error, this.#connection.path);
+      return failedAppend(error, this.#connection.path);
     }
     checkExtends(this.#connection.journalId, this.head(), batch);
     return { kind: "conflict" };

@@ -184,8 +184,8 @@ export class SqliteThreads {
   }
 
   #enter(): void {
-    const trouble = this.#stopped ?? this.#away;
-    if (trouble) throw trouble;
+    const failure = this.#stopped ?? this.#away;
+    if (failure) throw failure;
     this.#underWay++;
   }
 

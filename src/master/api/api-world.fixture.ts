@@ -390,7 +390,7 @@ function stopParts(master: Master): void {
   master.metrics.stop();
   master.planner.stop();
   master.past.stop();
-  master.troubles.stop();
+  master.health.stop();
 }
 
 function logInto(logged: ApiWorld["logged"]): Log {

@@ -26,7 +26,7 @@ async function passRealMinutes(minutes: number): Promise<void> {
   }
 }
 
-test("only the clock loses a silent worker and opens a trouble", async () => {
+test("only the clock loses a silent worker and opens an alert", async () => {
   const worker = await world.register();
   const job = await world.submit([1]);
   world.usage.share = 0.9;

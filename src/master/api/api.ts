@@ -155,9 +155,9 @@ function loginOf({ token, clock, identity, loop }: Master): Login {
 }
 
 function passesOf(master: Master, journalEnd: JournalEnd): Passes {
-  const { token, loop, clock, troubles, journal } = master;
+  const { token, loop, clock, health, journal } = master;
   const hasOutbox = journal.engine === "postgres";
-  return new Passes(token, { loop, clock, journalEnd, blocked: troubles.blocked, hasOutbox });
+  return new Passes(token, { loop, clock, journalEnd, blocked: health.blocked, hasOutbox });
 }
 
 function requestIds(incarnation: string): () => string {

@@ -12,7 +12,7 @@ export interface MemoryBudgetOptions {
   readonly own: MasterMemory;
   readonly loop: Pick<Loop, "peek" | "poke" | "inboxBytes">;
   readonly archive: Pick<Archive, "queuedBytes">;
-  readonly history: Pick<History, "queuedBytes" | "trouble">;
+  readonly history: Pick<History, "queuedBytes" | "failure">;
   readonly clock: Clock;
 }
 
@@ -61,7 +61,7 @@ export class MemoryBudget {
   isCongested(): boolean {
     const { loop, archive, history } = this.#options;
     // No guarantee depends on the history, so a failing one must not hold up work.
-    const forHistory = history.trouble ? 0 : history.queuedBytes;
+    const forHistory = history.failure ? 0 : history.queuedBytes;
     return loop.inboxBytes + archive.queuedBytes + forHistory >= this.#bufferBytesMax;
   }
 

@@ -12,7 +12,7 @@ const jobSeen = z.object({
   job: z.string().regex(jobIdPattern),
   task: z.string(),
 });
-const troubleSeen = z.object({
+const alertSeen = z.object({
   type: z.enum(["trouble.began", "trouble.ended"]),
   wall,
   trouble: z.object({
@@ -24,11 +24,11 @@ const troubleSeen = z.object({
     since: wall,
   }),
 });
-const seen = z.union([jobSeen, troubleSeen]) satisfies z.ZodType<Occurrence>;
+const seen = z.union([jobSeen, alertSeen]) satisfies z.ZodType<Occurrence>;
 
 export type JobSeen = z.infer<typeof jobSeen>;
-export type TroubleSeen = z.infer<typeof troubleSeen>;
-export type Seen = JobSeen | TroubleSeen;
+export type AlertSeen = z.infer<typeof alertSeen>;
+export type Seen = JobSeen | AlertSeen;
 
 /** The core writes this input, but under version 0.7.0 a hook's task could submit a job that looks like it. */
 export const hookInputSchema = z.object({

@@ -23,7 +23,7 @@ export async function undosOfJob(master: Master, view: JobView): Promise<Pick<Jo
   if (open.total === 0 && !(await mayHaveUndos(master, number))) return {};
   const terms = [fieldIs("undoOf", id)];
   const query = { terms, states: ["succeeded"], order: "oldest", limit: shownMax } as const;
-  // The job is worth showing even if the archive is in trouble.
+  // The job is worth showing even if the archive is failing.
   const done = await master.archive.jobs(query).catch(() => ({ items: [], total: 0 }));
   // An undo may have succeeded between the two reads.
   const others = done.items

@@ -44,7 +44,7 @@ export async function retryWarningOf(
   } catch (error) {
     if (error instanceof SkeinError && error.code === "conflict")
       return { retryWarning: error.message, retryRefused: true };
-    // The job is worth showing even if the archive is in trouble.
+    // The job is worth showing even if the archive is failing.
     return {
       retryWarning: `Skein cannot check whether a retry is safe: ${asError(error).message}`,
     };

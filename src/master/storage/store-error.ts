@@ -31,16 +31,16 @@ export interface StoreErrorReason {
 }
 
 export class StoreError extends SkeinError {
-  readonly trouble: StoreErrorKind;
+  readonly fault: StoreErrorKind;
   readonly reason: StoreErrorReason;
 
-  constructor(trouble: StoreErrorKind, reason: StoreErrorReason) {
+  constructor(fault: StoreErrorKind, reason: StoreErrorReason) {
     const { what, why, todo, cause } = reason;
-    super(codes[trouble], `${what}: ${why}`, {
+    super(codes[fault], `${what}: ${why}`, {
       hint: `${todo}.`,
       ...(cause === undefined ? {} : { cause }),
     });
-    this.trouble = trouble;
+    this.fault = fault;
     this.reason = reason;
   }
 }
@@ -58,15 +58,15 @@ const codes = {
 
 /** A StoreError as plain data, which can be sent between threads. */
 export interface PlainStoreError extends StoreErrorReason {
-  readonly trouble: StoreErrorKind;
+  readonly fault: StoreErrorKind;
 }
 
-export function plainError({ trouble, reason }: StoreError): PlainStoreError {
-  return { trouble, what: reason.what, why: reason.why, todo: reason.todo };
+export function plainError({ fault, reason }: StoreError): PlainStoreError {
+  return { fault, what: reason.what, why: reason.why, todo: reason.todo };
 }
 
-export function fromPlain({ trouble, ...reason }: PlainStoreError): StoreError {
-  return new StoreError(trouble, reason);
+export function fromPlain({ fault, ...reason }: PlainStoreError): StoreError {
+  return new StoreError(fault, reason);
 }
 
 export function describeCause(cause: unknown): string {

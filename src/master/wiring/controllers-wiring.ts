@@ -9,7 +9,7 @@ import { ReplicaScaler } from "../controllers/scaling/replica-scaler.ts";
 import { Planner } from "../controllers/schedules/planner.ts";
 import { Services } from "../controllers/services/services.ts";
 import { headTerm } from "../deciding/loop/journal-ports.ts";
-import { fullStorage } from "../health/troubles/full-storage.ts";
+import { fullStorage } from "../health/alerts/full-storage.ts";
 import { stopsWork } from "../storage/disk/usage-watch.ts";
 import type { Wiring } from "./context.ts";
 import type { Master } from "./parts.ts";

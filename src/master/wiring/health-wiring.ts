@@ -1,15 +1,15 @@
-// Connects the parts that observe the cluster: troubles, lost batches and the process of the past.
+// Connects the parts that observe the cluster: alerts, lost batches and the process of the past.
 
 import { dirname } from "node:path";
 import { databaseOf } from "../../journal/postgres/database.ts";
 import { backlogSampler } from "../health/metrics/backlogs.ts";
 import { ProgressWatch } from "../health/progress/progress-watch.ts";
 import { archivedDuration } from "../health/progress/usual-durations.ts";
-import { watchedProblems } from "../health/troubles/cluster-problems.ts";
-import { LossWatch } from "../health/troubles/loss-watch.ts";
-import { StorageWatch } from "../health/troubles/storage-watch.ts";
-import { blockingStalls } from "../health/troubles/of-progress.ts";
-import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
+import { monitoredAlerts } from "../health/alerts/health-checks.ts";
+import { LossWatch } from "../health/alerts/loss-watch.ts";
+import { StorageWatch } from "../health/alerts/storage-watch.ts";
+import { blockingStalls } from "../health/alerts/check-progress.ts";
+import { watchHealth, type Health } from "../health/alerts/health.ts";
 import { journalFailure } from "../masters/leading/known-leader.ts";
 import { standbysOf } from "../masters/peers/addresses.ts";
 import { PastClient } from "../past/past-client.ts";
@@ -18,7 +18,7 @@ import { StrandedJobs } from "../workers/stranded-jobs.ts";
 import type { SendWarning } from "../workers/warning-schedule.ts";
 import type { Wiring } from "./context.ts";
 
-export function wireTroubles(wiring: Wiring): Troubles {
+export function wireHealth(wiring: Wiring): Health {
   const { identity, loop, metrics, dir, workersDir, log, parts, clock } = wiring;
   const sampleBacklog = backlogSampler(clock, wiring.stores.archive);
   const send: SendWarning = (worker, warning) => parts().sessions.sendTo(worker, warning);
@@ -33,7 +33,7 @@ export function wireTroubles(wiring: Wiring): Troubles {
     recallDuration: (task) => archivedDuration(parts().archive, task, clock.wall()),
   });
   const storage = new StorageWatch({ clock, loop, journal: wiring.stores.journal });
-  return watchTroubles({
+  return watchHealth({
     progress,
     clock,
     loop,
@@ -57,7 +57,7 @@ export function wireTroubles(wiring: Wiring): Troubles {
     },
     failingTasks: () => parts().archive.failingTasks,
     live: () => standbysOf(parts()),
-    problems: (state) => watchedProblems(parts(), state, loop.time()),
+    problems: (state) => monitoredAlerts(parts(), state, loop.time()),
   });
 }
 

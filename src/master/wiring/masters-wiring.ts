@@ -131,7 +131,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
       snapshot: stores.snapshots.newest,
       doubts: loop.doubts,
       wall: clock.wall(),
-      troubles: parts().troubles.watch.offered(),
+      troubles: parts().health.watch.offered(),
       ...(parts().losses.offered && { lost: parts().losses.offered }),
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
       ...offeredReach(parts()),
@@ -142,9 +142,9 @@ function peersPorts(wiring: Wiring): PeersPorts {
     onLeaderGone: (term) => parts().leadership.gone(term),
     onAppended: (notification) => {
       parts().tail.notified(notification);
-      parts().troubles.watch.heardStopped(notification.stopped);
+      parts().health.watch.heardStopped(notification.stopped);
     },
-    stoppedTroubles: () => parts().troubles.watch.stopped,
+    stoppedAlerts: () => parts().health.watch.stopped,
     onHello: ({ id, incarnation, addresses, levels }) => {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});
@@ -158,7 +158,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
       stores.snapshots.standbysMoved();
       handOverIfCutOff(parts(), standby);
     },
-    onGoodbye: (id) => parts().troubles.evidence.saidGoodbye(id),
+    onGoodbye: (id) => parts().health.evidence.saidGoodbye(id),
     onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
     fetch: (hash, from, done) => parts().copies.fetch(hash, nearest(from), done),
     onRefused: (code, why) => {
@@ -169,7 +169,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
 }
 
 function wireAbsences({ loop, identity, stores, parts, clock }: Wiring): AbsentMasters {
-  const excuseOf = (id: string) => parts().troubles.evidence.excuseOf(id);
+  const excuseOf = (id: string) => parts().health.evidence.excuseOf(id);
   return new AbsentMasters({
     clock,
     loop,

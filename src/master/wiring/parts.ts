@@ -23,9 +23,9 @@ import type { MasterIdentity } from "../deciding/state-machine/state-machine.ts"
 import type { WatchedWaits } from "../deciding/watched-waits.ts";
 import type { Metrics } from "../health/metrics/metrics.ts";
 import type { Series } from "../health/metrics/series.ts";
-import type { WorkerEnds } from "../health/troubles/worker-ends.ts";
-import type { LossWatch } from "../health/troubles/loss-watch.ts";
-import type { Troubles } from "../health/troubles/troubles.ts";
+import type { WorkerEnds } from "../health/alerts/worker-ends.ts";
+import type { LossWatch } from "../health/alerts/loss-watch.ts";
+import type { Health } from "../health/alerts/health.ts";
 import type { OwnCode } from "../installation.ts";
 import type { AddressPublisher } from "../masters/address-publisher.ts";
 import type { AbsentMasters } from "../masters/leading/absences.ts";
@@ -105,7 +105,7 @@ export interface Master {
   /** How full the journal and disk are, measured at most a second ago. */
   readonly usage: () => Usage;
   /** The condition of this master's folder. Set once the master serves. */
-  folder?: { readonly trouble: string | undefined };
+  folder?: { readonly failure: string | undefined };
   /** Set if the master has a process of its own. */
   code?: OwnCode | undefined;
   /** The logs that workers have pushed, to this master or to another. */
@@ -188,7 +188,7 @@ export interface Master {
   /** The recent load, for the charts of the dashboard. */
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
-  readonly troubles: Troubles;
+  readonly health: Health;
   readonly losses: LossWatch;
   /** Forwards queries about past states to the process that rebuilds them. */
   readonly past: PastClient;

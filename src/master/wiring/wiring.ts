@@ -13,7 +13,7 @@ import { adopted } from "../deciding/perform.ts";
 import { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import { Metrics } from "../health/metrics/metrics.ts";
 import { Series } from "../health/metrics/series.ts";
-import { WorkerEnds } from "../health/troubles/worker-ends.ts";
+import { WorkerEnds } from "../health/alerts/worker-ends.ts";
 import { otherMasters } from "../masters/peers/addresses.ts";
 import { checkBucket } from "../storage/store/store.ts";
 import { LogRelay } from "../workers/log-relay.ts";
@@ -23,7 +23,7 @@ import { wireServices, wirePlanner } from "./controllers-wiring.ts";
 import { wireBlobs, wirePayloads } from "./data-wiring.ts";
 import { wireDatabase } from "./database-wiring.ts";
 import { loopPorts, wireMemory, wireWaits, wireTail } from "./deciding-wiring.ts";
-import { wireTroubles, wireLosses, wirePast } from "./health-wiring.ts";
+import { wireHealth, wireLosses, wirePast } from "./health-wiring.ts";
 import { wireLeadership, wireStoppedWriters, wirePeers } from "./masters-wiring.ts";
 import type { Master } from "./parts.ts";
 import { wireStore, wireKeptLogs, startRetention, wireRepair } from "./storage-wiring.ts";
@@ -91,7 +91,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     metrics,
     series: new Series({ clock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(clock),
-    troubles: wireTroubles(wiring),
+    health: wireHealth(wiring),
     losses: wireLosses(wiring),
     past: wirePast(wiring),
     refusals: new RefusalLog({ log, metrics }, clock),
@@ -121,7 +121,7 @@ export function superviseParts(master: Master, closer: AsyncDisposableStack): vo
   closer.defer(() => master.memory.stop());
   closer.defer(() => master.leadership.stop());
   closer.defer(() => master.absences.stop());
-  closer.defer(() => master.troubles.stop());
+  closer.defer(() => master.health.stop());
   closer.defer(() => master.series.stop());
   closer.defer(() => master.past.stop());
   closer.defer(() => master.metrics.stop());

@@ -1,7 +1,7 @@
 // Decides which of a task's percentages are advances, across its attempts. A new maximum always is one. A climb over
 // old ground may be a second phase or a restart after a deploy, but also an endless loop, so only a few of those count.
 //
-// The climbs are not journaled. A new leader can therefore end the trouble of a job that repeats its percentages, and
+// The climbs are not journaled. A new leader can therefore end the alert of a job that repeats its percentages, and
 // report it again after the bound.
 
 /** The repeated climbs that count between two other advances. */

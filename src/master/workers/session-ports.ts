@@ -1,7 +1,7 @@
 // The ports of the worker sessions, and the state of one session.
 
 import type { Answer } from "../../core/refusal.ts";
-import type { LossEvidence } from "../../core/troubles/losses.ts";
+import type { LossEvidence } from "../../core/alerts/losses.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type {

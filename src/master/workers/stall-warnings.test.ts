@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { appWorker, manifestOf } from "../../core/apps/apps.fixture.ts";
 import { Cluster } from "../../core/cluster.fixture.ts";
-import { troubleKey } from "../../core/troubles/trouble.ts";
+import { alertKey } from "../../core/alerts/alert.ts";
 import { StallWarnings } from "./stall-warnings.ts";
 import type { SendWarning } from "./warning-schedule.ts";
 
@@ -18,10 +18,10 @@ function world() {
   const stall = (app: string, waitingApp: string, since = 1) => {
     const words = { text: "It is stalled.", hint: "skein job cancel 1", level: "bad" } as const;
     const facts = { app, waitingApp };
-    const trouble = { name: "WorkStalled", about: "mail", ...words, facts, since };
-    cluster.state.troubles.set(troubleKey(trouble), trouble);
+    const alert = { name: "WorkStalled", about: "mail", ...words, facts, since };
+    cluster.state.alerts.set(alertKey(alert), alert);
   };
-  const toldAt = (second: number, stalls = [...cluster.state.troubles.values()]) => {
+  const toldAt = (second: number, stalls = [...cluster.state.alerts.values()]) => {
     send.mockClear();
     warnings.look(cluster.state, second * 1_000, stalls);
     return send.mock.calls.map(([worker]) => cluster.workerOf(worker).info.id);
@@ -57,7 +57,7 @@ test("a worker that connects later is told, and each stall keeps its id", () => 
   expect(sentAt(12)?.id).not.toBe(first?.id);
 });
 
-test("a worker that starts after a stall is not told, although its trouble is still open", () => {
+test("a worker that starts after a stall is not told, although its alert is still open", () => {
   const { join, stall, toldAt } = world();
   stall("shop", "shop");
   join("shop", "mail");

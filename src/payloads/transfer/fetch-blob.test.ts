@@ -162,7 +162,7 @@ describe("bad peers", () => {
   });
 });
 
-describe("the reader's own trouble", () => {
+describe("the reader's own failure", () => {
   it.each([
     ["write", "ENOSPC", 10, "no_room"],
     ["sync", "EIO", 0, "internal"],

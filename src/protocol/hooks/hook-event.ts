@@ -48,7 +48,7 @@ export interface TroubleHookEvent {
   readonly type: "trouble.began" | "trouble.ended";
   /** The name of the hook. */
   readonly hook: string;
-  /** When the trouble began or ended, in ISO 8601. */
+  /** When the alert began or ended, in ISO 8601. */
   readonly timestamp: string;
   readonly trouble: {
     /** Such as "TaskFailing". The runbooks have a section for each. */

@@ -13,7 +13,7 @@ const eventType = z.enum(hookEventTypes);
 
 const settingsSchema = z.strictObject({
   on: z.array(eventType).min(1).max(20),
-  /** Limits job events to these tasks. It does not filter troubles. */
+  /** Limits job events to these tasks. It does not filter alerts. */
   for: z.array(name).max(limits.hookTasksMax).optional(),
   /** Specify either the name of an app's task, or the `url` of a webhook. */
   task: name.optional(),

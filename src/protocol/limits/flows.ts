@@ -129,7 +129,7 @@ export const flowLimits = {
   unkeyedInputsMax: 50_000,
   /**
    * How long an undo keeps retrying a step that has no tries left. Services usually keep an idempotency key for a day.
-   * @reached The undo fails with the step's error, and the trouble `UndoFailed` begins.
+   * @reached The undo fails with the step's error, and the alert `UndoFailed` begins.
    * @user
    */
   undoOutageMs: 20 * 60 * 60_000,
@@ -140,7 +140,7 @@ export const flowLimits = {
   undoOutageBackoffMs: 5 * 60_000,
   /**
    * How long an undo may fail without finishing a step, including its backoffs.
-   * @reached The trouble `UndoFailing` begins, and `skein doctor` fails. The undo is still retried.
+   * @reached The alert `UndoFailing` begins, and `skein doctor` fails. The undo is still retried.
    */
   undoFailingMs: 15 * 60_000,
   /**

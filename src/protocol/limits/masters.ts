@@ -191,10 +191,10 @@ export const masterLimits = {
    */
   catchUpMs: 15_000,
   /**
-   * Maximum number of open troubles recorded in the state, not counting `BatchesLost`.
-   * @reached Further troubles are recorded when there is space. `skein status` still shows them.
+   * Maximum number of open alerts recorded in the state, not counting `BatchesLost`.
+   * @reached Further alerts are recorded when there is space. `skein status` still shows them.
    */
-  troublesMax: 32,
+  alertsMax: 32,
 
   // The master that an application starts
 

@@ -1,4 +1,4 @@
-// Limits on queries of past state, troubles, replays and drills.
+// Limits on queries of past state, alerts, replays and drills.
 // ../limits.ts describes the format of the comments.
 
 import { mib } from "./units.ts";
@@ -84,7 +84,7 @@ export const pastLimits = {
   stallUnknownMs: 900_000,
   /**
    * How long output can postpone `WorkStalled` for a task whose usual duration is unknown.
-   * @reached The stall becomes a trouble although the task still prints.
+   * @reached The stall becomes an alert although the task still prints.
    */
   stallOutputMs: 3_600_000,
   /**
@@ -100,59 +100,59 @@ export const pastLimits = {
    */
   stallAfterMaxMs: 30 * 86_400_000,
 
-  // Troubles and incidents
+  // Alerts and incidents
 
   /**
-   * How long a problem must persist before it is journaled as a trouble. Shorter problems are not worth recording.
-   * @reached The trouble is journaled.
+   * How long a problem must persist before it is journaled as an alert. Shorter problems are not worth recording.
+   * @reached The alert is journaled.
    */
-  troubleAfterMs: 10_000,
+  alertAfterMs: 10_000,
   /**
-   * How long a trouble must be absent before it is considered resolved, so that a flapping trouble writes few
+   * How long an alert must be absent before it is considered resolved, so that a flapping alert writes few
    * entries.
-   * @reached The end of the trouble is journaled.
+   * @reached The end of the alert is journaled.
    */
-  troubleGoneMs: 60_000,
+  alertResolveMs: 60_000,
   /**
-   * Replaces `troubleAfterMs` for problems that a restart, a load spike or a short pause can cause, since those
+   * Replaces `alertAfterMs` for problems that a restart, a load spike or a short pause can cause, since those
    * resolve on their own.
-   * @reached The trouble is journaled.
+   * @reached The alert is journaled.
    */
-  troubleReturnMs: 20_000,
+  alertGraceMs: 20_000,
   /**
-   * Replaces `troubleAfterMs` for problems that a drain, a stopped master or an autoscaler can cause, since drains,
+   * Replaces `alertAfterMs` for problems that a drain, a stopped master or an autoscaler can cause, since drains,
    * upgrades and new machines take time.
-   * @reached The trouble is journaled.
+   * @reached The alert is journaled.
    */
-  troublePlannedMs: 300_000,
+  alertPlannedMs: 300_000,
   /**
-   * How long a new leader keeps a trouble open while it has too little data to evaluate it.
-   * @reached The trouble is closed.
+   * How long a new leader keeps an alert open while it has too little data to evaluate it.
+   * @reached The alert is closed.
    */
-  troubleUndecidedMs: 1_800_000,
+  alertUndecidedMs: 1_800_000,
   /**
-   * Maximum number of troubles with the same name that are tracked concurrently, to leave space for others.
-   * @reached Further troubles are tracked when there is space. `ManyTasksFailing` reports further failing tasks.
+   * Maximum number of alerts with the same name that are tracked concurrently, to leave space for others.
+   * @reached Further alerts are tracked when there is space. `ManyTasksFailing` reports further failing tasks.
    */
-  troublesEachMax: 8,
+  alertsEachMax: 8,
   /**
-   * Maximum length of a trouble's description, which is stored in the state.
+   * Maximum length of an alert's description, which is stored in the state.
    * @reached The description is truncated.
    */
-  troubleTextMax: 1_000,
+  alertTextMax: 1_000,
   /**
    * Maximum number of task names whose recent attempts are tracked.
    * @reached The oldest task that is not failing is evicted.
    */
-  troubleTasksMax: 200,
+  alertTasksMax: 200,
   /**
    * Maximum number of files scanned to compute Skein's usage of a full disk, since scanning is slow.
    * @reached `DiskFull` does not report Skein's usage.
    */
-  troubleFilesMax: 200_000,
+  alertFilesMax: 200_000,
   /**
    * Time without a failure after which failures are considered to have stopped, unless twice their run time is
-   * longer. This lets their trouble end.
+   * longer. This lets their alert end.
    * @reached The failure count is reset.
    */
   failuresQuietMs: 30_000,
@@ -211,7 +211,7 @@ export const pastLimits = {
    */
   incidentBeforeMs: 600_000,
   /**
-   * Number of recent timeline rows searched for incidents, for each of troubles, masters and losses. The list is
+   * Number of recent timeline rows searched for incidents, for each of alerts, masters and losses. The list is
    * computed on every request.
    * @reached The list reports the time before which incidents may be missing.
    */

@@ -5,7 +5,7 @@ import type { JobId } from "../ids.ts";
 /** The queue of a drill's tasks, and the pool of its workers. Users' names cannot begin with a colon. */
 export const drillQueue = ":drill";
 
-/** Whether the worker with this id belongs to a drill. Such workers never raise troubles or incidents. */
+/** Whether the worker with this id belongs to a drill. Such workers never raise alerts or incidents. */
 export function isDrillWorker(id: string): boolean {
   return id.startsWith(drillQueue);
 }

@@ -9,7 +9,7 @@ import { when } from "./when-field.ts";
 
 /** One of the things that began together. */
 const findingSchema = lazyObject(() => ({
-  /** A trouble's name, or WorkerLost, LeaderLost or LeaderSilent. */
+  /** An alert's name, or WorkerLost, LeaderLost or LeaderSilent. */
   kind: z.string(),
   /** The workers, masters, tasks, queues or services that it names. */
   about: z.array(z.string()),
@@ -128,7 +128,7 @@ export const incidentRoutes = {
     params: lossParams,
     body: z
       .strictObject({
-        /** Releases only this queue, and leaves the trouble open. */
+        /** Releases only this queue, and leaves the alert open. */
         queue: z.string().max(256).optional(),
         /** Releases nothing, but states that no job was retried in the lost span, so that ended jobs can be retried. */
         retries: z.boolean().optional(),

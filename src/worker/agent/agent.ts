@@ -235,8 +235,8 @@ export class Agent {
   #warn({ message, id }: MasterWarning): void {
     const isRepeated = id !== undefined && this.#warned.delete(id);
     if (id !== undefined) this.#warned.add(id);
-    // No more troubles than this are open, so the id that was repeated least recently is of one that has ended.
-    dropOldest(this.#warned, limits.troublesMax);
+    // No more alerts than this are open, so the id that was repeated least recently is of one that has ended.
+    dropOldest(this.#warned, limits.alertsMax);
     if (!isRepeated) this.#ports.log.warn(message);
   }
 

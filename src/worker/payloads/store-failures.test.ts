@@ -48,7 +48,7 @@ test("hours without a master cost no patience", () => {
   expect(said).toHaveLength(3);
 });
 
-test("a master that stops leading is no trouble of the result", () => {
+test("a master that stops leading is no failure of the result", () => {
   const { clock, said, patience } = patient();
   for (let i = 0; i < 100; i++) {
     patience.failed({ status: 503, code: "not_leading", detail: "" });
@@ -57,7 +57,7 @@ test("a master that stops leading is no trouble of the result", () => {
   expect(said).toEqual([]);
 });
 
-test("any other trouble that a master has with it is told in its words", () => {
+test("any other failure that a master has with it is told in its words", () => {
   const { said, patience } = patient(20_000);
   patience.failed({ status: 500, code: "internal", detail: "EIO: i/o error, write." });
   expect(said).toEqual(["the master cannot store its 20 KiB: EIO: i/o error, write"]);

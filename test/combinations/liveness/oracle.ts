@@ -7,8 +7,8 @@ import type { Site } from "./site.ts";
 const pollMs = 10_000;
 /** The leader applies its rule at this interval, which is the only tolerance around a limit. */
 export const checkMs = 1_000;
-/** A problem is journaled as a trouble once it has lasted this long. */
-export const troubleAfterMs = 10_000;
+/** A problem is journaled as an alert once it has lasted this long. */
+export const alertAfterMs = 10_000;
 /** After a fault is removed, the work must end and the status must be healthy within this time. */
 const recoveryMs = 300_000;
 
@@ -73,10 +73,10 @@ export class Oracle {
       highest = Math.max(highest, level);
       if (level < least) return fail("silent stall", `The ${levelNames[least]} is missing.`);
       if (level > most) return fail("false alarm", `No ${levelNames[level]} is due.`);
-      if (this.#site.hasStallTrouble) {
-        if (!mayHavePaged) return fail("false alarm", "No trouble is due.");
-      } else if (now - unpagedAt > troubleAfterMs)
-        return fail("silent stall", "The trouble is missing.");
+      if (this.#site.hasStallAlert) {
+        if (!mayHavePaged) return fail("false alarm", "No alert is due.");
+      } else if (now - unpagedAt > alertAfterMs)
+        return fail("silent stall", "The alert is missing.");
     }
     return highest;
   }

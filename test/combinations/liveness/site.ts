@@ -100,11 +100,11 @@ export class Site {
     return "No leader responds.";
   }
 
-  /** Whether the journal has the trouble that hooks and alerts follow. */
-  get hasStallTrouble(): boolean {
+  /** Whether the journal has the alert that hooks and alerts follow. */
+  get hasStallAlert(): boolean {
     return this.masters.some(({ parts }) =>
-      parts.loop.peek(({ troubles }) =>
-        [...troubles.values()].some(({ name }) => name === "WorkStalled"),
+      parts.loop.peek(({ alerts }) =>
+        [...alerts.values()].some(({ name }) => name === "WorkStalled"),
       ),
     );
   }

@@ -5,7 +5,7 @@ import type { Report } from "../report.ts";
 import { pause } from "../virtual-time.ts";
 import { taskNames, type Act, type Job } from "./app.ts";
 import { Expectation, pageMsOf } from "./expectation.ts";
-import { checkMs, levelNames, pauseUntilPhase, troubleAfterMs, type Oracle } from "./oracle.ts";
+import { checkMs, levelNames, pauseUntilPhase, alertAfterMs, type Oracle } from "./oracle.ts";
 import { briefly, hasTurnover, queue, stalls, type Plan } from "./plan.ts";
 import type { Site } from "./site.ts";
 
@@ -65,7 +65,7 @@ async function judge(
   const subject = signOfLife ? `${cause} with ${signOfLife}` : cause;
   const lastLimitMs = Math.max(pageMsOf(plan), timeoutMs < patientMsMax ? timeoutMs : 0);
   // A page must also outlast a cancel.
-  const beyondMs = (signOfLife === "cancels" ? cancelMs : troubleAfterMs) + 4 * checkMs;
+  const beyondMs = (signOfLife === "cancels" ? cancelMs : alertAfterMs) + 4 * checkMs;
   const workMs = cause === "awaits a free job" ? 30_000 : patientMsMax;
   const end = Date.now() + (isStall ? (plan.restartAtMs ?? 0) + lastLimitMs + beyondMs : workMs);
   const isFinished = () => !hasTurnover(signOfLife) && [...first, ...behind].every(hasEnded(site));

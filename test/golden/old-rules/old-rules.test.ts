@@ -120,9 +120,9 @@ describe("what the digest does not cover", () => {
     },
   );
 
-  it("holds-back-after-loss: a loss of level 10 is a trouble, and holds nothing back", () => {
-    const { troubles, losses } = fold("holds-back-after-loss").state;
-    expect([...troubles.values()].map(({ name }) => name)).toEqual(["BatchesLost"]);
+  it("holds-back-after-loss: a loss of level 10 is an alert, and holds nothing back", () => {
+    const { alerts, losses } = fold("holds-back-after-loss").state;
+    expect([...alerts.values()].map(({ name }) => name)).toEqual(["BatchesLost"]);
     expect(losses.known).toEqual([]);
   });
 });

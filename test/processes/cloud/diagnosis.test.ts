@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Finding } from "../../../src/cli/doctor/finding.ts";
+import type { CheckResult } from "../../../src/cli/doctor/check-result.ts";
 import { run } from "../../../src/cli/fakes.fixture.ts";
 import { fill } from "../../../src/journal/batches.fixture.ts";
 import { openJournal } from "../../../src/journal/engines.ts";
@@ -51,7 +51,7 @@ function cli(line: string, { url, token, dataDir }: Started, more = {}) {
 async function doctor(master: Started, more = {}) {
   const { stdout } = await cli("doctor --json", master, more);
   // The command's output has this form.
-  const { checks } = JSON.parse(stdout) as { checks: Finding[] };
+  const { checks } = JSON.parse(stdout) as { checks: CheckResult[] };
   return (name: string) => JSON.stringify(checks.find(({ check }) => check === name));
 }
 
@@ -127,13 +127,13 @@ describe.skipIf(!hasPostgres())("the diagnosis (needs PostgreSQL)", () => {
     expect(await cluster.query("select barrier from cluster")).toEqual(["0"]);
   });
 
-  test("doctor asks the leader, and a standby also reports the leader's troubles", async () => {
+  test("doctor asks the leader, and a standby also reports the leader's alerts", async () => {
     const cluster = new CheckpointCluster(postgres);
     const leader = await cluster.start();
     await cluster.work(leader);
     const standby = await cluster.start({ id: "m2" });
     await cluster.query("select enqueue('misspelled')");
-    // A trouble must last before it is recorded. Larger steps would look like a sleep of the machine.
+    // An alert must last before it is recorded. Larger steps would look like a sleep of the machine.
     const levels = async () => {
       cluster.skippedMs += 1_000;
       const { master, attention } = await standby.client.overview();

@@ -345,7 +345,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     );
   });
 
-  test("refused rows block no others, show as a trouble, and run once they are repaired", async () => {
+  test("refused rows block no others, show as an alert, and run once they are repaired", async () => {
     await call("'ecko', '7', 'a'");
     await call(String.raw`'echo', '1', 'b', '{"de\u0000l''ay": 1}'`);
     await call(`'echo', '1', 'c', '{"id": "other"}'`);

@@ -8,16 +8,15 @@ import { defineTask } from "../../../src/worker/hosted/index.ts";
 import { Stage, watched } from "./stage.ts";
 
 test("a hung queue is reported everywhere, fails no probe, and is healthy again once it moves", async () => {
-  const { stallMs, stallAfterMs, troubleAfterMs, troubleReturnMs } = pastLimits;
+  const { stallMs, stallAfterMs, alertAfterMs, alertGraceMs } = pastLimits;
   Object.assign(pastLimits, {
     stallMs: 2_000,
     stallAfterMs: 3_000,
-    troubleAfterMs: 1_000,
-    troubleReturnMs: 1_000,
+    alertAfterMs: 1_000,
+    alertGraceMs: 1_000,
   });
   onTestFinished(
-    () =>
-      void Object.assign(pastLimits, { stallMs, stallAfterMs, troubleAfterMs, troubleReturnMs }),
+    () => void Object.assign(pastLimits, { stallMs, stallAfterMs, alertAfterMs, alertGraceMs }),
   );
   await using stage = await Stage.start();
   const { worker, jobs, seen } = watched(await stage.newApp());

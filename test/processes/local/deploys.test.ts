@@ -80,7 +80,7 @@ test("after a rollback, running processes replace the master once, when its rele
   expect(starts(project)).toBe(2);
 });
 
-test("a master without code serves and reports a trouble, until a build is complete and starts", async () => {
+test("a master without code serves and reports an alert, until a build is complete and starts", async () => {
   await using project = await Project.open();
   const [first, next] = [release(project, "1"), release(project, "2")];
   await ensure(project, first);

@@ -105,7 +105,7 @@ export class SimCall implements CallPort, OpenCall, Work {
     const { world, counts } = this.#services;
     world.timeline.trace(`${this.#name} fails: ${message}`);
     counts.failedCalls++;
-    this.#noteTrouble();
+    this.#noteFault();
     this.#check(!this.#plan.mustSucceed, `P10: it fails without a reason: ${message}`);
     this.#check(this.#allows(code), `G5: it must not fail with: ${message}`);
     this.lose();
@@ -131,7 +131,7 @@ export class SimCall implements CallPort, OpenCall, Work {
       ({ id, state }) =>
         state === "ready" &&
         gateway.callsAt(id) === 0 &&
-        (gateway.troubledAt.get(id) ?? -Infinity) < since,
+        (gateway.faultAt.get(id) ?? -Infinity) < since,
     );
   }
 
@@ -167,7 +167,7 @@ export class SimCall implements CallPort, OpenCall, Work {
   #failed(kind: Exclude<Failure["kind"], "malformed">): void {
     this.#services.world.timeline.trace(`${this.#name} is ${kind} at ${this.at}`);
     if (kind === "broken") this.#breaks++;
-    this.#noteTrouble();
+    this.#noteFault();
     this.#close();
     this.#gateway.balancer.failed(this.#call, { kind });
   }
@@ -175,7 +175,7 @@ export class SimCall implements CallPort, OpenCall, Work {
   /** The client has gone. */
   abandon(): void {
     if (!this.#gateway.calls.has(this)) return;
-    this.#noteTrouble();
+    this.#noteFault();
     this.lose();
     this.#gateway.balancer.end(this.#call, "gone");
   }
@@ -190,9 +190,9 @@ export class SimCall implements CallPort, OpenCall, Work {
     this.at = undefined;
   }
 
-  #noteTrouble(): void {
+  #noteFault(): void {
     const { now } = this.#services.world.timeline;
-    if (this.at !== undefined) this.#gateway.troubledAt.set(this.at, now);
+    if (this.at !== undefined) this.#gateway.faultAt.set(this.at, now);
   }
 
   /** `what` begins with the number of a rule, and then calls this call "it". */

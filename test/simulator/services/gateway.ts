@@ -30,7 +30,7 @@ export class SimGateway {
   /** The services for which it has had a ready replica. */
   readonly served = new Set<string>();
   /** By replica, when a call last failed there. */
-  readonly troubledAt = new Map<string, number>();
+  readonly faultAt = new Map<string, number>();
   readonly #services: SimServices;
   readonly #api: SimApi;
   readonly #incarnation: string;

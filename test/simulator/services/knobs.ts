@@ -7,7 +7,7 @@ import type { WorkerPlan } from "../worker-plan.ts";
 
 export const firstServiceSeed = 2_000_001;
 
-const lastTroubles = ["none", "a replica hangs", "a version has no room"] as const;
+const lastFaults = ["none", "a replica hangs", "a version has no room"] as const;
 const withLoss = ["a worker is lost", "a replica hangs", "a version has no room"] as const;
 
 export interface ServiceKnobs {
@@ -28,7 +28,7 @@ export interface ServiceKnobs {
   readonly stopFirstShare: number;
   readonly cardShare: number;
   /** Some rules take a minute, and the next deploy usually comes first. So this happens when all is quiet. */
-  readonly lastTrouble: (typeof lastTroubles | typeof withLoss)[number];
+  readonly lastFault: (typeof lastFaults | typeof withLoss)[number];
 }
 
 export function drawServiceKnobs(random: Random, { profile }: Knobs): ServiceKnobs {
@@ -49,7 +49,7 @@ export function drawServiceKnobs(random: Random, { profile }: Knobs): ServiceKno
     badShare: rough([0.1, 0.3, 0.6]),
     stopFirstShare: rough([0, 0.1, 0.5]),
     cardShare: rough([0, 0, 0.3, 0.9]),
-    lastTrouble: isGentle ? "none" : random.pick(mayLoseWorkers ? withLoss : lastTroubles),
+    lastFault: isGentle ? "none" : random.pick(mayLoseWorkers ? withLoss : lastFaults),
   };
 }
 

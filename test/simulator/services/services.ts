@@ -42,7 +42,7 @@ export class SimServices {
   /** By service, its callers' mean time between calls as a multiple of the seed's. */
   readonly #paces = new Map<string, number>();
   #unrestAt = 0;
-  #hadLastTrouble = false;
+  #hadLastFault = false;
   #hasRested = false;
 
   constructor(world: World, knobs: ServiceKnobs) {
@@ -139,7 +139,7 @@ export class SimServices {
       const unrest = services.map((service) => this.#unrestOf(service)).find(Boolean);
       const waits = unrest ?? (this.#user.isDone ? "" : "a deploy is told nothing");
       if (waits) this.#unrestAt = this.world.timeline.now;
-      else if (!this.#hadLastTrouble) this.#makeLastTrouble();
+      else if (!this.#hadLastFault) this.#makeLastFault();
       if (this.#restedMs < restMs + provingCallsMs) return waits || "the services keep changing";
       this.#hasRested = true;
       for (const { record } of services) this.#user.remove(record.name);
@@ -150,13 +150,13 @@ export class SimServices {
     return busy ? `a call at ${busy.node} never ends` : "";
   }
 
-  #makeLastTrouble(): void {
-    const { lastTrouble, names } = this.knobs;
+  #makeLastFault(): void {
+    const { lastFault, names } = this.knobs;
     const [replica] = this.processes.values();
-    this.#hadLastTrouble = true;
-    if (lastTrouble === "a replica hangs") replica?.ail("hung", Infinity);
-    else if (lastTrouble === "a version has no room") this.#user.overask(this.random.pick(names));
-    else if (lastTrouble === "a worker is lost" && replica) {
+    this.#hadLastFault = true;
+    if (lastFault === "a replica hangs") replica?.ail("hung", Infinity);
+    else if (lastFault === "a version has no room") this.#user.overask(this.random.pick(names));
+    else if (lastFault === "a worker is lost" && replica) {
       const { masters, network } = this.world;
       for (const { node } of masters) network.between(node, replica.node).cut(90_000);
     }

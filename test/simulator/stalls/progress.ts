@@ -7,8 +7,8 @@ import {
   ProgressWatch,
   type WorkStall,
 } from "../../../src/master/health/progress/progress-watch.ts";
-import { ofProgress } from "../../../src/master/health/troubles/of-progress.ts";
-import type { Problem } from "../../../src/master/health/troubles/problem.ts";
+import { ofProgress } from "../../../src/master/health/alerts/check-progress.ts";
+import type { Alert } from "../../../src/master/health/alerts/alert.ts";
 import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import { exempt } from "../../exemptions.ts";
@@ -65,6 +65,6 @@ function isTrue({ checker }: World, stall: WorkStall, time: number): boolean {
 }
 
 /** The lines of the status that come from the rule, and from no diagnosis. */
-export function stallProblems({ loop, progress }: Parts): Problem[] {
+export function stallAlerts({ loop, progress }: Parts): Alert[] {
   return loop.peek((state) => ofProgress(state, loop.time(), progress));
 }

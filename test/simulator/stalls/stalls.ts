@@ -1,7 +1,7 @@
 // Adds a fault that outlasts all the others. It is removed only when the work has finished in spite of it, or the leader
 // has reported it. The oracle reads only which attempts have returned, and the problems that the status would show.
 
-import { ofWorkers } from "../../../src/master/health/troubles/of-workers.ts";
+import { ofWorkers } from "../../../src/master/health/alerts/check-workers.ts";
 import {
   addDuration,
   quantileMs,
@@ -12,7 +12,7 @@ import { exempt } from "../../exemptions.ts";
 import { hashText } from "../random.ts";
 import type { SimWorker } from "../worker.ts";
 import type { World } from "../world.ts";
-import { checkMs, stallProblems } from "./progress.ts";
+import { checkMs, stallAlerts } from "./progress.ts";
 
 export const firstStallSeed = 4_500_001;
 
@@ -81,7 +81,7 @@ export class SimStalls {
     } else yield* this.#expectReports(until);
     this.counts[`${this.#fault}: ${this.#isFinished() ? "finished" : "reported"}`] = 1;
     this.#remove();
-    const isQuiet = () => this.#problems().length === 0 && !this.#hasTrouble();
+    const isQuiet = () => this.#problems().length === 0 && !this.#hasAlert();
     this.#world.check(
       yield* until(timeline.now + recoveryMs, isQuiet),
       `X29: a stall is still reported after its end: ${this.#problems()[0]?.text ?? "in the journal"}`,
@@ -107,7 +107,7 @@ export class SimStalls {
       );
       if (worst?.level === "bad") {
         this.counts[`${this.#fault}: paged`] = 1;
-        return this.#hasTrouble();
+        return this.#hasAlert();
       }
       if (stillMs < Math.max(warningMs, pastLimits.stallAfterMs)) return false;
       world.check(
@@ -160,18 +160,18 @@ export class SimStalls {
     // A worker whose token was replaced is removed instead of lost. If it was the last one, its absence is reported.
     return exempt(
       "last worker gone",
-      problems.some(({ troubles }) => troubles?.some(({ name }) => name === "NoWorker")),
+      problems.some(({ alerts }) => alerts?.some(({ name }) => name === "NoWorker")),
     );
   }
 
   #problems() {
     const parts = this.#world.leader?.life?.parts;
-    return parts ? stallProblems(parts) : [];
+    return parts ? stallAlerts(parts) : [];
   }
 
-  #hasTrouble(): boolean {
-    const { troubles } = this.#world.checker.shadow;
-    return [...troubles.values()].some(({ name }) => name === "WorkStalled");
+  #hasAlert(): boolean {
+    const { alerts } = this.#world.checker.shadow;
+    return [...alerts.values()].some(({ name }) => name === "WorkStalled");
   }
 }
 

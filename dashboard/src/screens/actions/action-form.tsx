@@ -51,7 +51,7 @@ export function ActionForm(props: {
 
 function Failure({ error }: { readonly error: unknown }) {
   return (
-    <p className="trouble" role="alert">
+    <p className="error-note" role="alert">
       <b>{isUnknown(error) ? "The outcome is unknown." : "The request was refused."}</b>{" "}
       <Prose text={messageOf(error)} />
     </p>

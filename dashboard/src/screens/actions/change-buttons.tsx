@@ -103,7 +103,7 @@ export function Confirm(props: {
       }}
     >
       {children}
-      <DialogFooter trouble={failureOf(sending)} hasBegun={isBusy || isInDoubt} onClose={onClose}>
+      <DialogFooter failure={failureOf(sending)} hasBegun={isBusy || isInDoubt} onClose={onClose}>
         {/* A disabled button would lose the focus. */}
         <button type="submit" className={isFinal ? "danger" : "primary"} aria-disabled={isBusy}>
           {isBusy ? "Working …" : verb}

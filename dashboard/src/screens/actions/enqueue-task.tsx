@@ -11,7 +11,7 @@ import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useApps, useTask } from "../../api/queries.ts";
-import { Command, Empty, Fact, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Fact, Labels, Loading, Name, LoadError } from "../../ui/parts.tsx";
 import { ActionButton } from "./action-dialog.tsx";
 import { ActionForm } from "./action-form.tsx";
 import { commandOf } from "./commands.ts";
@@ -52,7 +52,7 @@ export function EnqueueAgain({ job }: { readonly job: JobView }) {
 
 function AnyTaskForm() {
   const { data, error } = useApps();
-  if (error && !data) return <Trouble error={error} what="The tasks" />;
+  if (error && !data) return <LoadError error={error} what="The tasks" />;
   if (!data) return <Loading what="the tasks" />;
   const offered = data.items.flatMap(({ tasks }) => tasks.filter((task) => task.offered));
   if (offered.length > 0) return <EnqueueForm tasks={offered.map(({ name }) => name).sort()} />;
@@ -65,7 +65,7 @@ function AnyTaskForm() {
 
 function SameInputForm({ job }: { readonly job: JobView }) {
   const { data, error } = useTask(job.id, 0);
-  if (error && !data) return <Trouble error={error} what="The job’s input" />;
+  if (error && !data) return <LoadError error={error} what="The job’s input" />;
   if (!data) return <Loading what="the job’s input" />;
   const copy = { input: copiedInput(data.input, data.inputJson), options: copiedOptions(job) };
   return <EnqueueForm tasks={[job.task]} copy={copy} />;

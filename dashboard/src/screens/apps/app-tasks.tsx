@@ -8,7 +8,7 @@ import { amount, count, duration, plural } from "../../../../src/protocol/text.t
 import { useAccess } from "../../api/access.ts";
 import { useAppActivity } from "../../api/app-activity.ts";
 import type { Span } from "../../api/summaries.ts";
-import { Card, Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Card, Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { EnqueueTask } from "../actions/enqueue-task.tsx";
 import { sorted, TaskTable, type Order } from "./task-table.tsx";
@@ -30,7 +30,7 @@ export function AppTasks(props: {
   const { maySubmit } = useAccess();
   const [order, setOrder] = useState<Order>();
   const [rowsMax, setRowsMax] = useState(rowsPerPage);
-  if (error && !data) return <Trouble error={error} what="The tasks" />;
+  if (error && !data) return <LoadError error={error} what="The tasks" />;
   if (!data) return <Loading what="the tasks" />;
   const found = data.items.filter(({ task }) => task.toLowerCase().includes(text.toLowerCase()));
   const rows = sorted(found, order).slice(0, rowsMax);

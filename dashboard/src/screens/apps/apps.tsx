@@ -10,7 +10,7 @@ import { usePrefetchAppActivity } from "../../api/app-activity.ts";
 import { useApps } from "../../api/queries.ts";
 import type { Span } from "../../api/summaries.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { Ago, Card, Command, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Ago, Card, Command, Empty, Loading, Name, LoadError } from "../../ui/parts.tsx";
 import { Spans } from "../../ui/spans.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { AppTasks } from "./app-tasks.tsx";
@@ -49,7 +49,7 @@ export function Apps() {
         />
         <Spans span={span} onChoose={setSpan} />
       </div>
-      {error && !data ? <Trouble error={error} what="The apps" /> : null}
+      {error && !data ? <LoadError error={error} what="The apps" /> : null}
       {!error && !data ? <Loading what="apps" /> : null}
       {apps.some((one) => one !== app) ? <AppChoice apps={apps} chosen={app} /> : null}
       {data && !app ? (

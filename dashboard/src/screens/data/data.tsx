@@ -5,7 +5,7 @@ import type { BlobsView } from "../../../../src/client/index.ts";
 import { count, sizeText } from "../../../../src/protocol/text.ts";
 import { useBlobs } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { Card, Empty, Fact, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Card, Empty, Fact, Loading, Name, LoadError } from "../../ui/parts.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { Copies } from "./copies.tsx";
 import { Names } from "./names.tsx";
@@ -22,7 +22,7 @@ export function Data() {
   return (
     <div className="page data">
       <h1>Data</h1>
-      {error && !data ? <Trouble error={error} what="The blobs" /> : null}
+      {error && !data ? <LoadError error={error} what="The blobs" /> : null}
       {!data && !error ? <Loading what="blobs" /> : null}
       {data ? <Summary view={data} /> : null}
       <Names />

@@ -6,7 +6,7 @@ import { shortId, sizeText } from "../../../../src/protocol/text.ts";
 import { useNameInfo, useNames } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
 import { NamedList } from "../../ui/named-list.tsx";
-import { Ago, Loading, Owner, Trouble } from "../../ui/parts.tsx";
+import { Ago, Loading, Owner, LoadError } from "../../ui/parts.tsx";
 import type { Column } from "../../ui/table.tsx";
 import { Copies } from "./copies.tsx";
 
@@ -28,7 +28,7 @@ export function Names() {
 
 function Details({ name }: { readonly name: string }) {
   const { data, error } = useNameInfo(name);
-  if (error) return <Trouble error={error} what="This value" />;
+  if (error) return <LoadError error={error} what="This value" />;
   if (!data) return <Loading what="copies" />;
   return (
     <>

@@ -7,7 +7,7 @@ import { count, duration } from "../../../../src/protocol/text.ts";
 import { useIncidents } from "../../api/incidents.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { dayAndTime, exactTime, localTimes } from "../../ui/format.ts";
-import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { SpanForm } from "./span-form.tsx";
 import { Prose } from "../../ui/prose.tsx";
@@ -26,7 +26,7 @@ export function Incidents() {
         {data ? <span className="dim">{count(data.items.length)} in the last week</span> : null}
       </div>
       <SpanForm />
-      {error && !data ? <Trouble error={error} what="The incidents" /> : null}
+      {error && !data ? <LoadError error={error} what="The incidents" /> : null}
       {!error && !data ? <Loading what="incidents" /> : null}
       {data?.partial === undefined ? null : <p className="partial">{localTimes(data.partial)}</p>}
       {data?.items.length === 0 ? (

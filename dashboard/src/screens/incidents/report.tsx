@@ -9,7 +9,7 @@ import { count } from "../../../../src/protocol/text.ts";
 import { useReport, type Reported } from "../../api/incidents.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { clockTime, exactTime, localTimes, spanText } from "../../ui/format.ts";
-import { Card, Command, Loading, Trouble } from "../../ui/parts.tsx";
+import { Card, Command, Loading, LoadError } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 import { Lasted } from "./incidents.tsx";
 import { ScreensThen } from "./screens-then.tsx";
@@ -64,7 +64,7 @@ function Report(props: {
         </div>
       </header>
       {children}
-      {error ? <Trouble error={error} what="The report" /> : null}
+      {error ? <LoadError error={error} what="The report" /> : null}
       {!error && !data ? <Loading what="the report" /> : null}
       {data ? <Sections report={data} /> : null}
     </div>

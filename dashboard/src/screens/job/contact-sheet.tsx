@@ -9,7 +9,7 @@ import { count } from "../../../../src/protocol/text.ts";
 import { imageQuery, useImageShape, useTaskRange } from "../../api/images.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useWidth } from "../../ui/canvas.ts";
-import { Card, messageOf, Trouble } from "../../ui/parts.tsx";
+import { Card, messageOf, LoadError } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";
 
 const viewPx = 520;
@@ -62,7 +62,7 @@ function Sheet({ job, shape }: { readonly job: JobView; readonly shape: number }
   const isPart = tasks < job.tasks;
   return (
     <Card title="Images" note={isPart || height > viewPx ? field : undefined} wide>
-      {error && !data ? <Trouble error={error} what="The tasks" /> : null}
+      {error && !data ? <LoadError error={error} what="The tasks" /> : null}
       <div
         ref={ref}
         className="sheet"

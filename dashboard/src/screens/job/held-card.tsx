@@ -5,7 +5,7 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useTasks } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
-import { Card, Loading, Trouble } from "../../ui/parts.tsx";
+import { Card, Loading, LoadError } from "../../ui/parts.tsx";
 
 const namedMax = 5;
 
@@ -15,7 +15,7 @@ export function HeldCard({ job, held }: { readonly job: string; readonly held: H
   const until = exactTime(held.until).replace(/:\d\d\.\d+/, "");
   return (
     <Card title="Held tasks" note={`unless retried, they will fail at ${until}`} wide>
-      {tasks.error && !first ? <Trouble error={tasks.error} what="The tasks" /> : null}
+      {tasks.error && !first ? <LoadError error={tasks.error} what="The tasks" /> : null}
       {tasks.isPending ? <Loading what="tasks" /> : null}
       <ul className="held-tasks">
         {first?.map(({ task, attempt, message }) => (

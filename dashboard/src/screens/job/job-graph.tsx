@@ -4,14 +4,14 @@ import { Link } from "@tanstack/react-router";
 import type { JobGraphView, JobView } from "../../../../src/client/index.ts";
 import { count, shortId } from "../../../../src/protocol/text.ts";
 import { useGraph } from "../../api/queries.ts";
-import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";
 
 const [boxWidth, boxHeight, gapX, gapY] = [190, 62, 70, 16];
 
 export function Graph({ job }: { readonly job: JobView }) {
   const graph = useGraph(job.id);
-  if (graph.error && !graph.data) return <Trouble error={graph.error} what="The graph" />;
+  if (graph.error && !graph.data) return <LoadError error={graph.error} what="The graph" />;
   if (!graph.data) return <Loading what="the graph" />;
   const { data } = graph;
   return (

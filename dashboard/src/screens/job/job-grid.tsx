@@ -8,7 +8,7 @@ import { pictureStates } from "../../../../src/protocol/picture-states.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
-import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";
 import { stateWord, waitingWord } from "../../../../src/protocol/states/shown-states.ts";
 
@@ -22,7 +22,7 @@ export function Grid({ job }: { readonly job: JobView }) {
       data && { ...data, states: data.states.map((one) => (one === "waiting" ? waiting : one)) },
     [data, waiting],
   );
-  if (error && !data) return <Trouble error={error} what="The grid" />;
+  if (error && !data) return <LoadError error={error} what="The grid" />;
   if (!shown) return <Loading what="the grid" />;
   if (shown.states.length === 0) return <Empty why="The job has no tasks yet." />;
   return <Cells grid={shown} job={job.id} />;

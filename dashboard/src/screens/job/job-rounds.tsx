@@ -5,7 +5,7 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { plural } from "../../../../src/protocol/text.ts";
 import { useRounds } from "../../api/queries.ts";
 import type { GangRound, RankRange } from "../../api/rounds.ts";
-import { Ago, Card, Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Ago, Card, Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
 
@@ -17,7 +17,7 @@ export function Rounds({ job }: { readonly job: JobView }) {
   const earlier = (shown?.at(-1)?.number ?? 1) - 1;
   return (
     <Card title="Rounds" note={`a gang of ${plural(job.tasks, "task")} that start together`} wide>
-      {error && !data ? <Trouble error={error} what="The rounds" /> : null}
+      {error && !data ? <LoadError error={error} what="The rounds" /> : null}
       {!error && !data ? <Loading what="the rounds" /> : null}
       {data && job.gang?.round === 0 ? <Empty why="The gang has not started." /> : null}
       {shown?.map((round, i) => (

@@ -10,7 +10,7 @@ import { count, duration, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useTaskStream } from "../../api/queries.ts";
 import { useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
-import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";
 import {
   axisPx,
@@ -27,7 +27,8 @@ import { stateWord } from "../../../../src/protocol/states/shown-states.ts";
 
 export function Stream({ job, compact }: { readonly job: JobView; readonly compact?: boolean }) {
   const stream = useTaskStream(job.id, job.ended === null);
-  if (stream.error && !stream.data) return <Trouble error={stream.error} what="The task stream" />;
+  if (stream.error && !stream.data)
+    return <LoadError error={stream.error} what="The task stream" />;
   if (!stream.data) return <Loading what="the task stream" />;
   if (stream.data.total === 0) {
     return <Empty why="No attempt has started yet. A task’s page explains why it is waiting." />;

@@ -7,7 +7,7 @@ import { isMounted } from "../../api/mount.ts";
 import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
-import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { Ago, Card, Empty, Loading, Name, OnlyNow, LoadError } from "../../ui/parts.tsx";
 import { SendEvent, useEventsToSend } from "../actions/send-event.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { HeldCard } from "./held-card.tsx";
@@ -49,7 +49,7 @@ export function Summary({ job }: { readonly job: JobView }) {
         {failed === 0 ? (
           <Empty why={job.asks ? "No task has failed permanently." : "No task has failed."} />
         ) : null}
-        {errors.error && !errors.data ? <Trouble error={errors.error} what="The errors" /> : null}
+        {errors.error && !errors.data ? <LoadError error={errors.error} what="The errors" /> : null}
         {failed > 0 && errors.isPending ? <Loading what="errors" /> : null}
         {errors.data && failed > 0 ? <Groups job={job.id} errors={errors.data} /> : null}
       </Card>
@@ -127,7 +127,7 @@ function OfFirst({ job }: { readonly job: JobView }) {
       : `state:ready,backoff,waiting${job.asks ? " asks:false" : ""}${job.parked ? " !state:parked" : ""}`;
   const { data, error } = useTasks(job.id, filter);
   const first = data?.pages[0]?.items[0];
-  if (error && !first) return <Trouble error={error} what="The reasons" />;
+  if (error && !first) return <LoadError error={error} what="The reasons" />;
   return first ? <Reason job={job.id} task={first.task} /> : <Loading what="the reasons" />;
 }
 
@@ -149,7 +149,7 @@ export function Reason({ job, task }: { readonly job: string; readonly task: num
       </>
     );
   }
-  if (error && !why) return <Trouble error={error} what="The reasons" />;
+  if (error && !why) return <LoadError error={error} what="The reasons" />;
   if (!why) return <Loading what="the reasons" />;
   return (
     <>

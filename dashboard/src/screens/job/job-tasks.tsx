@@ -13,7 +13,7 @@ import { usePages } from "../../api/pages.ts";
 import { useTasks } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
-import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
+import { Empty, Loading, Name, Refused, LoadError } from "../../ui/parts.tsx";
 import { shownState, State, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { HeldActions } from "../task/held-actions.tsx";
@@ -46,7 +46,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
       <Chips job={job} filter={filter} />
       {isRefused(tasks.error) ? <Refused error={tasks.error} /> : null}
       {tasks.error && !tasks.data && !isRefused(tasks.error) ? (
-        <Trouble error={tasks.error} what="The tasks" />
+        <LoadError error={tasks.error} what="The tasks" />
       ) : null}
       {!tasks.data && !tasks.error ? <Loading what="tasks" /> : null}
       {tasks.data && rows.length === 0 ? <Empty why="No task is in these states." /> : null}

@@ -4,11 +4,11 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { adviceText, useLines as linesOf } from "../../../../src/protocol/compute/use-text.ts";
 import { capitalized } from "../../../../src/protocol/text.ts";
 import { useJobUse } from "../../api/queries.ts";
-import { Card, Command, Fact, Trouble } from "../../ui/parts.tsx";
+import { Card, Command, Fact, LoadError } from "../../ui/parts.tsx";
 
 export function JobUse({ job }: { readonly job: JobView }) {
   const { data, error } = useJobUse(job);
-  if (error && !data) return <Trouble error={error} what="Its CPU and memory usage" />;
+  if (error && !data) return <LoadError error={error} what="Its CPU and memory usage" />;
   if (!data || data.hosted || job.started === null) return null;
   const [option, effect] = data.advice ? adviceText(data.advice) : [];
   return (

@@ -20,7 +20,7 @@ import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { exactTime, percent, rate } from "../../ui/format.ts";
 import { GoneJob } from "../../ui/gone-job.tsx";
-import { Ago, Command, Fact, Id, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Ago, Command, Fact, Id, Labels, Loading, Name, LoadError } from "../../ui/parts.tsx";
 import { shownState, State, StateBar, StateLegend } from "../../ui/states.tsx";
 import { actionCommands } from "../actions/commands.ts";
 import { Actions } from "./job-actions.tsx";
@@ -107,7 +107,7 @@ export function Job() {
     ...(version ? ofVersion : ofJob),
   ]);
   if (isGone(job)) return <GoneJob id={id} />;
-  if (job.error && !job.data) return <Trouble error={job.error} what={`Job ${id}`} />;
+  if (job.error && !job.data) return <LoadError error={job.error} what={`Job ${id}`} />;
   if (!job.data) return <Loading what={`job ${id}`} />;
   const { data } = job;
   return (

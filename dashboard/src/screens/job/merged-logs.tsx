@@ -8,7 +8,7 @@ import { useJobLogs } from "../../api/queries.ts";
 import { runsOf } from "../../ui/ansi.ts";
 import { clockTime } from "../../ui/format.ts";
 import { Lines, shortened, type Line } from "../../ui/log-view.tsx";
-import { Loading, Refused, Trouble } from "../../ui/parts.tsx";
+import { Loading, Refused, LoadError } from "../../ui/parts.tsx";
 
 export function MergedLogs({ job }: { readonly job: JobView }) {
   const [grep, setGrep] = useState("");
@@ -35,7 +35,7 @@ export function MergedLogs({ job }: { readonly job: JobView }) {
         </p>
       ))}
       {isRefused(error) ? <Refused error={error} /> : null}
-      {error && !data && !isRefused(error) ? <Trouble error={error} what="The output" /> : null}
+      {error && !data && !isRefused(error) ? <LoadError error={error} what="The output" /> : null}
       {data ? <Lines lines={lines} empty={empty} /> : error ? null : <Loading what="output" />}
       {hasNextPage ? (
         <button type="button" disabled={isFetchingNextPage} onClick={() => void fetchNextPage()}>

@@ -5,7 +5,7 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useTask } from "../../api/queries.ts";
-import { Card, Loading, Trouble } from "../../ui/parts.tsx";
+import { Card, Loading, LoadError } from "../../ui/parts.tsx";
 import { TaskDetails, TaskProgress } from "../task/task.tsx";
 import { HeldCard } from "./held-card.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
@@ -15,7 +15,7 @@ import { JobUse } from "./job-use.tsx";
 export function SingleTask({ job }: { readonly job: JobView }) {
   const { data: task, error } = useTask(job.id, 0);
   const isPast = useIsPast();
-  if (error && !task) return <Trouble error={error} what="Its task" />;
+  if (error && !task) return <LoadError error={error} what="Its task" />;
   if (!task) return <Loading what="its task" />;
   // The state of a moment does not know whether an assigned task had started.
   const runs = !task.asleep && task.state === (isPast ? "assigned" : "running");

@@ -36,7 +36,7 @@ export function CancelMatching(props: {
   const { filter, onClose } = props;
   const { mayOperate } = useAccess();
   const bulk = useCancel(cancelFilter(filter));
-  const { plan, outcome, trouble, differed, hasBegun } = bulk;
+  const { plan, outcome, failure, differed, hasBegun } = bulk;
   const matched = plan?.matched;
   const close = () => onClose(hasBegun);
   return (
@@ -65,7 +65,7 @@ export function CancelMatching(props: {
           )}
         </>
       )}
-      <DialogFooter trouble={trouble} hasBegun={hasBegun} onClose={close}>
+      <DialogFooter failure={failure} hasBegun={hasBegun} onClose={close}>
         {outcome ? null : (
           <button
             type="button"
@@ -122,8 +122,8 @@ function useCancel(filter: string) {
       return undefined;
     }
   };
-  const trouble = failureOf(sending) ?? (asked.error ? messageOf(asked.error) : undefined);
+  const failure = failureOf(sending) ?? (asked.error ? messageOf(asked.error) : undefined);
   const hasBegun = isBusy || isInDoubt || outcome !== undefined;
   const run = () => sending.send(cancel);
-  return { plan, outcome, trouble, differed, isExact, isBusy, hasBegun, run };
+  return { plan, outcome, failure, differed, isExact, isBusy, hasBegun, run };
 }

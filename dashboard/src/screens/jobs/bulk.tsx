@@ -173,7 +173,7 @@ function CancelChosen(props: Request & Closable) {
         </>
       )}
       <Remarks remarks={outcomes ?? []} />
-      <DialogFooter trouble={failureOf(sending)} hasBegun={hasBegun} onClose={close}>
+      <DialogFooter failure={failureOf(sending)} hasBegun={hasBegun} onClose={close}>
         {outcomes ? null : (
           <button type="button" className="danger" disabled={isBusy} onClick={run}>
             {isBusy ? "Working …" : `Cancel ${plural(jobs.length, "job")}`}

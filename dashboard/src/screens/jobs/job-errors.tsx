@@ -8,7 +8,7 @@ import { count, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { withValues } from "../../api/filter.ts";
 import { useJobErrors } from "../../api/summaries.ts";
-import { Ago, Trouble } from "../../ui/parts.tsx";
+import { Ago, LoadError } from "../../ui/parts.tsx";
 
 /** More groups would push the list out of sight. */
 const fewMax = 3;
@@ -25,7 +25,7 @@ export function JobErrors(props: {
   const { data, error } = useJobErrors(unreplaced(scope), failed);
   const { maySubmit } = useAccess();
   const [showsAll, setShowsAll] = useState(false);
-  if (error && !data) return <Trouble error={error} what="The errors" />;
+  if (error && !data) return <LoadError error={error} what="The errors" />;
   if (!data || data.groups.length === 0) return null;
   const { groups, total, cancelled, partial } = data;
   return (
@@ -86,7 +86,7 @@ export function JobErrors(props: {
 /** Every error that a retry of these jobs is about, so that nobody retries one unseen. */
 export function ErrorsToRetry({ filter }: { readonly filter: string }) {
   const { data, error } = useJobErrors(unreplaced(filter), 0);
-  if (error) return <Trouble error={error} what="The errors" />;
+  if (error) return <LoadError error={error} what="The errors" />;
   if (!data || data.groups.length === 0) return null;
   return (
     <ul className="retried-errors" aria-label="Errors of these jobs">

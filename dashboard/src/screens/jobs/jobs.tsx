@@ -16,7 +16,7 @@ import { useJobs } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { useJobCounts } from "../../api/summaries.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { Command, Empty, Loaded, Loading, Refused, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Loaded, Loading, Refused, LoadError } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 import { Table } from "../../ui/table.tsx";
 import { EnqueueTask } from "../actions/enqueue-task.tsx";
@@ -74,7 +74,7 @@ export function Jobs() {
       <Errors filter={filter} scope={scope} failed={failed} />
       {isRefused(jobs.error) ? <Refused error={jobs.error} /> : null}
       {jobs.error && !jobs.data && !isRefused(jobs.error) ? (
-        <Trouble error={jobs.error} what="The jobs" />
+        <LoadError error={jobs.error} what="The jobs" />
       ) : null}
       {jobs.data && rows.length === 0 && folded > 0 ? <Empty why="Only children match." /> : null}
       {jobs.data && rows.length === 0 && folded === 0 ? (

@@ -53,7 +53,7 @@ export function ReleaseDialog(props: {
         </>
       )}
       <DialogFooter
-        trouble={failureOf(sending) ?? (plan.error ? messageOf(plan.error) : undefined)}
+        failure={failureOf(sending) ?? (plan.error ? messageOf(plan.error) : undefined)}
         hasBegun={hasBegun}
         onClose={close}
       >

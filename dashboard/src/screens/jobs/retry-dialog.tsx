@@ -28,7 +28,7 @@ export function RetryDialog(props: {
   const { selection, onClose, children } = props;
   const { mayOperate } = useAccess();
   const [choices, setChoices] = useState<RecoveryChoices>({});
-  const { plan, isStale, outcome, doing, trouble, run } = useRecovery(selection, choices);
+  const { plan, isStale, outcome, doing, failure, run } = useRecovery(selection, choices);
   const shown = outcome ?? plan;
   const close = () => onClose(doing !== undefined || outcome !== undefined);
   const action = plan && actionOf(plan);
@@ -38,7 +38,7 @@ export function RetryDialog(props: {
       open
       onClose={close}
     >
-      <p role="status">{doing ?? (shown ? recoverySummary(shown) : trouble ? "" : "Counting …")}</p>
+      <p role="status">{doing ?? (shown ? recoverySummary(shown) : failure ? "" : "Counting …")}</p>
       {outcome ? null : (
         <p className="dim">
           {"filter" in selection ? (
@@ -67,7 +67,7 @@ export function RetryDialog(props: {
       )}
       {shown ? <Remarks remarks={remarksOf(shown)} /> : null}
       <DialogFooter
-        trouble={trouble}
+        failure={failure}
         hasBegun={outcome !== undefined || doing !== undefined}
         onClose={close}
       >
@@ -111,8 +111,8 @@ function useRecovery(selection: Selection, choices: RecoveryChoices) {
     setDoing("Retrying …");
     sending.send(() => runRecovery(ask, plan, { onWait }).finally(() => setDoing(undefined)));
   };
-  const trouble = failureOf(sending) ?? (error ? messageOf(error) : undefined);
-  return { plan, isStale, outcome, doing, trouble, run };
+  const failure = failureOf(sending) ?? (error ? messageOf(error) : undefined);
+  return { plan, isStale, outcome, doing, failure, run };
 }
 
 /** For example "2 undos and 5 jobs". It is empty if there is nothing to retry. */

@@ -13,7 +13,7 @@ import { age, count } from "../../../../src/protocol/text.ts";
 import { masterNow } from "../../api/clock.ts";
 import { shownStateTerms } from "../../api/filter.ts";
 import { useQueueActivity, type Span } from "../../api/summaries.ts";
-import { Fact, Loading, Trouble } from "../../ui/parts.tsx";
+import { Fact, Loading, LoadError } from "../../ui/parts.tsx";
 import { Spark } from "../../ui/spark.tsx";
 
 /** A count of a queue's jobs, which leads to them. */
@@ -125,7 +125,7 @@ export function ActivityOnRequest(props: OfQueue) {
 function ActivityOfOne({ queue, ready, span }: OfQueue) {
   const { data, error } = useQueueActivity(span, queue);
   const activity = data?.items[0];
-  if (error && !activity) return <Trouble error={error} what="Its jobs" />;
+  if (error && !activity) return <LoadError error={error} what="Its jobs" />;
   if (!activity) return <Loading what="its jobs" />;
   return (
     <>

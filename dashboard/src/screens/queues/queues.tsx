@@ -18,7 +18,7 @@ import { useQueueActivity, type Span } from "../../api/summaries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { wholePercents } from "../../ui/format.ts";
-import { Command, Empty, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Fact, Loading, Name, OnlyNow, LoadError } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 import { Spans } from "../../ui/spans.tsx";
 import { State } from "../../ui/states.tsx";
@@ -42,7 +42,7 @@ export function Queues() {
     { does: "Alert sooner on a stall", command: "skein queue set NAME --stall-after 2m" },
     { does: "The limits on calls", command: "skein limit list" },
   ]);
-  if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
+  if (queues.error && !queues.data) return <LoadError error={queues.error} what="The queues" />;
   if (!queues.data) return <Loading what="queues" />;
   // Replicas go before all queues. Theirs has no share, and nobody can pause it.
   const items = queues.data.items.filter(({ name }) => name !== servicesQueue);
@@ -60,7 +60,7 @@ export function Queues() {
       </div>
       {isPast ? <OnlyNow what="Rates and finished jobs" /> : null}
       {summed.error && !summed.data && !isPast ? (
-        <Trouble error={summed.error} what="The rates" />
+        <LoadError error={summed.error} what="The rates" />
       ) : null}
       {items.length === 0 ? (
         <Empty why="No queues yet. A queue is created by its first job.">

@@ -13,7 +13,7 @@ import { client } from "../../api/client.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { useSchedule } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
-import { Command, Fact, Loading, Name, Trouble, useNow } from "../../ui/parts.tsx";
+import { Command, Fact, Loading, Name, LoadError, useNow } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { Prose } from "../../ui/prose.tsx";
 import { ChangeButton, failureOf } from "../actions/change-buttons.tsx";
@@ -25,7 +25,7 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
   const { mayChange } = useAccess();
   // An outage must not hide the outcome of an action.
   if (error && (!schedule || !isUnknown(error)))
-    return <Trouble error={error} what="This schedule" />;
+    return <LoadError error={error} what="This schedule" />;
   if (!schedule) return <Loading what="the schedule" />;
   const { argv, env = [], skipped, stopped, next } = schedule;
   return (
@@ -123,7 +123,7 @@ function Actions({ schedule: { name, paused } }: { readonly schedule: ScheduleVi
   return (
     <>
       {failure === undefined ? null : (
-        <p className="trouble" role="alert">
+        <p className="error-note" role="alert">
           <Prose text={failure} />
         </p>
       )}

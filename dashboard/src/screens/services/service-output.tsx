@@ -6,7 +6,7 @@ import { newestVersion } from "../../../../src/protocol/services/service-words.t
 import { plural } from "../../../../src/protocol/text.ts";
 import { useVersionLines } from "../../api/services.ts";
 import { Lines } from "../../ui/log-view.tsx";
-import { Card, Loading, Trouble } from "../../ui/parts.tsx";
+import { Card, Loading, LoadError } from "../../ui/parts.tsx";
 import { Find, linesOf } from "../job/merged-logs.tsx";
 
 /** Until the user chooses a version, the output follows the service through its deploys. */
@@ -60,7 +60,7 @@ function VersionLines(props: { readonly name: string; readonly version: ServiceV
           {data.partial}
         </p>
       )}
-      {error && !data ? <Trouble error={error} what="The output" /> : null}
+      {error && !data ? <LoadError error={error} what="The output" /> : null}
       {data ? <Lines lines={lines} empty={empty} /> : error ? null : <Loading what="output" />}
     </div>
   );

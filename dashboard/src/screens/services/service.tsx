@@ -8,7 +8,7 @@ import { replicasText } from "../../../../src/protocol/services/service-words.ts
 import { useIsPast } from "../../api/moment.ts";
 import { useService, useServiceWhy } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { Command, Empty, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Fact, Loading, Name, OnlyNow, LoadError } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Actions } from "./service-actions.tsx";
@@ -33,7 +33,7 @@ export function Service() {
       </div>
     );
   }
-  if (error && !data) return <Trouble error={error} what={`Service ${name}`} />;
+  if (error && !data) return <LoadError error={error} what={`Service ${name}`} />;
   if (!data) return <Loading what={`service ${name}`} />;
   return (
     <div className="page service">

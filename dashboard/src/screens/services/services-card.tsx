@@ -1,4 +1,4 @@
-// The Overview's card of services. Those in trouble come first.
+// The Overview's card of services. The unhealthy ones come first.
 
 import { Link } from "@tanstack/react-router";
 import { replicasText, worstFirst } from "../../../../src/protocol/services/service-words.ts";

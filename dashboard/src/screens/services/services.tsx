@@ -7,7 +7,7 @@ import { count, latency, plural } from "../../../../src/protocol/text.ts";
 import { useServices } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { rate } from "../../ui/format.ts";
-import { Command, Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
@@ -25,7 +25,7 @@ export function Services() {
     { does: "Start a service, or deploy its next version", command: first },
   ]);
   if (services.error && !services.data)
-    return <Trouble error={services.error} what="The services" />;
+    return <LoadError error={services.error} what="The services" />;
   if (!services.data) return <Loading what="services" />;
   const { items } = services.data;
   return (

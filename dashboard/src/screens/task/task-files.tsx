@@ -8,7 +8,7 @@ import { limits } from "../../../../src/protocol/limits.ts";
 import { count, plural, sizeText } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { downloadName, percent } from "../../ui/format.ts";
-import { Card, messageOf, Name, Trouble } from "../../ui/parts.tsx";
+import { Card, messageOf, Name, LoadError } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 
 const firstFiles = 50;
@@ -51,7 +51,7 @@ export function TaskFiles({ result }: { readonly result: unknown }) {
           </button>
         </p>
       ) : null}
-      {inner.error ? <Trouble error={inner.error} what="The files in the result" /> : null}
+      {inner.error ? <LoadError error={inner.error} what="The files in the result" /> : null}
       {isTooLarge ? (
         <p className="note">
           The result is too large to list the files in it. <code>skein data get</code> saves them.

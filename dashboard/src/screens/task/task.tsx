@@ -19,7 +19,7 @@ import { useCli } from "../../ui/cli.tsx";
 import { clockTime, exactTime } from "../../ui/format.ts";
 import { GoneJob } from "../../ui/gone-job.tsx";
 import { LogView } from "../../ui/log-view.tsx";
-import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, LoadError } from "../../ui/parts.tsx";
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
@@ -55,7 +55,7 @@ export function Task() {
     ...(isReplica ? [] : changesOf(id)),
   ]);
   if (isGone(task)) return <GoneJob id={job} />;
-  if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
+  if (task.error && !task.data) return <LoadError error={task.error} what={`Task ${id}`} />;
   if (!task.data) return <Loading what={`task ${id}`} />;
   return (
     <div className="page">

@@ -4,7 +4,7 @@
 import { useState } from "react";
 import { duration } from "../../../../src/protocol/text.ts";
 import { useWaited } from "../../api/queries.ts";
-import { Card, Loading, Trouble } from "../../ui/parts.tsx";
+import { Card, Loading, LoadError } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 
 export function Waited({ job, task }: { readonly job: string; readonly task: number }) {
@@ -22,7 +22,7 @@ export function Waited({ job, task }: { readonly job: string; readonly task: num
         </button>
       </p>
       {isFetching ? <Loading what="the history" /> : null}
-      {error && !isFetching ? <Trouble error={error} what="The wait" /> : null}
+      {error && !isFetching ? <LoadError error={error} what="The wait" /> : null}
       {waited ? (
         <div className="waited" role="status">
           <p className="sentence small">

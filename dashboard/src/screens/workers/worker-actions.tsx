@@ -60,7 +60,7 @@ function Drain({ worker, onClose }: Props & { readonly onClose: () => void }) {
       onClose={onClose}
     >
       {services.map((service) => (
-        <p key={service.name} className={isOutage(service) ? "trouble" : undefined}>
+        <p key={service.name} className={isOutage(service) ? "error-note" : undefined}>
           {drainEffect(service)}
         </p>
       ))}

@@ -4,7 +4,7 @@ import { Link, useNavigate } from "@tanstack/react-router";
 import type { ListedAttemptView } from "../../../../src/client/index.ts";
 import { count, duration, shortId } from "../../../../src/protocol/text.ts";
 import { useWorkerAttempts } from "../../api/queries.ts";
-import { Ago, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Ago, Empty, Loading, Name, LoadError } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 
@@ -17,7 +17,7 @@ export function WorkerAttempts({ worker }: { readonly worker: string }) {
         <h2>Recent attempts</h2>
         {data?.partial === undefined ? null : <span className="note">{data.partial}</span>}
       </div>
-      {error && !data ? <Trouble error={error} what="The attempts" /> : null}
+      {error && !data ? <LoadError error={error} what="The attempts" /> : null}
       {!data && !error ? <Loading what="attempts" /> : null}
       {data?.items.length === 0 ? <Empty why="It has not run any tasks yet." /> : null}
       {data && data.items.length > 0 ? (

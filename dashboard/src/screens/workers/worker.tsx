@@ -21,7 +21,7 @@ import {
   Loading,
   Name,
   OnlyNow,
-  Trouble,
+  LoadError,
 } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { WorkerActions } from "./worker-actions.tsx";
@@ -54,7 +54,7 @@ export function Worker() {
       </div>
     );
   }
-  if (worker.error && !worker.data) return <Trouble error={worker.error} what={`Worker ${id}`} />;
+  if (worker.error && !worker.data) return <LoadError error={worker.error} what={`Worker ${id}`} />;
   if (!worker.data) return <Loading what={`worker ${id}`} />;
   return <Shown worker={worker.data} />;
 }

@@ -11,7 +11,7 @@ import { useWorkers } from "../../api/queries.ts";
 import { AddMachine } from "../../ui/add-machine.tsx";
 import { useCli } from "../../ui/cli.tsx";
 import { percent } from "../../ui/format.ts";
-import { Command, Empty, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Labels, Loading, Name, LoadError } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { HeatMap, tilesOf } from "./heat-map.tsx";
@@ -27,7 +27,7 @@ export function Workers() {
     { does: "Drain one", command: "skein worker drain ID" },
     { does: "Add one on this machine", command: "skein worker" },
   ]);
-  if (workers.error && !workers.data) return <Trouble error={workers.error} what="The workers" />;
+  if (workers.error && !workers.data) return <LoadError error={workers.error} what="The workers" />;
   if (!workers.data) return <Loading what="workers" />;
   const items = workers.data.items.toSorted(
     (a, b) => Number(gone(a)) - Number(gone(b)) || (a.id < b.id ? -1 : 1),

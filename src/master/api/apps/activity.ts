@@ -14,8 +14,8 @@ import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
 import type { GaugeSample } from "../../health/metrics/registry.ts";
-import { stillFailing } from "../../health/troubles/of-apps.ts";
-import { refusedTasks } from "../../health/troubles/of-parked.ts";
+import { stillFailing } from "../../health/alerts/check-apps.ts";
+import { refusedTasks } from "../../health/alerts/check-parked.ts";
 import type { JobsQuery } from "../../storage/archive/archive.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import type { TaskActivityQuery, TaskSeries } from "../../storage/archive/named/task-activity.ts";
@@ -146,7 +146,7 @@ function deploysOf({ apps }: State, only: string | undefined) {
 
 export function addTaskGauges(
   { registry, named }: Metrics,
-  master: Pick<Master, "loop" | "archive" | "clock" | "troubles">,
+  master: Pick<Master, "loop" | "archive" | "clock" | "health">,
 ): void {
   const same = "Identical on all up-to-date masters; aggregate with max.";
   registry.gauge(
@@ -176,9 +176,7 @@ export function addTaskGauges(
       labels: ["task"],
     },
     () =>
-      master.troubles.evidence.outages.tasks
-        .slice(0, limits.tasksShownMax)
-        .map((task) => [1, task]),
+      master.health.evidence.outages.tasks.slice(0, limits.tasksShownMax).map((task) => [1, task]),
   );
   registry.gauge(
     {

@@ -258,7 +258,7 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
   expect(said(await world.get("/v1/apps:activity?app=bank"))).toMatch(/^404 There is no app bank/);
   expect((await world.get("/v1/status")).json["verdict"]).toContain("Task pay is failing.");
   for (const name of ["UndoFailed", "ScheduleStopped", "AbortIgnored"]) {
-    const trouble = {
+    const alert = {
       name,
       about: "pay",
       level: "warn",
@@ -266,7 +266,7 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
       hint: null,
       since: 5,
     } as const;
-    await propose(world.master, { kind: "setTrouble", trouble, until: null }, 64);
+    await propose(world.master, { kind: "setAlert", alert, until: null }, 64);
   }
   const hashes = ["1".repeat(64), "2".repeat(64)];
   const body = JSON.stringify({ argv: ["true"], hashes, leader: true });

@@ -14,8 +14,8 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { checkCapacity } from "../jobs/submit.ts";
-import type { Trouble } from "../../../core/troubles/trouble.ts";
-import { shownProblems } from "../../health/troubles/cluster-problems.ts";
+import type { RecordedAlert } from "../../../core/alerts/alert.ts";
+import { shownAlerts } from "../../health/alerts/health-checks.ts";
 
 const lookMs = 20;
 
@@ -36,7 +36,7 @@ export async function handleBeginDrill(
 }
 
 /** The faults of an app's own code can stay reported for days, and make no hand-over risky. */
-function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
+function isOfApp({ name, facts }: Pick<RecordedAlert, "name" | "facts">): boolean {
   if (name === "TaskFailing") return facts?.["isNamed"] === true;
   return (
     name === "TaskDown" ||
@@ -53,10 +53,10 @@ function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
 /** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */
 async function successorOf(master: Master): Promise<string> {
   const { index, isAlone, texts } = await readState(master, (state, time) => {
-    const present = shownProblems(master, state, time).filter(
-      ({ troubles = [], isOfOneTask }) => !isOfOneTask && !troubles.some(isOfApp),
+    const present = shownAlerts(master, state, time).filter(
+      ({ alerts = [], isOfOneTask }) => !isOfOneTask && !alerts.some(isOfApp),
     );
-    const open = [...state.troubles.values()].filter((trouble) => !isOfApp(trouble));
+    const open = [...state.alerts.values()].filter((alert) => !isOfApp(alert));
     const all = present.length > 0 ? present : open;
     return {
       index: state.index,
@@ -65,12 +65,12 @@ async function successorOf(master: Master): Promise<string> {
     };
   });
   if (texts.length > 0) {
-    const trouble = texts.slice(0, pastLimits.troublesEachMax).join(" ");
+    const alert = texts.slice(0, pastLimits.alertsEachMax).join(" ");
     throw new SkeinError(
       "conflict",
-      `The leader does not hand over while a trouble is open. ${trouble}`,
+      `The leader does not hand over while an alert is open. ${alert}`,
       {
-        hint: "Fix that first, or omit --leader. A trouble stays open for a minute after its cause is resolved.",
+        hint: "Fix that first, or omit --leader. An alert stays open for a minute after its cause is resolved.",
       },
     );
   }

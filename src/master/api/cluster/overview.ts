@@ -23,7 +23,7 @@ import {
 } from "../../health/metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { aheadView, commandOf, waitingOf } from "../jobs/view.ts";
-import { problemsOf } from "../../health/troubles/cluster-problems.ts";
+import { attentionOf } from "../../health/alerts/health-checks.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
 import { placesInUse } from "../../../core/hosted/places.ts";
 import { countPlaces } from "../../../protocol/apps/places.ts";
@@ -93,7 +93,7 @@ export async function handleSeries(
 }
 
 function seen(master: Master, state: State, time: number, wall: number): OverviewView {
-  const attention = problemsOf(master, state, time);
+  const attention = attentionOf(master, state, time);
   const worst = attention.some(({ level }) => level === "bad") ? "bad" : "warn";
   const { running, failing } = jobsOf(state, wall);
   return {

@@ -19,8 +19,8 @@ import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { addDataMetrics } from "../data/gauges.ts";
 import { addScheduleMetrics } from "../schedules/metrics.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
-import { blockingStalls } from "../../health/troubles/of-progress.ts";
-import { heldTasks } from "../../health/troubles/of-held-tasks.ts";
+import { blockingStalls } from "../../health/alerts/check-progress.ts";
+import { heldTasks } from "../../health/alerts/check-held-tasks.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
 import { addTopicMetrics } from "../topics/subscriptions.ts";
@@ -36,7 +36,7 @@ export type GaugeSources = Pick<
   Master,
   | keyof StoreSources
   | "archive"
-  | "troubles"
+  | "health"
   | "code"
   | "clock"
   | "hub"
@@ -98,7 +98,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
       labels: ["queue"],
     },
     () =>
-      see((state) => blockingStalls(state, master.loop.time(), master.troubles.progress)).map(
+      see((state) => blockingStalls(state, master.loop.time(), master.health.progress)).map(
         ({ about }): GaugeSample => [1, about],
       ),
   );
@@ -359,10 +359,10 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
   );
   one("skein_archive_queued_bytes", "Bytes queued for the archive.", () => archive.queuedBytes);
   one("skein_archive_ok", "1 while the archive can be written.", () =>
-    archive.trouble === undefined ? 1 : 0,
+    archive.failure === undefined ? 1 : 0,
   );
   one("skein_snapshots_ok", "1 unless the last snapshot has failed.", () =>
-    master.snapshots.trouble === undefined ? 1 : 0,
+    master.snapshots.failure === undefined ? 1 : 0,
   );
   one("skein_code_ok", "1 unless this master's code was deleted or changed.", () =>
     master.code?.hasChanged() ? 0 : 1,

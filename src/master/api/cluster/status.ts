@@ -27,8 +27,8 @@ import {
   sleepingTasks,
 } from "../../health/metrics/series.ts";
 import type { ApiContext, RouteResponse } from "../http/handler.ts";
-import { heldTasks } from "../../health/troubles/of-held-tasks.ts";
-import { problemsOf } from "../../health/troubles/cluster-problems.ts";
+import { heldTasks } from "../../health/alerts/check-held-tasks.ts";
+import { attentionOf } from "../../health/alerts/health-checks.ts";
 import { mastersIn } from "./masters.ts";
 import { storeStatus } from "./store-status.ts";
 import { survives } from "./survives.ts";
@@ -173,7 +173,7 @@ function countTasks(state: State): TaskCounts {
 // ── the verdict ──────────────────────────────────────────────────────────────────────────
 
 export function healthVerdict(master: Master, state: State, time: number): string {
-  const problems = problemsOf(master, state, time).map(({ text }) => text);
+  const problems = attentionOf(master, state, time).map(({ text }) => text);
   if (problems.length > 0) return problems.join(" ");
   // An absence becomes a problem only once it has lasted, but the status lists it immediately.
   const awaited = othersOf(master, state).away.map(

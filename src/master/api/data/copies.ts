@@ -7,7 +7,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { listsKnown } from "../../data/relay/relay-parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
-import { blobProblems, unreadableBlobs } from "../../health/troubles/of-data.ts";
+import { checkBlobs, unreadableBlobs } from "../../health/alerts/check-data.ts";
 
 const atRiskMax = 100;
 
@@ -62,7 +62,7 @@ export async function handleBlobs({ master }: ApiContext): Promise<BlobsView> {
       noCopy: summary.missing,
       ...(master.store && { unstored: summary.unstored }),
       atRisk: atRisk.map((hash) => copiesView(master, hash)),
-      notes: [...unreadableBlobs(master), ...blobProblems(master, state)].map(({ text }) => text),
+      notes: [...unreadableBlobs(master), ...checkBlobs(master, state)].map(({ text }) => text),
       workers: summary.workers
         .filter(({ serves }) => serves)
         .toSorted((a, b) => a.number - b.number)

@@ -6,7 +6,7 @@ import { createState } from "../../../core/state.ts";
 import type { BlobSummary, HolderFacts } from "../../data/blobs/blobs.ts";
 import { noCounts } from "../../data/blobs/scan.ts";
 import { fetchText, roomText } from "../tasks/why-data.ts";
-import { blobProblems, unreadableBlobs } from "../../health/troubles/of-data.ts";
+import { checkBlobs, unreadableBlobs } from "../../health/alerts/check-data.ts";
 
 /** The sentences read no other field. */
 const worker = (id: string, bytes: number) =>
@@ -33,7 +33,7 @@ function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
     canImprove: () => hasPlace,
     facts: { ...noBlobs, size: () => 2.1e9 },
   };
-  const problems = [...unreadableBlobs({ blobs }), ...blobProblems({ blobs }, state)];
+  const problems = [...unreadableBlobs({ blobs }), ...checkBlobs({ blobs }, state)];
   return problems.map(({ text }) => text);
 }
 

@@ -215,7 +215,7 @@ function pending(view: ErasureView, waitsFor = "The tenant's jobs are being remo
 function expiryOf({ history, snapshots, checkpoints, store }: Master, wall: number) {
   const facts = {
     historyBySize: history.keptBySize,
-    isFailing: (snapshots.trouble ?? checkpoints?.facts.failure) !== undefined,
+    isFailing: (snapshots.failure ?? checkpoints?.facts.failure) !== undefined,
     hasCheckpoints: checkpoints !== undefined,
     store: store?.facts(),
   };

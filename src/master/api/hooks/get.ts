@@ -8,7 +8,7 @@ import type { State } from "../../../core/state.ts";
 import type { HookView } from "../../../protocol/hooks/hook-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
-import { whyHookStopped } from "../../health/troubles/of-hooks.ts";
+import { whyHookStopped } from "../../health/alerts/check-hooks.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 
@@ -59,7 +59,7 @@ function hookView(state: State, hook: Hook, master: Pick<Master, "token" | "cloc
 }
 
 /**
- * Tells whoever sets a webhook in a cluster of applications that it needs an ordinary worker. This is not a trouble,
+ * Tells whoever sets a webhook in a cluster of applications that it needs an ordinary worker. This is not an alert,
  * because the status already reports calls that wait, and a pool may start a worker for them.
  */
 function whyNoCaller(state: State): HookView["stopped"] {

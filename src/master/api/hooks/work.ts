@@ -26,7 +26,7 @@ import {
   hookInputSchema,
   type JobSeen,
   type Seen,
-  type TroubleSeen,
+  type AlertSeen,
 } from "../../records/hook-input.ts";
 import { hasSpellings } from "../../../protocol/data/spellings.ts";
 
@@ -67,7 +67,7 @@ export async function handleHookWork(
 }
 
 async function workOfTask(archive: Archive, hook: string, occurrence: Seen): Promise<HookWorkView> {
-  if ("trouble" in occurrence) return { events: [troubleEvent(hook, occurrence)] };
+  if ("trouble" in occurrence) return { events: [alertEvent(hook, occurrence)] };
   const found = await findEnded(archive, occurrence);
   const lines = found && (await archive.inputs(found.number, found.task, 1));
   const { storedInput, inputJson, ...input } = inputIn(lines?.count ? lines.bytes : undefined);
@@ -81,7 +81,7 @@ async function workOfTask(archive: Archive, hook: string, occurrence: Seen): Pro
 
 /** What leaves the cluster has no input, no labels and no stack. */
 async function exampleOf(archive: Archive, hook: string, occurrence: Seen): Promise<HookEvent> {
-  if ("trouble" in occurrence) return troubleEvent(hook, occurrence);
+  if ("trouble" in occurrence) return alertEvent(hook, occurrence);
   // People need the call most when the disk is full, so an archive error only omits the details.
   const found = await findEnded(archive, occurrence).catch(() => undefined);
   const { callerId, queue, reason, error } = found?.facts ?? {};
@@ -136,7 +136,7 @@ function jobEvent(
   return { type, hook, timestamp: isoTime(wall), job: { id, task, ...facts } };
 }
 
-function troubleEvent(hook: string, { type, wall, trouble }: TroubleSeen) {
+function alertEvent(hook: string, { type, wall, trouble }: AlertSeen) {
   return {
     type,
     hook,

@@ -22,7 +22,7 @@ import type { Master } from "../../wiring/parts.ts";
 interface Check {
   readonly name: string;
   /** Undefined if the check passed. */
-  readonly trouble: string | undefined;
+  readonly failure: string | undefined;
 }
 
 type Probed = Pick<
@@ -43,11 +43,11 @@ export function createProbes(master: Probed): AnswerProbe {
     const url = request.url ?? "";
     const probe = probes.find(({ path }) => url.startsWith(path)) ?? probes[0];
     const checks: readonly Check[] = probe.check(master);
-    const wrong = checks.filter(({ trouble }) => trouble !== undefined);
+    const wrong = checks.filter(({ failure }) => failure !== undefined);
     const word = wrong.length > 0 ? probe.bad : probe.good;
     const mayView = isKnown && isAmong(bearerOf(request), may.view);
     const shown = !mayView ? [] : isVerbose(url) ? checks : wrong;
-    const lines = [word, ...shown.map(({ name, trouble }) => `${name}: ${trouble ?? "good"}`)];
+    const lines = [word, ...shown.map(({ name, failure }) => `${name}: ${failure ?? "good"}`)];
     respond(response, wrong.length === 0, lines);
     return true;
   };
@@ -71,8 +71,8 @@ function respond(response: ServerResponse, isGood: boolean, lines: readonly stri
 
 /** Returns the first reason why /readyz fails, if it does. */
 export function whyUnready(master: Probed): string | undefined {
-  const failed = readiness(master).find(({ trouble }) => trouble !== undefined);
-  return failed && `${failed.name}: ${failed.trouble}`;
+  const failed = readiness(master).find(({ failure }) => failure !== undefined);
+  return failed && `${failed.name}: ${failed.failure}`;
 }
 
 function readiness(master: Probed): Check[] {
@@ -85,23 +85,23 @@ function readiness(master: Probed): Check[] {
   const lag = `its state may be ${seconds(ageMs)} old, which exceeds ${seconds(limits.readyLagMs)}`;
   return [
     journalCheck(master),
-    { name: "leader", trouble: stopped ?? (loop.leads ? undefined : troubleOfStandby(master)) },
-    { name: "state", trouble: loop.rebuilding ? "it is being rebuilt" : undefined },
-    { name: "lag", trouble: ageMs < limits.readyLagMs ? undefined : lag },
+    { name: "leader", failure: stopped ?? (loop.leads ? undefined : failureOfStandby(master)) },
+    { name: "state", failure: loop.rebuilding ? "it is being rebuilt" : undefined },
+    { name: "lag", failure: ageMs < limits.readyLagMs ? undefined : lag },
     {
       name: "archive",
-      trouble: archive.trouble ? `it cannot be written: ${archive.trouble.message}` : gap,
+      failure: archive.failure ? `it cannot be written: ${archive.failure.message}` : gap,
     },
-    { name: "leaving", trouble: master.isLeaving ? "this master is shutting down" : undefined },
+    { name: "leaving", failure: master.isLeaving ? "this master is shutting down" : undefined },
   ];
 }
 
 function journalCheck(master: Probed): Check {
   const failure = master.loop.journalWatch.outage && journalFailure(master);
-  return { name: "journal", trouble: failure && `${failure.text} ${failure.todo}` };
+  return { name: "journal", failure: failure && `${failure.text} ${failure.todo}` };
 }
 
-function troubleOfStandby(master: Probed): string | undefined {
+function failureOfStandby(master: Probed): string | undefined {
   const { presence, leadership, loop, journal } = master;
   if (!presence) return freshLeader(master) ? undefined : "there is no known leader";
   if (journal.failure) return journal.failure.text;
@@ -118,11 +118,11 @@ function leading(master: Probed): Check[] {
   return [
     {
       name: "leads",
-      trouble: loop.leads && !loop.halted ? undefined : "this master is not the leader",
+      failure: loop.leads && !loop.halted ? undefined : "this master is not the leader",
     },
     journalCheck(master),
-    { name: "lease", trouble: isFresh ? undefined : "the journal did not respond in time" },
-    { name: "leaving", trouble: isLeaving ? "this master is shutting down" : undefined },
+    { name: "lease", failure: isFresh ? undefined : "the journal did not respond in time" },
+    { name: "leaving", failure: isLeaving ? "this master is shutting down" : undefined },
   ];
 }
 
@@ -135,7 +135,7 @@ const probes = [
     path: "/livez",
     good: "alive",
     bad: "dead",
-    check: () => [{ name: "loop", trouble: undefined }],
+    check: () => [{ name: "loop", failure: undefined }],
   },
   { path: "/readyz", good: "ready", bad: "unready", check: readiness },
   { path: "/leaderz", good: "leader", bad: "standby", check: leading },

@@ -94,7 +94,7 @@ export function ambiguousForApp(): SkeinError {
 
 /** A running task is told to wait for room (D12). */
 export function blockedIfFull(
-  { loop, troubles, memory }: Pick<Master, "loop" | "troubles" | "memory">,
+  { loop, health, memory }: Pick<Master, "loop" | "health" | "memory">,
   request: BareRequest,
   error: SkeinError,
 ): SkeinError {
@@ -104,7 +104,7 @@ export function blockedIfFull(
     isFull(error) || (error.code === "overloaded" && isCongested)
       ? bearerOf(request.raw).pass
       : undefined;
-  return pass ? loop.peek((state) => troubles.blocked.block(state, pass, error)) : error;
+  return pass ? loop.peek((state) => health.blocked.block(state, pass, error)) : error;
 }
 
 const ofJournal: ReadonlySet<ErrorCode> = new Set(["stalled", "not_leading", "outcome_unknown"]);

@@ -33,10 +33,10 @@ beforeAll(async () => {
   await world.work(w3, failedJob, (task) => ({ code: endReasons.exit.code, text: error(task) }));
   await world.work(w1, failedJob);
   const text = "Worker w3 is failing tasks that succeed on other workers.";
-  const trouble = { name: "WorkerFailing", about: "w3", level: "warn", text, hint: null } as const;
+  const alert = { name: "WorkerFailing", about: "w3", level: "warn", text, hint: null } as const;
   await propose(world.master, {
-    kind: "setTrouble",
-    trouble: { ...trouble, since: times.since },
+    kind: "setAlert",
+    alert: { ...alert, since: times.since },
     until: null,
   });
 });

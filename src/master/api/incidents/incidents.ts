@@ -11,7 +11,7 @@ import type { Finding } from "../../health/incidents/finding.ts";
 import type { Incident } from "../../health/incidents/group.ts";
 import { listIncidents, type IncidentList } from "../../health/incidents/incident-list.ts";
 import { incidentView, reportOf, suspectsOf } from "../../health/incidents/report.ts";
-import type { StoppedAt } from "../../health/incidents/trouble-findings.ts";
+import type { StoppedAt } from "../../health/incidents/alert-findings.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";
 import { arrivalsOf, jobsToCheck, mastersNow, nowOf } from "./present.ts";
@@ -96,7 +96,7 @@ function incidentsAt({ master }: ApiContext): Promise<IncidentList> {
     now: state.wall,
   }));
   const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);
-  const stoppedAt: StoppedAt = (trouble) => master.troubles.watch.stoppedAt(trouble);
+  const stoppedAt: StoppedAt = (alert) => master.health.watch.stoppedAt(alert);
   return listIncidents({ ...present, archive: master.archive, arrivals, stoppedAt });
 }
 

@@ -6,7 +6,7 @@ import { lossAt } from "../../../core/losses/losses.fixture.ts";
 import { heldBackText } from "../../../protocol/past/loss-words.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { ofLosses } from "../../health/troubles/of-losses.ts";
+import { ofLosses } from "../../health/alerts/check-losses.ts";
 import { ApiWorld, workerInfo } from "../api-world.fixture.ts";
 import { fail, viewOf } from "../jobs/flow-world.fixture.ts";
 

@@ -5,7 +5,7 @@ import { outlook } from "../../../core/explain/outlook.ts";
 import { stuckTasks } from "../../../core/explain/stuck.ts";
 import { retryOfJob } from "../../../core/packing/scanned.ts";
 import type { State } from "../../../core/state.ts";
-import { troubleKey } from "../../../core/troubles/trouble.ts";
+import { alertKey } from "../../../core/alerts/alert.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { firstFailingJob, type Advice, type Now } from "../../health/incidents/advice.ts";
 import { readArrival, type Arrival } from "../../health/incidents/arrivals.ts";
@@ -37,12 +37,12 @@ export async function arrivalsOf(
   return new Map([...kept.values()].flatMap((one) => (one ? [[one.index, one]] : [])));
 }
 
-/** Only the leader sees every master. A standby learns from the open troubles who is away. */
+/** Only the leader sees every master. A standby learns from the open alerts who is away. */
 export function mastersNow(master: Master, state: State): Pick<LeaderEvidence, "running" | "down"> {
   const [running, down] = [new Map<string, string>(), new Set<string>()];
   for (const { id, incarnation, state: is } of mastersIn(master, state)) {
     if (is === "leading" || is === "standing by") running.set(id, incarnation);
-    else if (is === "away" || state.troubles.has(troubleKey({ name: "MasterAway", about: id })))
+    else if (is === "away" || state.alerts.has(alertKey({ name: "MasterAway", about: id })))
       down.add(id);
   }
   return { running, down };
@@ -64,7 +64,7 @@ export function nowOf(
   return {
     own: master.identity.id,
     journal: { engine: master.journal.engine, bytes: master.usage().journalBytes },
-    freeBytes: master.troubles.disk.space?.freeBytes,
+    freeBytes: master.health.disk.space?.freeBytes,
     workers: new Map([...state.workers.values()].map((worker) => [worker.info.id, worker.state])),
     masters: new Set(running.keys()),
     down,

@@ -5,7 +5,7 @@ import { Cluster, plainSpec } from "../../../core/cluster.fixture.ts";
 import { endReasons, prepareLabel } from "../../../protocol/model.ts";
 import { demandOf, shapeOf } from "../../controllers/scaling/pool-demand.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { ofBuilds } from "../../health/troubles/of-tasks.ts";
+import { ofBuilds } from "../../health/alerts/check-tasks.ts";
 import { ApiWorld, commandSpec, workerInfo } from "../api-world.fixture.ts";
 import { hashLayers } from "./environment.ts";
 

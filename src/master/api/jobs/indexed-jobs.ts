@@ -19,7 +19,7 @@ export async function indexedJobs(
 ): Promise<readonly number[] | undefined> {
   const { archive } = master;
   const terms = filter.filter(isIndexed);
-  if (terms.length === 0 || archive.lacks.length > 0 || archive.trouble) return undefined;
+  if (terms.length === 0 || archive.lacks.length > 0 || archive.failure) return undefined;
   // This read also waits for the batch in flight, so the archive then has every job that the state had.
   const rowsMax = await readState(master, ({ jobs }) => Math.floor(jobs.size / scansPerRow));
   if (rowsMax < firstRows) return undefined;

@@ -16,7 +16,7 @@ export async function withProgress(master: Master, job: JobView): Promise<JobVie
   return progress ? { ...job, progress } : job;
 }
 
-/** The view is worth showing even if the archive is in trouble. */
+/** The view is worth showing even if the archive is failing. */
 export async function readProgress({ archive }: Master, job: number, task: number) {
   const record = await archive.task(job, task).catch(() => undefined);
   return record && lastProgress(record.attempts);

@@ -20,7 +20,7 @@ import { age, shortId } from "../../../protocol/text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { toError } from "../../deciding/loop/propose.ts";
-import { fullStorage, storageRefusal } from "../../health/troubles/full-storage.ts";
+import { fullStorage, storageRefusal } from "../../health/alerts/full-storage.ts";
 import { stopsWork } from "../../storage/disk/usage-watch.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { confirmLead, dependsOnState } from "../http/final-answers.ts";

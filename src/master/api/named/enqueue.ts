@@ -27,7 +27,7 @@ import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import { overrideConcurrency, unlessGiven } from "../../../protocol/model/concurrency.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Sequence } from "../../deciding/loop/sequence.ts";
-import { fullStorage } from "../../health/troubles/full-storage.ts";
+import { fullStorage } from "../../health/alerts/full-storage.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type LinkedCall, type RouteResponse } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
@@ -576,7 +576,7 @@ function runningJob({ master }: ApiContext, id: string): number | undefined {
 function noteRoomFound({ master }: ApiContext, sender: number): void {
   master.loop.peek(({ jobs }) => {
     for (const { task, waits } of jobs.get(sender)?.flow?.families.values() ?? [])
-      if (waits.has(roomForCall)) master.troubles.progress.advanced(sender, task);
+      if (waits.has(roomForCall)) master.health.progress.advanced(sender, task);
   });
 }
 

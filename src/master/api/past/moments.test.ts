@@ -289,9 +289,9 @@ test("a standby answers for a moment from its own history", async () => {
   }
 });
 
-test("the verdict has the troubles that were open, and says nothing twice", async () => {
+test("the verdict has the alerts that were open, and says nothing twice", async () => {
   const open = (name: string, about: string, text: string, until: number | null = null) => {
-    const trouble = {
+    const alert = {
       name,
       about,
       text,
@@ -299,7 +299,7 @@ test("the verdict has the troubles that were open, and says nothing twice", asyn
       hint: null,
       since: world.clock.wall(),
     } as const;
-    return propose(world.master, { kind: "setTrouble", trouble, until });
+    return propose(world.master, { kind: "setAlert", alert, until });
   };
   await setQueue("slow", { paused: true });
   await world.submit([1, 2], {}, { queue: "slow" });

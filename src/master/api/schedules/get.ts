@@ -12,7 +12,7 @@ import { shownKind } from "../../../protocol/model.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
-import { stopFinder, type RunClocks, type Stop } from "../../health/troubles/of-schedules.ts";
+import { stopFinder, type RunClocks, type Stop } from "../../health/alerts/check-schedules.ts";
 import { afterCursor, cursorOf } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
@@ -34,7 +34,7 @@ export async function handleSchedules(
   // A bad cursor must be rejected here, because the loop may call a read later.
   afterCursor(query.cursor);
   const page = await readState(master, (state) =>
-    selectPage(state, query, clock.wall(), owner, master.troubles.progress),
+    selectPage(state, query, clock.wall(), owner, master.health.progress),
   );
   return schedulesPage(page, clock.wall());
 }
@@ -86,7 +86,7 @@ export async function handleSchedule(
   { bearer, params: { schedule: name } }: Pick<Call<"schedule">, "bearer" | "params">,
 ): Promise<ScheduleView> {
   const schedule = await readState(master, (state) =>
-    withStop(state, storedName(state, bearer.name, name), clock.wall(), master.troubles.progress),
+    withStop(state, storedName(state, bearer.name, name), clock.wall(), master.health.progress),
   );
   return { ...wholeScheduleView(name, schedule, clock.wall()), name };
 }

@@ -2,24 +2,24 @@
 
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { endingOwners } from "../../health/troubles/of-owners.ts";
-import { stopFinder } from "../../health/troubles/of-schedules.ts";
+import { endingOwners } from "../../health/alerts/check-owners.ts";
+import { stopFinder } from "../../health/alerts/check-schedules.ts";
 
 export function addScheduleMetrics(
   registry: Registry,
-  master: Pick<Master, "loop" | "planner" | "clock" | "troubles">,
+  master: Pick<Master, "loop" | "planner" | "clock" | "health">,
 ): void {
   const { loop, planner, clock } = master;
   registry.gauge(
     {
       name: "skein_schedules",
-      help: "Schedules: ok, paused, failing (the last run failed), refused (its runs cannot be submitted), stalled (its runs do not finish), or restored (held back after a restore). A standby learns of a stall from its trouble; aggregate with max.",
+      help: "Schedules: ok, paused, failing (the last run failed), refused (its runs cannot be submitted), stalled (its runs do not finish), or restored (held back after a restore). A standby learns of a stall from its alert; aggregate with max.",
       labels: ["state"],
     },
     () =>
       loop.peek((state) => {
         const counts = { ok: 0, paused: 0, failing: 0, refused: 0, stalled: 0, restored: 0 };
-        const stopOf = stopFinder(state, clock.wall(), master.troubles.progress);
+        const stopOf = stopFinder(state, clock.wall(), master.health.progress);
         for (const schedule of state.schedules.values()) {
           const stop = stopOf(schedule);
           if (stop) counts[stop.kind === "loss" ? "restored" : stop.kind]++;

@@ -61,7 +61,7 @@ async function decide(context: ApiContext, { bearer, params, body, bytes, reques
   const { code, routes } = change;
   if (routes) master.loop.peek((state) => checkStaysProtected(master, state, name, routes));
   if (code) {
-    // A rollback or a smaller number of replicas may be the way out of trouble, so they are never refused.
+    // A rollback or a smaller number of replicas may be the way out of an outage, so they are never refused.
     checkCapacity(master);
     master.loop.peek((state) => requirePosixWorker(state, "services"));
     const bundle = code.kind === "function" ? [code.bundle] : [];

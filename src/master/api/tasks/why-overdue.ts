@@ -3,7 +3,7 @@
 import { isTerminating, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { WhyView } from "../../../protocol/views.ts";
-import { overdueName, overdueText } from "../../health/troubles/of-overdue.ts";
+import { overdueName, overdueText } from "../../health/alerts/check-overdue.ts";
 import { overdueOf } from "../../workers/overdue-attempts.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";

@@ -1,7 +1,7 @@
 // Adds a stall to the explanation of a task. Run times say nothing about the end of a hang, so there is no forecast.
 
 import type { WhyView } from "../../../protocol/views.ts";
-import { remedyOf, silenceText } from "../../health/troubles/of-progress.ts";
+import { remedyOf, silenceText } from "../../health/alerts/check-progress.ts";
 import type { WorkStall } from "../../health/progress/progress-watch.ts";
 
 export interface StallFacts {

@@ -18,9 +18,9 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { endsAttempt, succeededLate } from "../../storage/archive/ended-attempts.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
-import { inheritedStalls } from "../../health/troubles/of-progress.ts";
-import { whyNoRoom } from "../../health/troubles/of-database.ts";
-import { memoryReasons } from "../../health/troubles/of-memory.ts";
+import { inheritedStalls } from "../../health/alerts/check-progress.ts";
+import { whyNoRoom } from "../../health/alerts/check-database.ts";
+import { memoryReasons } from "../../health/alerts/check-memory.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { PoolNews } from "../../controllers/scaling/pool-words.ts";
@@ -102,7 +102,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       if (task >= found.tasks.count) throw noSuchTask(found.id, task);
       const running = isRunning(master, found, task);
       const { conditions } = master.sessions;
-      const { progress } = master.troubles;
+      const { progress } = master.health;
       const waits = conditions
         .unstored(state)
         .find((one) => one.job === found.number && one.task === task);
@@ -116,7 +116,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         [waits?.isRunning ? "stalled" : "unstored"]: waits?.why,
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
       });
-      const blocked = master.troubles.blocked.reason(state, found.number, task);
+      const blocked = master.health.blocked.reason(state, found.number, task);
       const fetches = [
         ...(known.state === "ready" ? toolReasons(state, found) : []),
         ...(blocked === undefined ? [] : [{ rule: "held", text: blocked, workers: [] }]),

@@ -7,7 +7,7 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
-import { ofOutbox } from "../../health/troubles/of-outbox.ts";
+import { ofOutbox } from "../../health/alerts/check-outbox.ts";
 import { OutboxDrain } from "./drain.ts";
 
 test("the SQL function has the limits of an enqueue", () => {
@@ -24,10 +24,10 @@ test("the receipts of a whole round outlast any time", () => {
   expect(receivedRows(cluster.state)).toEqual(rows);
 });
 
-test("reads that stay slow get a tenth of the time, and one that fails is a trouble until the next", async () => {
+test("reads that stay slow get a tenth of the time, and one that fails is an alert until the next", async () => {
   await using world = await ApiWorld.open();
   const reads = [1, 50, 50, "fails", 1] as const;
-  const seen: [restMs: number, troubles: number][] = [];
+  const seen: [restMs: number, alerts: number][] = [];
   let now = 0;
   const after = (ms: number, fire: () => void) => {
     if (now > 0) seen.push([ms, ofOutbox(drain.facts).length]);

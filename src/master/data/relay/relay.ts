@@ -119,7 +119,7 @@ export class Relay {
 
   async #watch(): Promise<void> {
     const { signal } = this.#stop;
-    let trouble = "";
+    let failure = "";
     while (!signal.aborted) {
       if (this.#wake.signal.aborted) this.#wake = new AbortController();
       try {
@@ -130,9 +130,9 @@ export class Relay {
         await this.leftovers.look();
       } catch (error) {
         const why = asError(error).message;
-        if (why !== trouble)
+        if (why !== failure)
           this.#options.log.warn("failed to verify the blobs on this disk", { why });
-        trouble = why;
+        failure = why;
       }
       // The wait rejects only when it is cut short.
       const waitMs = Math.ceil(nextTick(systemClock, restTickMs) - systemClock.now());

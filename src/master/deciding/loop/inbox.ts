@@ -39,7 +39,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "noteSnapshot",
   "trim",
   "fire",
-  "setTrouble",
+  "setAlert",
   "vouchForStorage",
 ]);
 

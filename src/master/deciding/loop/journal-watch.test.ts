@@ -105,7 +105,7 @@ describe("a lone leader", () => {
     expect((await world.journal.head()).index).toBe(index);
   });
 
-  test("stays ready but reports a trouble while its commits are stored with an unknown outcome", async () => {
+  test("stays ready but reports an alert while its commits are stored with an unknown outcome", async () => {
     await using world = await ApiWorld.open();
     const repair = failAppends(world, { kind: "lose_answer" });
     await world.pass(100);
@@ -114,8 +114,8 @@ describe("a lone leader", () => {
     await world.pass(40_000);
     const says = /repeatedly have an unknown outcome.*the response was lost/;
     expect(await statusOf(world)).toMatch(says);
-    const troubles = world.master.loop.peek((state) => [...state.troubles.values()]);
-    expect(troubles.find(({ name }) => name === "JournalEngine")?.text).toMatch(says);
+    const alerts = world.master.loop.peek((state) => [...state.alerts.values()]);
+    expect(alerts.find(({ name }) => name === "JournalEngine")?.text).toMatch(says);
     expect((await world.get("/metrics")).text).toContain('{kind="unknown_commits"} 1');
     expect((await world.get("/readyz")).text).toBe("ready\n");
     repair();

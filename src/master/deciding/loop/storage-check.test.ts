@@ -5,8 +5,8 @@ import { ApiWorld, settled } from "../../api/api-world.fixture.ts";
 import { vouchMs } from "./storage-check.ts";
 
 const lossesIn = ({ master }: ApiWorld) =>
-  master.loop.peek(({ troubles }) =>
-    [...troubles.values()].filter(({ name }) => name === "BatchesLost"),
+  master.loop.peek(({ alerts }) =>
+    [...alerts.values()].filter(({ name }) => name === "BatchesLost"),
   );
 
 const resign = ({ master }: ApiWorld) => new Promise((done) => master.loop.resign(null, done));

@@ -4,7 +4,7 @@
 // - The second read is needed because an election that is resent may land on a replica that was promoted meanwhile.
 //   Its winner then does not lead. The journal falls silent, and the next election opens the loss.
 // - A standby cannot vouch for a promoted replica, because the leader may have acknowledged batches that neither has.
-//   So it gives that leader time to reconnect and vouch (health/troubles/storage-watch.ts).
+//   So it gives that leader time to reconnect and vouch (health/alerts/storage-watch.ts).
 
 import { changedParts } from "../../../core/masters/storage.ts";
 import type { State } from "../../../core/state.ts";

@@ -129,7 +129,7 @@ const leadBytesMax = 16 * 1024 * 1024;
 /** A slow disk may slow a master down, but a stuck one must not stop it. */
 const waitMs = 1_000;
 
-type Writer = Pick<Archive, "queuedBytes" | "trouble">;
+type Writer = Pick<Archive, "queuedBytes" | "failure">;
 
 /** Reads the batches after `index`, and gives the archive and the history time to catch up with the earlier ones. */
 export async function readInStep(
@@ -144,7 +144,7 @@ export async function readInStep(
   const bytes = batches.reduce((sum, { encoded }) => sum + encoded.length, 0);
   // The wait is in proportion to the read, so a standby at the head of a quiet journal is not delayed.
   const until = performance.now() + (waitMs * bytes) / readBytesDefault;
-  const isBehind = ({ queuedBytes, trouble }: Writer) => queuedBytes > leadBytesMax && !trouble;
+  const isBehind = ({ queuedBytes, failure }: Writer) => queuedBytes > leadBytesMax && !failure;
   while ((isBehind(archive) || isBehind(history)) && performance.now() < until) await delay(10);
   return batches;
 }

@@ -2,7 +2,7 @@
 
 import { copyFile, mkdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
-import type { LossEvidence } from "../../../core/troubles/losses.ts";
+import type { LossEvidence } from "../../../core/alerts/losses.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { syncFolder, writeWhole } from "../../../lib/files/whole-file.ts";

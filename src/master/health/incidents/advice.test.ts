@@ -19,13 +19,13 @@ async function commandsOf(story: Story, now: Partial<Now> = {}, facts: Partial<S
 }
 
 const w3Is = (state: string) => ({ workers: new Map([["w3", state]]) });
-const failing = () => new Story().at(110).trouble("WorkerFailing", "w3", { since: 100 });
+const failing = () => new Story().at(110).alert("WorkerFailing", "w3", { since: 100 });
 
 test("a failing worker is cordoned only while it fails and takes work", async () => {
   expect(await commandsOf(failing(), w3Is("active"))).toEqual(["skein worker cordon w3"]);
   expect(await commandsOf(failing(), w3Is("drained"))).toEqual(["skein worker uncordon w3"]);
   expect(await commandsOf(failing(), w3Is("gone"))).toEqual([]);
-  const over = failing().trouble("WorkerFailing", "w3", { since: 100, until: 105 });
+  const over = failing().alert("WorkerFailing", "w3", { since: 100, until: 105 });
   expect(await commandsOf(over, w3Is("active"))).toEqual([]);
   const ends = [
     { task: "render", worker: "w3", ended: 40, failed: 20, calm: 20, failedAt: noon + 130_000 },
@@ -48,7 +48,7 @@ test("a job whose retry could do harm is explained instead", async () => {
 
 test("a job with broken new code is cancelled if it still runs, and never retried", async () => {
   const text = `Task render has failed on all 3 workers since job ${job}, which brought new code.`;
-  const story = new Story().trouble("TaskFailing", "render", {
+  const story = new Story().alert("TaskFailing", "render", {
     since: 0,
     text,
     hint: `skein job cancel ${job}`,
@@ -64,7 +64,7 @@ test("a worker is removed, a queue resumed and a master started only if that is 
   const lost = new Story().at(100).lost("w3");
   expect(await commandsOf(lost, w3Is("lost"))).toEqual(["skein worker remove w3"]);
   expect(await commandsOf(lost, w3Is("active"))).toEqual([]);
-  const paused = new Story().trouble("QueuePaused", "film", { since: 0 });
+  const paused = new Story().alert("QueuePaused", "film", { since: 0 });
   expect(await commandsOf(paused, { pausedQueues: new Set(["film"]) })).toEqual([
     "skein queue resume film",
   ]);

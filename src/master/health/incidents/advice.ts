@@ -15,7 +15,7 @@ export type Advice = ReportView["todo"][number];
 /** What the advice needs to know of the present. */
 export interface Now {
   readonly wall: number;
-  /** The master that answers. Only a leader sees all masters, and the troubles that have just stopped. */
+  /** The master that answers. Only a leader sees all masters, and the alerts that have just stopped. */
   readonly own: string;
   readonly journal: { readonly engine: string; readonly bytes: number };
   /** The free space on the disk of the master that answers. */

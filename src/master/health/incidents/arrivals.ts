@@ -22,8 +22,8 @@ export interface Arrival {
   readonly isOld: boolean;
 }
 
-/** The history may reach back to masters below this level, which recorded no troubles. */
-const troublesLevel = levelOf("troubleSet");
+/** The history may reach back to masters below this level, which recorded no alerts. */
+const alertsLevel = levelOf("troubleSet");
 
 type Batches = Pick<History, "read">;
 
@@ -36,10 +36,8 @@ export async function readArrival(history: Batches, index: number): Promise<Arri
   const entries = decodeEntries(batch.bytes, batch.format);
   const masters = entries.filter((one) => one.kind === "elected" || one.kind === "masterJoined");
   // The first election after an upgrade raises the feature level.
-  const isUpgrade = entries.some(
-    (one) => one.kind === "featureLevel" && one.level === troublesLevel,
-  );
-  const isOld = masters.some(({ levels }) => (levels?.[1] ?? 1) < troublesLevel);
+  const isUpgrade = entries.some((one) => one.kind === "featureLevel" && one.level === alertsLevel);
+  const isOld = masters.some(({ levels }) => (levels?.[1] ?? 1) < alertsLevel);
   return {
     index,
     incarnations: Object.fromEntries(masters.map(({ id, incarnation }) => [id, incarnation])),

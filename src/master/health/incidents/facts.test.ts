@@ -2,13 +2,13 @@
 
 import { describe, expect, test } from "vitest";
 import type { Facts } from "../../../protocol/model/cluster.ts";
-import type { TroubleName } from "../../../protocol/past/troubles.ts";
+import type { AlertName } from "../../../protocol/alerts.ts";
 import type { Now } from "./advice.ts";
 import { reportOn } from "./report.fixture.ts";
 import { noon, Story } from "./story.fixture.ts";
 
 interface Case {
-  readonly name: TroubleName;
+  readonly name: AlertName;
   readonly about: string;
   /** The words of 0.6.0. */
   readonly text: string;
@@ -94,11 +94,11 @@ const now: Partial<Now> = {
   journal: { engine: "etcd", bytes: 2e9 },
 };
 
-/** The reports while the trouble continues, and after its end. */
+/** The reports while the alert continues, and after its end. */
 async function reports({ name, about }: Case, said: Partial<Case>) {
-  const story = new Story().at(110).trouble(name, about, { ...said, since: 100 });
+  const story = new Story().at(110).alert(name, about, { ...said, since: 100 });
   const open = await reportOn(story, now);
-  story.at(200).trouble(name, about, { ...said, since: 100, until: 140 });
+  story.at(200).alert(name, about, { ...said, since: 100, until: 140 });
   return [open, await reportOn(story, now)] as const;
 }
 
@@ -123,7 +123,7 @@ describe.each(cases)("$name, said as $text,", (one) => {
 
 test("slow appends explain a silent leader by their facts, whatever the words say", async () => {
   const said = { since: 70, text: "Appends take 1.2 s.", facts: { usualMs: 1_200 } };
-  const story = new Story("m1", "m2").at(80).trouble("JournalSlow", "m1", said);
+  const story = new Story("m1", "m2").at(80).alert("JournalSlow", "m1", said);
   story.at(102).elected("m2", { gap: 2 }).running = { m1: 1, m2: 1 };
   expect(await story.kinds()).toEqual([["JournalSlow m1", "LeaderSilent m1"]]);
 });

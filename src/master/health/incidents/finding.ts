@@ -1,13 +1,13 @@
-// A finding is one thing that went wrong: a leader that ended, lost workers, or a trouble.
+// A finding is one thing that went wrong: a leader that ended, lost workers, or an alert.
 
 import type { Facts } from "../../../protocol/model/cluster.ts";
-import { oldTroubleFacts } from "../../../protocol/old-messages.ts";
+import { oldAlertFacts } from "../../../protocol/old-messages.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import type { FactsOf } from "../../../protocol/past/troubles.ts";
+import type { FactsOf } from "../../../protocol/alerts.ts";
 import { listed } from "../../../protocol/text.ts";
 
 export interface Finding {
-  /** A trouble's name, or WorkerLost, LeaderLost or LeaderSilent. */
+  /** An alert's name, or WorkerLost, LeaderLost or LeaderSilent. */
   readonly kind: string;
   readonly about: readonly string[];
   readonly text: string;
@@ -23,10 +23,10 @@ export interface Finding {
   /** When the last of its beginnings was recorded. */
   readonly recorded: number;
   readonly proof: readonly string[];
-  /** The words of a trouble, and the command that `skein status` suggested for it. */
+  /** The words of an alert, and the command that `skein status` suggested for it. */
   readonly said?: string;
   readonly hint?: string | null;
-  /** What the journal has of a trouble's facts. Read them with `factsOf`. */
+  /** What the journal has of an alert's facts. Read them with `factsOf`. */
   readonly facts?: Facts | undefined;
   /** What became of a leader or a worker. */
   readonly fate?: LeaderEnd;
@@ -48,13 +48,13 @@ export interface Finding {
  */
 export type LeaderEnd = "died" | "silent" | "gone" | "all" | "journal";
 
-/** The facts of a trouble with this name. An old trouble has only some of them, and another finding has none. */
+/** The facts of an alert with this name. An old alert has only some of them, and another finding has none. */
 export function factsOf<Name extends keyof FactsOf>(
   { kind, facts, said = "", hint = null }: Pick<Finding, "kind" | "facts" | "said" | "hint">,
   name: Name,
 ): Partial<FactsOf[Name]> {
   // The finder of this name wrote the facts.
-  return (kind === name ? (facts ?? oldTroubleFacts(name, said, hint)) : {}) as Partial<
+  return (kind === name ? (facts ?? oldAlertFacts(name, said, hint)) : {}) as Partial<
     FactsOf[Name]
   >;
 }

@@ -4,13 +4,13 @@
 import { limits } from "../../../protocol/limits.ts";
 import { formatPosition } from "../../../protocol/outcome-stream.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { subjectOf } from "../../../protocol/past/troubles.ts";
+import { subjectOf } from "../../../protocol/alerts.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import { absorb, endOf, factsOf, type Finding } from "./finding.ts";
 import { rankOf } from "./kinds.ts";
 import { withEchoes } from "./leaders.ts";
 import { mergeLosses } from "./lost-workers.ts";
-import { mergeTroubles } from "./trouble-findings.ts";
+import { mergeAlerts } from "./alert-findings.ts";
 
 export interface Incident {
   readonly id: string;
@@ -46,7 +46,7 @@ export function incidentsOf(findings: readonly Finding[]): Incident[] {
   const taken = new Set<number>();
   return groups.map((group) => {
     const row = group.flatMap(({ rows }) => rows).reduce((a, b) => (isBefore(a, b) ? a : b));
-    // One batch can record troubles that began at very different times.
+    // One batch can record alerts that began at very different times.
     const id = taken.has(row.index) ? formatPosition(row) : String(row.index);
     taken.add(row.index);
     const since = Math.min(...group.map((one) => one.since));
@@ -115,7 +115,7 @@ function merged(group: readonly Finding[]): Finding[] {
   }
   return alike.map(([first, ...others]) => {
     if (others.length === 0) return first;
-    return (first.kind === "WorkerLost" ? mergeLosses : mergeTroubles)(first, others);
+    return (first.kind === "WorkerLost" ? mergeLosses : mergeAlerts)(first, others);
   });
 }
 

@@ -19,7 +19,7 @@ describe("a leader that did not resign", () => {
 
   test("is gone while it is not back, and its absence is no second finding", async () => {
     const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 });
-    story.at(123).trouble("MasterAway", "m1", { since: 103 }).at(500);
+    story.at(123).alert("MasterAway", "m1", { since: 103 }).at(500);
     expect(await story.kinds()).toEqual([["LeaderLost m1"]]);
     expect(await story.lines()).toEqual([
       "Leader m1 has been down since 12:01:40: it died or became unreachable. m2 took over after 2.0 s.",
@@ -30,17 +30,17 @@ describe("a leader that did not resign", () => {
   test("only stood still if the same process runs again", async () => {
     const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 }).at(105);
     story.running = { m1: 1, m2: 1 };
-    story.trouble("EventLoopLag", "m1", { since: 101 });
+    story.alert("EventLoopLag", "m1", { since: 101 });
     expect(await story.kinds()).toEqual([["LeaderSilent m1"]]);
   });
 
   test("stays a silent one when it is restarted much later, or goes away again", async () => {
     const paused = () => new Story("m1", "m2").at(102).elected("m2", { gap: 2 });
     const brief = paused().at(300).joined("m1", { process: 2 });
-    const long = paused().at(200).trouble("MasterAway", "m1", { since: 103, until: 140 });
+    const long = paused().at(200).alert("MasterAway", "m1", { since: 103, until: 140 });
     long.at(300).joined("m1", { process: 2 });
     for (const story of [brief, long]) expect(await story.kinds()).toEqual([["LeaderSilent m1"]]);
-    const again = paused().at(420).trouble("MasterAway", "m1", { since: 400 });
+    const again = paused().at(420).alert("MasterAway", "m1", { since: 400 });
     again.down = ["m1"];
     expect(await again.kinds()).toEqual([["LeaderSilent m1"], ["MasterAway m1"]]);
   });
@@ -102,8 +102,8 @@ test("a lone master's death is listed without the history, with the doubt that t
 });
 
 test("a leader that stalled and kept its term is a silent one, and its slowness is no second finding", async () => {
-  const story = new Story("m1", "m2").at(136).trouble("JournalSlow", "m1", { since: 101 });
-  story.trouble("JournalStalled", "m1", { since: 100, until: 135 });
+  const story = new Story("m1", "m2").at(136).alert("JournalSlow", "m1", { since: 101 });
+  story.alert("JournalStalled", "m1", { since: 100, until: 135 });
   expect(await story.kinds()).toEqual([["LeaderSilent m1"]]);
   expect(await story.lines()).toEqual([
     "Leader m1 could not write to the journal for 35 s from 12:01:40, so no work was accepted or started.",
@@ -175,7 +175,7 @@ describe("one thing is one finding", () => {
       .at(103)
       .worker("suspect", "w3")
       .at(113)
-      .trouble("WorkerSilent", "w3", { since: 103 });
+      .alert("WorkerSilent", "w3", { since: 103 });
     story.at(115).lost("w3", silence).at(140).worker("back", "w3");
     expect(await story.kinds()).toEqual([["WorkerLost w3"]]);
     expect(await story.lines()).toEqual([
@@ -189,7 +189,7 @@ describe("one thing is one finding", () => {
   test("a silent zone absorbs the losses that follow when the brake is released", async () => {
     const zone = ["w4", "w5", "w6"];
     const story = new Story().at(103).worker("suspect", ...zone);
-    story.at(113).trouble("WorkersSilent", "", { since: 104 }).at(400);
+    story.at(113).alert("WorkersSilent", "", { since: 104 }).at(400);
     for (const id of zone) story.lost(id, silence);
     expect(await story.kinds()).toEqual([["WorkersSilent w4,w5,w6"]]);
   });
@@ -209,8 +209,8 @@ describe("one thing is one finding", () => {
   });
 
   test("a disk that three masters share is full once, and comes before the journal that it slows", async () => {
-    const story = new Story("m1", "m2", "m3").at(110).trouble("JournalSlow", "m1", { since: 95 });
-    for (const id of ["m2", "m1", "m3"]) story.trouble("DiskFull", id, { since: 100 });
+    const story = new Story("m1", "m2", "m3").at(110).alert("JournalSlow", "m1", { since: 95 });
+    for (const id of ["m2", "m1", "m3"]) story.alert("DiskFull", id, { since: 100 });
     expect(await story.kinds()).toEqual([["DiskFull m1,m2,m3", "JournalSlow m1"]]);
   });
 });
@@ -221,18 +221,18 @@ describe("incidents", () => {
     ["112", "LeaderSilent m1"],
   ])("with appends of %s ms before a leader's silence begin with %s", async (ms, first) => {
     const text = `The journal of m1 is slow: appends take about ${ms} ms, and up to 2,600 ms.`;
-    const story = new Story("m1", "m2").at(80).trouble("JournalSlow", "m1", { since: 70, text });
+    const story = new Story("m1", "m2").at(80).alert("JournalSlow", "m1", { since: 70, text });
     story.at(102).elected("m2", { gap: 2 }).running = { m1: 1, m2: 1 };
     expect((await story.kinds())[0]?.[0]).toBe(first);
   });
 
   test("take what begins within a minute, even while an older one goes on", async () => {
-    const story = new Story().at(700).trouble("QueuePaused", "film", { since: 100 });
+    const story = new Story().at(700).alert("QueuePaused", "film", { since: 100 });
     story
       .at(1_000)
       .lost("w1")
       .at(1_070)
-      .trouble("TaskFailing", "render", { since: 1_059 })
+      .alert("TaskFailing", "render", { since: 1_059 })
       .lost("w2");
     expect(await story.kinds()).toEqual([
       ["QueuePaused film"],
@@ -244,16 +244,16 @@ describe("incidents", () => {
   test("keep their id when an earlier beginning is recorded later", async () => {
     const story = new Story().at(100).lost("w1");
     const [before] = await story.incidents();
-    const after = await story.at(130).trouble("DiskFull", "m1", { since: 80 }).incidents();
+    const after = await story.at(130).alert("DiskFull", "m1", { since: 80 }).incidents();
     expect(after).toMatchObject([{ id: before?.id, since: noon + 80_000, until: null }]);
   });
 
-  test("speak in the past of a trouble that has ended", async () => {
-    const story = new Story().at(110).trouble("WorkerFailing", "w3", { since: 100 });
+  test("speak in the past of an alert that has ended", async () => {
+    const story = new Story().at(110).alert("WorkerFailing", "w3", { since: 100 });
     expect(await story.lines()).toEqual([
       "Worker w3 is failing tasks that succeed on other workers.",
     ]);
-    story.at(200).trouble("WorkerFailing", "w3", { since: 100, until: 140 });
+    story.at(200).alert("WorkerFailing", "w3", { since: 100, until: 140 });
     expect(await story.lines()).toEqual([
       "Worker w3 was failing tasks that succeed on other workers for 40 s.",
     ]);
@@ -261,7 +261,7 @@ describe("incidents", () => {
 
   test("do not say that a master came back when the cluster has only forgotten it", async () => {
     const story = new Story("m1", "m2").at(700).note({ about: "master.left", master: "m2" });
-    story.at(760).trouble("MasterAway", "m2", { since: 100, until: 699 });
+    story.at(760).alert("MasterAway", "m2", { since: 100, until: 699 });
     expect(await story.lines()).toEqual([
       "Master m2 was down for so long that the cluster stopped waiting for it.",
     ]);

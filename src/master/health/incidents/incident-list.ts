@@ -15,7 +15,7 @@ import {
   type LeaderEvidence,
 } from "./leaders.ts";
 import { lostWorkersIn } from "./lost-workers.ts";
-import { troublesIn, type StoppedAt } from "./trouble-findings.ts";
+import { alertsIn, type StoppedAt } from "./alert-findings.ts";
 
 export interface ListSources extends Pick<LeaderEvidence, "elected" | "running" | "down" | "now"> {
   readonly archive: Pick<ArchiveReads, "timeline">;
@@ -58,13 +58,13 @@ export async function listIncidents(sources: ListSources): Promise<IncidentList>
   const rows = pages.flatMap((page) => page.rows).toSorted((a, b) => (isBefore(a, b) ? -1 : 1));
   const ofMasters = rows.filter(({ kind, master }) => kind.startsWith("master.") && master !== "");
 
-  const troubles = troublesIn(rows, sources.stoppedAt);
+  const alerts = alertsIn(rows, sources.stoppedAt);
   const takeovers = takeoversIn(ofMasters);
   const arrivals = await sources.arrivals(takeovers.slice(-takeoversRead).flatMap(batchesOf));
-  const absences = troubles.filter(({ kind }) => kind === "MasterAway");
+  const absences = alerts.filter(({ kind }) => kind === "MasterAway");
   const evidence = { ...sources, arrivals, absences };
   const leaders = takeovers.flatMap((takeover) => leaderFinding(takeover, evidence) ?? []);
-  const findings = [...leaders, ...lostWorkersIn(rows, leaders), ...troubles.map(stallAsSilence)];
+  const findings = [...leaders, ...lostWorkersIn(rows, leaders), ...alerts.map(stallAsSilence)];
   return {
     incidents: incidentsOf(findings),
     wholeSince: Math.max(0, ...cuts.map(({ wall }) => wall)),

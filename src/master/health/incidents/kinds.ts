@@ -1,10 +1,10 @@
 // What a report says about each kind of finding: its sentence, what is unknown about it, and its advice. A new
-// trouble gets a row here, and the compiler asks for it.
+// alert gets a row here, and the compiler asks for it.
 
-import type { TroubleName } from "../../../protocol/past/troubles.ts";
+import type { AlertName } from "../../../protocol/alerts.ts";
 import { listed } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
-import { roomChoices, roomNow } from "../troubles/of-database.ts";
+import { roomChoices, roomNow } from "../alerts/check-database.ts";
 import {
   aboutAbsence,
   aboutFailing,
@@ -25,7 +25,7 @@ import { isOngoing, named, type Finding } from "./finding.ts";
 
 interface Kind {
   /**
-   * Replaces a trouble's own text when it is over, or is about several subjects. It has no full stop. `was` is the
+   * Replaces an alert's own text when it is over, or is about several subjects. It has no full stop. `was` is the
    * form of "to be" that fits the subject and the time.
    */
   readonly sentence?: (about: readonly string[], was: string) => string;
@@ -41,7 +41,7 @@ interface Kind {
 
 /** A stall is told as a silent leader. */
 type KindName =
-  | Exclude<TroubleName, "JournalStalled" | "MasterStalled">
+  | Exclude<AlertName, "JournalStalled" | "MasterStalled">
   | "LeaderLost"
   | "LeaderSilent"
   | "WorkerLost";

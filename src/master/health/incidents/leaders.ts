@@ -5,7 +5,7 @@
 import { limits } from "../../../protocol/limits.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { isStall } from "../../../protocol/past/troubles.ts";
+import { isStall } from "../../../protocol/alerts.ts";
 import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import type { Arrival } from "./arrivals.ts";
@@ -35,7 +35,7 @@ export interface LeaderEvidence {
   readonly running: ReadonlyMap<string, string>;
   /** The masters that are known not to run. A standby knows neither of most others. */
   readonly down: ReadonlySet<string>;
-  /** The `MasterAway` troubles, oldest first. */
+  /** The `MasterAway` alerts, oldest first. */
   readonly absences: readonly Finding[];
   /** When the newest batch was made. What a stalled journal has not recorded proves nothing. */
   readonly now: number;
@@ -45,8 +45,8 @@ export interface LeaderEvidence {
 const journalSilenceMs = 8_000;
 /** Masters that are told to stop at once have all ended within this time. */
 const stoppingMs = 3_000;
-/** By these times the leader has surely recorded a master that stayed away: as a trouble, and as having left. */
-const missedMs = 2 * pastLimits.troubleReturnMs;
+/** By these times the leader has surely recorded a master that stayed away: as an alert, and as having left. */
+const missedMs = 2 * pastLimits.alertGraceMs;
 const forgottenMs = limits.masterForgottenMs + 60_000;
 
 /** `rows` are those about masters, oldest first. */
@@ -206,8 +206,8 @@ function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
   const isStillDown =
     !oldAfter && evidence.down.has(old.master) && restarted - next.wall < 3 * missedMs;
   if (wasForgotten || isStillDown) return false;
-  const recordsTroubles = evidence.arrivals.get(next.index)?.followsOld === false;
-  return restarted - next.wall > (recordsTroubles ? missedMs : forgottenMs);
+  const recordsAlerts = evidence.arrivals.get(next.index)?.followsOld === false;
+  return restarted - next.wall > (recordsAlerts ? missedMs : forgottenMs);
 }
 
 // ── words ────────────────────────────────────────────────────────────────────────────────

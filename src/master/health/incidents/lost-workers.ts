@@ -34,7 +34,7 @@ function restartsIn(rows: readonly TimelineRow[]): number[] {
   return terms.flatMap((row, i) => {
     const before = terms[i - 1];
     if (row.kind !== "master.elected" || !before) return [];
-    const hasStoodStill = row.wall - before.wall > pastLimits.troubleAfterMs;
+    const hasStoodStill = row.wall - before.wall > pastLimits.alertAfterMs;
     const isRestart = before.master === row.master || (before.kind !== row.kind && hasStoodStill);
     return isRestart ? [row.wall] : [];
   });

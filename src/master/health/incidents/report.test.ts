@@ -9,15 +9,15 @@ import { noon, Story } from "./story.fixture.ts";
 const iso = (second: number) => new Date(noon + second * 1_000).toISOString();
 const advice = ({ todo }: ReportView) => todo.map(({ text }) => text).join("\n");
 const w3 = { workers: new Map([["w3", "active"]]) };
-const failing = () => new Story().at(110).trouble("WorkerFailing", "w3", { since: 100 });
+const failing = () => new Story().at(110).alert("WorkerFailing", "w3", { since: 100 });
 const fullDisk = (
   text = "The disk of m2 is 85 % full, so no task starts. Skein uses 2.5 MB, and other files use 223 MB.",
-) => new Story("m2").at(110).trouble("DiskFull", "m2", { since: 100, text });
+) => new Story("m2").at(110).alert("DiskFull", "m2", { since: 100, text });
 
 function silentLeader(): Story {
   const text = "Master m1 is away: it died or became unreachable. No other master stands by.";
   const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 });
-  return story.at(123).trouble("MasterAway", "m1", { since: 103, text });
+  return story.at(123).alert("MasterAway", "m1", { since: 103, text });
 }
 
 describe("what is unknown", () => {
@@ -28,7 +28,7 @@ describe("what is unknown", () => {
       .at(100)
       .lost("w1")
       .at(120)
-      .trouble("TaskFailing", "encode", { since: 108, text });
+      .alert("TaskFailing", "encode", { since: 108, text });
     expect((await reportOn(story)).unknown).toEqual([
       "Nothing in the history explains why w1 exited.",
     ]);
@@ -41,17 +41,17 @@ describe("what is unknown", () => {
     expect((await reportOn(fullDisk("The disk of m2 is 72 % full."))).unknown).toEqual([]);
   });
 
-  test("on a standby includes whether a trouble has just stopped", async () => {
+  test("on a standby includes whether an alert has just stopped", async () => {
     expect((await reportOn(failing(), { own: "m3" })).unknown.at(-1)).toMatch(
       /^m3 is not the leader/,
     );
   });
 });
 
-describe("a trouble that has stopped, but is still open,", () => {
+describe("an alert that has stopped, but is still open,", () => {
   test("is told in the past with its reason, and needs no repair", async () => {
     const text = "Worker w3 can start nothing now: /bin/node is gone; restart the worker.";
-    const story = new Story().at(110).trouble("WorkerAiling", "w3", { since: 100, text });
+    const story = new Story().at(110).alert("WorkerAiling", "w3", { since: 100, text });
     expect(advice(await reportOn(story, w3))).toMatch(/^Log in to w3/);
     story.stopped = { WorkerAiling: 128 };
     expect(await reportOn(story)).toMatchObject({
@@ -64,7 +64,7 @@ describe("a trouble that has stopped, but is still open,", () => {
   });
 
   test("does not stop an incident in which another goes on", async () => {
-    const story = failing().trouble("JournalSlow", "m1", { since: 100 });
+    const story = failing().alert("JournalSlow", "m1", { since: 100 });
     story.stopped = { WorkerFailing: 128 };
     const [view] = (await story.incidents()).map(incidentView);
     expect([view?.stopped, view?.findings.map(({ stopped }) => stopped)]).toEqual([
@@ -136,7 +136,7 @@ describe("advice", () => {
   ])(
     "on a slow journal in %s names the engine, and an action before its guess",
     async (engine, words) => {
-      const story = new Story().trouble("JournalSlow", "m1", { since: 0 });
+      const story = new Story().alert("JournalSlow", "m1", { since: 0 });
       expect(advice(await reportOn(story, { journal: { engine, bytes: 0 } }))).toMatch(words);
     },
   );

@@ -13,7 +13,7 @@ import { isOngoing, stopOf, type Finding } from "./finding.ts";
 import type { Incident } from "./group.ts";
 import { comparisons, harmOf, jobsNamed } from "./harm.ts";
 import { adviceFor } from "./kinds.ts";
-import { inWords } from "./trouble-findings.ts";
+import { inWords } from "./alert-findings.ts";
 import { unknownsOf } from "./unknowns.ts";
 
 export interface ReportSources {
@@ -93,7 +93,7 @@ function jobsIn({ blamed, others, lostJobs }: SpanFacts): NonNullable<ReportView
   return [...new Map(all.map(({ id, wall }) => [id, { id, created: isoTime(wall) }])).values()];
 }
 
-/** The counts show a worker's recovery sooner than its trouble does, if they reach up to the present. */
+/** The counts show a worker's recovery sooner than its alert does, if they reach up to the present. */
 function withRecovery(finding: Finding, facts: SpanFacts | undefined, { wall }: Now): Finding {
   if (finding.kind !== "WorkerFailing" || !isOngoing(finding) || !facts) return finding;
   const failing = facts.ends.filter(
@@ -140,7 +140,7 @@ function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined
   return `${quiet} ${came}, and ${failed === 0 ? "none" : count(failed)} failed.${waited}`;
 }
 
-/** The counts of the whole span replace the numbers that a trouble had when it was recorded. */
+/** The counts of the whole span replace the numbers that an alert had when it was recorded. */
 function proofOf(findings: readonly Finding[], counts: readonly string[]): string[] {
   const isCounted = ({ kind }: Finding) => counts.length > 0 && kind.endsWith("Failing");
   const own = findings

@@ -3,7 +3,7 @@
 import type { Note } from "../../../core/note.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
-import type { TroubleName } from "../../../protocol/past/troubles.ts";
+import type { AlertName } from "../../../protocol/alerts.ts";
 import type { TimelineQuery, TimelineRow } from "../../storage/archive/archive.ts";
 import { noteWords } from "../../storage/archive/timeline/timeline-words.ts";
 import type { Arrival } from "./arrivals.ts";
@@ -27,7 +27,7 @@ export class Story {
   running: Record<string, number> = {};
   down: string[] = [];
   hasHistory = true;
-  /** The second at which the leader last saw each open trouble that has stopped, by its name. */
+  /** The second at which the leader last saw each open alert that has stopped, by its name. */
   stopped: Record<string, number> = {};
   readonly #elected = new Map<number, string>();
   #wall = noon;
@@ -75,14 +75,14 @@ export class Story {
     return this.note({ about: "worker.lost", worker, reason, tasks });
   }
 
-  /** Records the beginning of a trouble, or its end if `until` is given. Times are in seconds. */
-  trouble(
-    name: TroubleName,
+  /** Records the beginning of an alert, or its end if `until` is given. Times are in seconds. */
+  alert(
+    name: AlertName,
     about: string,
     said: { since: number; until?: number; text?: string; hint?: string; facts?: Facts },
   ): this {
     const { text = `${name} of ${about}.`, hint = null, facts } = said;
-    const trouble = {
+    const alert = {
       name,
       about,
       level: "warn",
@@ -92,7 +92,7 @@ export class Story {
       since: noon + said.since * 1_000,
     } as const;
     const until = said.until === undefined ? null : noon + said.until * 1_000;
-    return this.note({ about: until === null ? "trouble.began" : "trouble.ended", trouble, until });
+    return this.note({ about: until === null ? "trouble.began" : "trouble.ended", alert, until });
   }
 
   async incidents(): Promise<readonly Incident[]> {

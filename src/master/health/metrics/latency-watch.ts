@@ -52,7 +52,7 @@ export class LatencyWatch {
     this.#fast = { count: 0, totalMs: 0 };
     // The second in which a spell begins is not counted, because a part of it came before.
     if (this.#spell) this.#spell.fastCount += fastCount;
-    if (now - (this.#spell?.lastAt ?? now) > pastLimits.troubleAfterMs) this.#spell = undefined;
+    if (now - (this.#spell?.lastAt ?? now) > pastLimits.alertAfterMs) this.#spell = undefined;
     const hangsMs = waitingMs > this.#limitMs ? waitingMs : 0;
     if (slow.totalMs + hangsMs > fastMs) {
       const nothing = { slowLooks: 0, fastLooks: 0, count: 0, totalMs: 0, longestMs: 0 };
@@ -83,6 +83,6 @@ export class LatencyWatch {
   #patienceMs({ count, totalMs, fastCount }: SlowSpell): number {
     const isFarOver = totalMs >= count * this.#limitMs * plainFactor;
     const isAlways = fastCount <= (count + fastCount) * plainFastShare;
-    return isFarOver || isAlways ? pastLimits.troubleReturnMs : pastLimits.troublePlannedMs;
+    return isFarOver || isAlways ? pastLimits.alertGraceMs : pastLimits.alertPlannedMs;
   }
 }

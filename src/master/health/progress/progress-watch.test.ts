@@ -7,7 +7,7 @@ import { ordered } from "../../../core/settling/settling.fixture.ts";
 import type { Job } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { blockingStalls, worstStalls } from "../troubles/of-progress.ts";
+import { blockingStalls, worstStalls } from "../alerts/check-progress.ts";
 import { ProgressCluster } from "./progress.fixture.ts";
 
 const hour = 3_600;
@@ -42,10 +42,10 @@ function giveBack(cluster: ProgressCluster, worker: number, job: Job): void {
 }
 
 function blamed(cluster: ProgressCluster) {
-  return cluster.problems().map(({ level, troubles }) => [level, troubles?.[0]?.facts?.["job"]]);
+  return cluster.problems().map(({ level, alerts }) => [level, alerts?.[0]?.facts?.["job"]]);
 }
 
-describe("work that waits for a hung attempt is a trouble that names it", () => {
+describe("work that waits for a hung attempt is an alert that names it", () => {
   test("behind the places of a queue, from the first minute until one is free", () => {
     const { cluster, one } = shop();
     const oldest = one("send");
@@ -58,7 +58,7 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
         level: "bad",
         text: expect.stringMatching(/^Work in queue "mail" is stalled: .* usually takes 5 ms/),
         hint: `skein why ${oldest.id.slice(0, 8)}`,
-        troubles: [{ name: "WorkStalled", about: "mail", facts: { app: "shop", job: oldest.id } }],
+        alerts: [{ name: "WorkStalled", about: "mail", facts: { app: "shop", job: oldest.id } }],
       },
     ]);
     cluster.succeed(oldest);
@@ -67,8 +67,8 @@ describe("work that waits for a hung attempt is a trouble that names it", () => 
     expect(cluster.run(1)).toEqual([]);
   });
 
-  test("in every queue, even in more than can have a trouble", () => {
-    const queues = Array.from({ length: pastLimits.troublesEachMax + 2 }, (_, i) => `q${i}`);
+  test("in every queue, even in more than can have an alert", () => {
+    const queues = Array.from({ length: pastLimits.alertsEachMax + 2 }, (_, i) => `q${i}`);
     const { cluster, one } = shop({ queues: Object.fromEntries(queues.map((q) => [q, 1])) });
     for (const queue of queues) {
       cluster.setQueue({ stallAfterMs: 60_000 }, null, queue);
@@ -193,7 +193,7 @@ describe("other stalls", () => {
     expect(cluster.problems()).toEqual([
       expect.objectContaining({ text: expect.stringContaining("In all, 2 attempts") }),
     ]);
-    expect(cluster.problems()[0]?.troubles).toBeUndefined();
+    expect(cluster.problems()[0]?.alerts).toBeUndefined();
   });
 
   test("an attempt that awaits a job behind its own task's limit is a deadlock", () => {
@@ -301,8 +301,8 @@ describe("other stalls", () => {
     const { cluster } = shop();
     const [oldest] = cluster.enqueue("send", 3);
     cluster.run(65);
-    for (const found of cluster.problems()[0]?.troubles ?? [])
-      cluster.ask({ kind: "setTrouble", trouble: { ...found, since: 1 }, until: null });
+    for (const found of cluster.problems()[0]?.alerts ?? [])
+      cluster.ask({ kind: "setAlert", alert: { ...found, since: 1 }, until: null });
     cluster.restart();
     cluster.run(300, () => expect(blamed(cluster)).toEqual([["bad", oldest?.id]]));
     cluster.record(oldest as Job, step("a"));

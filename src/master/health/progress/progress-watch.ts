@@ -167,7 +167,7 @@ export class ProgressWatch {
     );
     const isBehind = ({ verdict }: LineClock) =>
       verdict?.node.kind !== "group" && verdict?.node.job.id === blamed;
-    // The other lines of the queue must not keep the trouble open once this one has advanced.
+    // The other lines of the queue must not keep the alert open once this one has advanced.
     if (!isEarly && lines.some(isBehind))
       for (const clock of lines) clock.isInherited = isBehind(clock);
     return lines.length > 0;

@@ -5,8 +5,8 @@ import { sinceOf, workerOf } from "../../../core/columns.ts";
 import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Job } from "../../../core/state.ts";
-import { ofProgress } from "../troubles/of-progress.ts";
-import type { Problem } from "../troubles/problem.ts";
+import { ofProgress } from "../alerts/check-progress.ts";
+import type { Alert } from "../alerts/alert.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 
 export class ProgressCluster extends HostedCluster {
@@ -37,7 +37,7 @@ export class ProgressCluster extends HostedCluster {
     return [...levels];
   }
 
-  problems(): Problem[] {
+  problems(): Alert[] {
     return ofProgress(this.state, this.time, this.watch);
   }
 

@@ -19,14 +19,14 @@ import { every, owner } from "../../controllers/schedules/leader.fixture.ts";
 import { measuresOf } from "../../storage/archive/named/measures.ts";
 import { MemoryTasks } from "../../storage/archive/named/memory-tasks.fixture.ts";
 import { Activity } from "../../workers/activity.ts";
-import { Evidence } from "../troubles/evidence.ts";
-import { stillFailing } from "../troubles/of-apps.ts";
-import { ofFailures } from "../troubles/of-failures.ts";
-import { ofProgress } from "../troubles/of-progress.ts";
-import { ofSchedules } from "../troubles/of-schedules.ts";
-import { ofQueues, ofStuck } from "../troubles/of-tasks.ts";
-import { ofWorkers } from "../troubles/of-workers.ts";
-import type { Problem } from "../troubles/problem.ts";
+import { Evidence } from "../alerts/evidence.ts";
+import { stillFailing } from "../alerts/check-apps.ts";
+import { ofFailures } from "../alerts/check-failures.ts";
+import { ofProgress } from "../alerts/check-progress.ts";
+import { ofSchedules } from "../alerts/check-schedules.ts";
+import { ofQueues, ofStuck } from "../alerts/check-tasks.ts";
+import { ofWorkers } from "../alerts/check-workers.ts";
+import type { Alert } from "../alerts/alert.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 
 export interface Run {
@@ -63,7 +63,7 @@ export class Workload extends HostedCluster {
   script = quick;
   readonly scripts = new Map<number, Script>();
   /** The problems that only a master's own process sees. */
-  own: () => Problem[] = () => [];
+  own: () => Alert[] = () => [];
   readonly #timers: ((second: number) => void)[] = [];
   readonly #startedAt = new Map<string, number>();
   readonly #named = new MemoryTasks();
@@ -141,10 +141,10 @@ export class Workload extends HostedCluster {
     }
   }
 
-  /** The journal gets the present troubles, and a leader without clocks takes over. */
+  /** The journal gets the present alerts, and a leader without clocks takes over. */
   failOver(): void {
-    for (const trouble of this.problems().flatMap(({ troubles = [] }) => troubles))
-      this.ask({ kind: "setTrouble", trouble: { ...trouble, since: 1 }, until: null });
+    for (const alert of this.problems().flatMap(({ alerts = [] }) => alerts))
+      this.ask({ kind: "setAlert", alert: { ...alert, since: 1 }, until: null });
     this.#term++;
   }
 
@@ -157,13 +157,13 @@ export class Workload extends HostedCluster {
       const worst = problems.find(({ level }) => level === "bad") ?? problems[0];
       const level = worst?.level ?? "ok";
       if (level !== before)
-        changes.push(`${level} ${second} ${worst?.troubles?.[0]?.name ?? ""}`.trim());
+        changes.push(`${level} ${second} ${worst?.alerts?.[0]?.name ?? ""}`.trim());
       before = level;
     }
     return changes.join(", ");
   }
 
-  problems(): Problem[] {
+  problems(): Alert[] {
     const { state, time, clock } = this;
     const failing = stillFailing(state, this.#named.failingTasks, clock.wall());
     return [

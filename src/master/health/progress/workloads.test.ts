@@ -1,7 +1,7 @@
 // What the status says about hard stalls and about healthy workloads that resemble them, with the default limits.
 //
-// A row lists every change of the status in its first 18 minutes, by level, second and trouble. Work begins in second 1.
-// The times are those of the finders, so they leave out the patience with which a trouble is shown and journaled.
+// A row lists every change of the status in its first 18 minutes, by level, second and alert. Work begins in second 1.
+// The times are those of the finders, so they leave out the patience with which an alert is shown and journaled.
 // There is no database here, so the rows marked "given" begin with what a master would have measured.
 
 import * as fc from "fast-check";
@@ -14,8 +14,8 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import type { OutboxFacts } from "../../controllers/outbox/drain.ts";
 import { LatencyWatch } from "../metrics/latency-watch.ts";
-import { ofOutbox } from "../troubles/of-outbox.ts";
-import { ofSelf } from "../troubles/of-self.ts";
+import { ofOutbox } from "../alerts/check-outbox.ts";
+import { ofSelf } from "../alerts/check-self.ts";
 import { app, fails, hangs, quick, takes, Workload, type Script } from "./workload.fixture.ts";
 
 type SetUp = (w: Workload) => unknown;
@@ -149,10 +149,10 @@ const appendsTake =
   (w) => {
     const [appends, from] = [new LatencyWatch(pastLimits.journalSlowMs), w.clock.now()];
     w.every(1, () => appends.look(w.clock.now(), Math.min(ms, w.clock.now() - from)));
-    const archive = { trouble: undefined, watermark: 0, queuedBytes: 0 };
+    const archive = { failure: undefined, watermark: 0, queuedBytes: 0 };
     const sound = {
       index: 0,
-      folderTrouble: undefined,
+      folderFailure: undefined,
       archive,
       warnings: [],
       share: 0,

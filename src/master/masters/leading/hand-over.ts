@@ -87,11 +87,11 @@ export function handOverIfCutOff(
   const workers = plural(standby.reach?.unserved ?? 0, "worker");
   const text = `${workers} could reach standby ${standby.id} but not leader ${leader?.id}, which therefore began a hand-over.`;
   log.warn(text);
-  // The hand-over ends the silence before it has lasted long enough to be a trouble, and would hide its own cause.
+  // The hand-over ends the silence before it has lasted long enough to be an alert, and would hide its own cause.
   const since = Math.floor(clock.wall()) - limits.cutOffMs;
   const hint = "skein master list";
-  const trouble = { name: "WorkersSilent", about: "", level: "warn", text, hint, since } as const;
-  loop.request({ kind: "setTrouble", trouble, until: null }, 512, () => {
+  const alert = { name: "WorkersSilent", about: "", level: "warn", text, hint, since } as const;
+  loop.request({ kind: "setAlert", alert, until: null }, 512, () => {
     if (!loop.leads || loop.peek((state) => state.term) !== term) return;
     void stepDown(master, standby.id).then((answer) => {
       if (!answer.ok) return log.warn("failed to hand over", { why: answer.message });

@@ -33,7 +33,7 @@ const fromStandby: Checks<FromStandby> = {
   standing(message) {
     for (const name of ["applied", "watermark", "snapshot", "doubts"]) checkWhole(message, name);
     for (const name of ["wall", "memoryBytes", "heapBytes"]) checkWhole(message, name);
-    checkTroubles(list(message, "troubles"));
+    checkAlerts(list(message, "troubles"));
     if (message["lost"] !== undefined) checkWhole(message, "lost");
     if (message["gaps"] !== undefined) checkGaps(asFields(message["gaps"], "gaps"));
     if (message["reach"] !== undefined) checkReach(asFields(message["reach"], "reach"));
@@ -117,15 +117,15 @@ function checkAddresses(addresses: readonly unknown[]): void {
   }
 }
 
-function checkTroubles(troubles: readonly unknown[]): void {
-  if (troubles.length > limits.troublesMax) throw new MessageError("too many troubles");
+function checkAlerts(troubles: readonly unknown[]): void {
+  if (troubles.length > limits.alertsMax) throw new MessageError("too many troubles");
   for (const raw of troubles) {
     const trouble = asFields(raw, "a trouble");
     const { level, hint, facts } = trouble;
     if (level !== "warn" && level !== "bad") throw wrong("level", level, "warn or bad");
     checkText(trouble, "name");
-    checkText(trouble, "text", pastLimits.troubleTextMax);
-    if (hint !== null) checkText(trouble, "hint", pastLimits.troubleTextMax);
+    checkText(trouble, "text", pastLimits.alertTextMax);
+    if (hint !== null) checkText(trouble, "hint", pastLimits.alertTextMax);
     checkWhole(trouble, "firstMs");
     checkWhole(trouble, "lastMs");
     if (facts !== undefined) checkFacts(asFields(facts, "facts"));
@@ -151,8 +151,7 @@ function checkFacts(facts: Fields): void {
   const isPlain = (value: unknown) =>
     typeof value === "string" || typeof value === "boolean" || Number.isFinite(value);
   const areFit =
-    Object.values(facts).every(isPlain) &&
-    JSON.stringify(facts).length <= pastLimits.troubleTextMax;
+    Object.values(facts).every(isPlain) && JSON.stringify(facts).length <= pastLimits.alertTextMax;
   if (!areFit) throw wrong("facts", facts, "a few strings, numbers and booleans");
 }
 

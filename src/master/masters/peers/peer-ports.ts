@@ -13,7 +13,7 @@ import type {
   PeerHello,
   PeerIdentity,
   PeerStanding,
-  PeerTrouble,
+  PeerAlert,
   ToStandby,
   WorkerReach,
 } from "../../../protocol/peer-messages.ts";
@@ -28,7 +28,7 @@ export interface StandbyProgress {
   readonly snapshot: number;
   /** Index of a batch whose digest differs from the standby's even after a rebuild, or 0. */
   readonly doubts: number;
-  readonly troubles?: readonly PeerTrouble[];
+  readonly troubles?: readonly PeerAlert[];
   readonly gaps?: ArchiveGaps | undefined;
   readonly reach?: WorkerReach | undefined;
   readonly lost?: number | undefined;
@@ -98,8 +98,8 @@ export interface PeersPorts {
   onLeaderGone(term: number): void;
   /** Standby: the journal has grown to this index. */
   onAppended(notification: PeerAppended): void;
-  /** Leader: the keys of the open troubles that it no longer finds. */
-  stoppedTroubles?(): readonly string[];
+  /** Leader: the keys of the open alerts that it no longer finds. */
+  stoppedAlerts?(): readonly string[];
   /** Leader: a standby sent hello, or was already connected when this master was elected. */
   onHello(standby: Standby): void;
   /** Leader: a standby reported its progress. */

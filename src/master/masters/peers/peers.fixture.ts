@@ -106,7 +106,7 @@ export class Fellow {
   readonly gone: number[] = [];
   readonly idleNews: [index: number, isIdle: boolean][] = [];
   readonly bells: number[] = [];
-  /** The troubles that have stopped, as this master has found or has last been told. */
+  /** The alerts that have stopped, as this master has found or has last been told. */
   stopped: readonly string[] = [];
   readonly hellos: string[] = [];
   readonly refusals: string[] = [];
@@ -139,7 +139,7 @@ export class Fellow {
         this.bells.push(index);
         if (isIdle !== undefined) this.idleNews.push([index, isIdle]);
       },
-      stoppedTroubles: () => this.stopped,
+      stoppedAlerts: () => this.stopped,
       onHello: (standby) => void this.hellos.push(standby.id),
       onStanding: (standby) => void this.standings.push(standby),
       onHave: (standby, hashes, applied) => {

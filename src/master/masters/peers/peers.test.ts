@@ -36,7 +36,7 @@ test("what a standby has is known soon after it changes", () => {
   expect(leader.standings.length - said).toBe(10);
 });
 
-test("a standby's troubles reach the leader, and leave it again", () => {
+test("a standby's alerts reach the leader, and leave it again", () => {
   leader.elect(1, standby);
   const words = { name: "DiskFull", level: "bad", text: "It is full.", hint: null } as const;
   const troubles = [{ ...words, facts: { usualMs: 900 }, firstMs: 12_000, lastMs: 0 }];
@@ -240,7 +240,7 @@ test("batches in quick succession ring few bells, and the last index always come
   expect(standby.bells).toEqual([1, 100]);
 });
 
-test("heartbeats tell a standby which open troubles have stopped", () => {
+test("heartbeats tell a standby which open alerts have stopped", () => {
   leader.elect(1, standby);
   for (const stopped of [["DiskFull a"], []]) {
     leader.stopped = stopped;

@@ -121,9 +121,9 @@ export class Standbys {
 
   #notifyAll(news: Pick<PeerAppended, "isIdle"> = {}): void {
     this.#notified = this.#index;
-    const stopped = this.#ports.stoppedTroubles?.() ?? [];
-    const ofTroubles = stopped.length > 0 && { stopped };
-    const notification = { kind: "appended", index: this.#index, ...news, ...ofTroubles } as const;
+    const stopped = this.#ports.stoppedAlerts?.() ?? [];
+    const ofAlerts = stopped.length > 0 && { stopped };
+    const notification = { kind: "appended", index: this.#index, ...news, ...ofAlerts } as const;
     for (const { connection } of this.#byId.values()) connection.send([notification]);
   }
 

@@ -54,11 +54,11 @@ export interface Archive extends ArchiveReads, TaskFigures {
   readonly extent: ArchiveExtent;
   /** Bytes in memory that are not on the disk yet. */
   readonly queuedBytes: number;
-  /** The archive recovers from a full disk automatically. After any other trouble it must be reopened. */
-  readonly trouble: StoreError | undefined;
+  /** The archive recovers from a full disk automatically. After any other failure it must be reopened. */
+  readonly failure: StoreError | undefined;
   /** Both methods return a function that unsubscribes. */
   onWatermark(listener: (watermark: number) => void): () => void;
-  onTrouble(listener: (trouble: StoreError | undefined) => void): () => void;
+  onFailure(listener: (failure: StoreError | undefined) => void): () => void;
   /** Resolves when everything that was added before the call is durable. */
   flush(): Promise<void>;
   /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired, or that a retry may need. */

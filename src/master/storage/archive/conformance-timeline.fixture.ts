@@ -36,7 +36,7 @@ async function all(archive: Archive): Promise<readonly TimelineRow[]> {
 
 export const timelineCases: readonly ArchiveCase[] = [
   {
-    name: "rows about troubles keep their fields, and none is left out",
+    name: "rows about alerts keep their fields, and none is left out",
     async run({ open }) {
       await using archive = await open();
       const words = { name: "WorkerAiling", about: "w1", text: "It ails.", hint: null };

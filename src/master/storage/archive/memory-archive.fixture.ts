@@ -87,7 +87,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   added = 0;
   watermark = 0;
   queuedBytes = 0;
-  readonly trouble = undefined;
+  readonly failure = undefined;
 
   /** `autoCommit: false`: nothing is durable before `flush` or `commit`. */
   constructor(disk = new MemoryArchiveDisk(), { autoCommit = true } = {}) {
@@ -436,8 +436,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     return () => this.#listeners.delete(listener);
   }
 
-  onTrouble(): () => void {
-    return () => {}; // Memory never has trouble.
+  onFailure(): () => void {
+    return () => {}; // Memory never has failure.
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -40,7 +40,7 @@ import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 import { forgetStore } from "../../../core/store/change.ts";
 import { addLoss } from "../../../core/losses/apply.ts";
-import { lossTrouble, type Trouble } from "../../../core/troubles/trouble.ts";
+import { lossAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { lossHint } from "../../../protocol/past/loss-words.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
@@ -136,7 +136,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     droppedTokens = [...state.tokens.values()].filter(
       (token) => tokenStatus(token, state.wall) === "valid",
     ).length;
-    const unreported = troubleOfRestore(state, Math.floor(systemClock.wall()));
+    const unreported = alertOfRestore(state, Math.floor(systemClock.wall()));
     addLoss(state, unreported, { unreported });
     await keepSnapshot(renamed(state, journalId, own), join(own, "snapshots"));
     await beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
@@ -156,11 +156,11 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
 }
 
 /** `state` is that of the backup. The next batch will be the new cluster's first. */
-function troubleOfRestore({ index, wall: fromWall }: State, untilWall: number): Trouble {
+function alertOfRestore({ index, wall: fromWall }: State, untilWall: number): RecordedAlert {
   const about = String(index + 1);
   const text = `Changes made after ${sentenceTime(fromWall)} were lost: the cluster was restored from a backup.`;
   const facts = { witness: "skein restore", leader: "", fromWall, untilWall };
-  return { name: lossTrouble, about, level: "bad", text, hint: lossHint, facts, since: untilWall };
+  return { name: lossAlert, about, level: "bad", text, hint: lossHint, facts, since: untilWall };
 }
 
 function ownersOf({ jobs, schedules, hooks }: State): string[] {

@@ -79,8 +79,8 @@ export class Downloads implements AsyncDisposable {
       if (await this.#isReplaced(newest)) await this.skipAhead();
       else await this.#reportDamage(newest, why);
     } catch (error) {
-      const isFull = error instanceof StoreError && error.trouble === "full";
-      if (archive.trouble || !(isFull || error instanceof StoreUnavailable)) throw error;
+      const isFull = error instanceof StoreError && error.fault === "full";
+      if (archive.failure || !(isFull || error instanceof StoreUnavailable)) throw error;
       const why = error.message;
       log.warn("cluster checkpoint is unavailable; replaying the journal instead", { why });
     }

@@ -24,7 +24,7 @@ function limitWith(given: {
     archive: { extent: { bytes, fileBytes: bytes, usedBytes: bytes } },
     archiveBytesMax: 10 * gib,
     loop: { peek: () => (given.state ?? 0) * gib },
-    troubles: { disk: { space } },
+    health: { disk: { space } },
   } as unknown as Master;
   return archiveLimit(master);
 }

@@ -40,9 +40,9 @@ const withCheckpointFactor = 2.5;
 const bytesPerTimelineRow = 4_096;
 
 export function archiveLimit(master: Master): ArchiveLimit {
-  const { archive, archiveBytesMax, database, loop, troubles } = master;
+  const { archive, archiveBytesMax, database, loop, health } = master;
   const { extent } = archive;
-  const { space } = troubles.disk;
+  const { space } = health.disk;
   const stateBytes = loop.peek(({ bytes }) => bytes);
   const onDisk = space ? spaceOnDisk(space, extent, stateBytes) : Infinity;
   const diskFactor = database ? withCheckpointFactor : withCopyFactor;
@@ -103,8 +103,8 @@ export function isArchiveCrowded(master: Master): boolean {
 export function archiveCrowding(): (master: Master) => boolean {
   let last: { extent: ArchiveExtent; space: unknown; room: string; isCrowded: boolean } | undefined;
   return (master) => {
-    const { archive, troubles, database } = master;
-    const [{ extent }, { space }] = [archive, troubles.disk];
+    const { archive, health, database } = master;
+    const [{ extent }, { space }] = [archive, health.disk];
     const room = database
       ? `${database.room.archiveFileBytesMax} ${database.room.endedBefore}`
       : "";

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { ofDatabase } from "../../health/troubles/of-database.ts";
+import { ofDatabase } from "../../health/alerts/check-database.ts";
 import { databaseBudget, logsShareMin } from "./database-budget.ts";
 import { DatabaseQuota } from "./database-quota.ts";
 
@@ -157,14 +157,14 @@ test("checkpoints are hurried to drop history, but not again if that freed nothi
   expect(seen.checkpoints).toBe(2);
 });
 
-test("steady growth is a trouble a day before submits are refused, with the choices", async () => {
+test("steady growth is an alert a day before submits are refused, with the choices", async () => {
   const { now, pass, said } = await roomWith({ values: 28 });
   const grow = () => (now.values += 2 / 60);
   await pass(90, grow);
   expect(said()).toBeUndefined();
   await pass(60, grow);
   expect(said()?.text).toMatch(/within 24 hours.*At 75 %.* are removed.*--store.*--database-max/);
-  expect(said()?.troubles?.[0]?.name).toBe("DatabaseFilling");
+  expect(said()?.alerts?.[0]?.name).toBe("DatabaseFilling");
   await pass(70);
   expect(said()).toBeUndefined();
 });
@@ -173,7 +173,7 @@ test.each([
   ["one large upload", (minute: number) => ({ values: minute < 50 ? 0 : 40 })],
   ["a journal between its trims", (minute: number) => ({ journal: minute % 10 })],
   ["logs, which give way", (minute: number) => ({ logs: minute / 4 })],
-])("no trouble comes from %s", async (_, sizes) => {
+])("no alert comes from %s", async (_, sizes) => {
   const { now, pass, said } = await roomWith({});
   await pass(200, (minute) => {
     expect(said()).toBeUndefined();

@@ -55,8 +55,8 @@ export class InputRetention {
   }
 
   #bytesMax(): number {
-    const { archiveBytesMax, database, loop, troubles } = this.#master;
-    const { space } = troubles.disk;
+    const { archiveBytesMax, database, loop, health } = this.#master;
+    const { space } = health.disk;
     const disk = space ? space.usedBytes + space.freeBytes : Infinity;
     const hasBucket = loop.peek(({ store }) => store.bucket !== null);
     const quota = hasBucket ? Infinity : (database?.room.facts?.bytesMax ?? Infinity);

@@ -4,7 +4,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { LossEvidence } from "../../../core/troubles/losses.ts";
+import type { LossEvidence } from "../../../core/alerts/losses.ts";
 import { writeWhole } from "../../../lib/files/whole-file.ts";
 
 const fileIn = (dir: string) => join(dir, "lost-batches");

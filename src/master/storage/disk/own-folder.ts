@@ -19,7 +19,7 @@ import type { Archive } from "../archive/archive.ts";
 
 export interface OwnFolderOptions {
   readonly dir: string;
-  readonly archive: Pick<Archive, "copyTo" | "trouble">;
+  readonly archive: Pick<Archive, "copyTo" | "failure">;
   readonly snapshots: { lost(): Promise<void> };
   readonly log: Log;
   /** Publishes this master's address again. */
@@ -36,7 +36,7 @@ export class OwnFolder {
   #lock: FileLock | undefined;
   #repairing: Promise<void> | undefined;
   /** A description of the problem, or undefined if there is none. */
-  trouble: string | undefined;
+  failure: string | undefined;
 
   constructor(options: OwnFolderOptions) {
     this.#options = options;
@@ -46,11 +46,11 @@ export class OwnFolder {
   look(): void {
     const { dir, log, archive, halt } = this.#options;
     // A failed archive makes the master refuse submits, so no append would find out that the disk is read-only.
-    if (archive.trouble && isReadOnly(dir)) return halt(archive.trouble);
+    if (archive.failure && isReadOnly(dir)) return halt(archive.failure);
     // The lock file always exists. Inode numbers are no help, because some file systems change them.
     if (this.#repairing || existsSync(join(dir, "lock.db"))) return;
     this.#options.onDeleted?.();
-    this.trouble =
+    this.failure =
       `The directory ${dir} was deleted while this master was running: payloads and logs stored only there are lost. ` +
       "Restart this master soon: until then it writes to deleted files.";
     log.error("master directory was deleted; recreating it from memory and open files", {
@@ -89,7 +89,7 @@ export class OwnFolder {
   async stop(): Promise<void> {
     this.#cancel();
     await this.#repairing;
-    if (this.trouble !== undefined) await this.#saveArchive();
+    if (this.failure !== undefined) await this.#saveArchive();
     this.#lock?.release();
   }
 }

@@ -83,7 +83,7 @@ export class MasterRetention {
       this.#prune({})
         .then(() => this.#options.inputs.prune())
         .catch(() => {
-          // The archive reports its own troubles, and `run` logs the failure if it lasts.
+          // The archive reports its own failures, and `run` logs the failure if it lasts.
         })
         .finally(() => this.#jobsLater());
     });

@@ -31,9 +31,9 @@ export function shareOf({ bytes, bytesMax, diskFree }: JournalUsage): number {
 /** An archive that is behind or broken holds work back in the same way as a full disk. */
 export function archiveShare({
   queuedBytes,
-  trouble,
-}: Pick<Archive, "queuedBytes" | "trouble">): number {
-  return Math.max(queuedBytes / archiveQueueMax, trouble === undefined ? 0 : 1);
+  failure,
+}: Pick<Archive, "queuedBytes" | "failure">): number {
+  return Math.max(queuedBytes / archiveQueueMax, failure === undefined ? 0 : 1);
 }
 
 export interface Usage {

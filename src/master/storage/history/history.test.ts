@@ -244,12 +244,12 @@ test("a read goes on while its segments are sealed and others are added", async 
 test("a history of another journal is refused", async () => {
   await (await open())[Symbol.asyncDispose]();
   const other = openHistory({ dir, journalId: "j2", retain: keepAll, snapshots });
-  await expect(other).rejects.toMatchObject({ trouble: "foreign" });
+  await expect(other).rejects.toMatchObject({ fault: "foreign" });
 });
 
 test("a history that an older version has marked keeps its owner", async () => {
   writeFileSync(join(dir, "history.json"), JSON.stringify({ version: 1, journalId: "j2" }));
-  await expect(open()).rejects.toMatchObject({ trouble: "foreign" });
+  await expect(open()).rejects.toMatchObject({ fault: "foreign" });
 });
 
 test("a damaged segment is said to be, and the others stay readable", async () => {
@@ -264,7 +264,7 @@ test("a damaged segment is said to be, and the others stay readable", async () =
   bytes[20] = (bytes[20] ?? 0) ^ 1;
   writeFileSync(join(dir, name), bytes);
   const again = await open();
-  await expect(indexes(again, 1)).rejects.toMatchObject({ trouble: "corrupt" });
+  await expect(indexes(again, 1)).rejects.toMatchObject({ fault: "corrupt" });
   expect(await indexes(again, 2)).toEqual([2, 3]);
 });
 
@@ -277,7 +277,7 @@ test("while the disk refuses, reads go on, memory is bounded, and gaps are named
   const again = await open({ queueBytesMax: 5_000 });
   rmSync(dir, { recursive: true });
   addAll(again, 11, 20);
-  await expect(again.flush()).rejects.toMatchObject({ trouble: "failed" });
+  await expect(again.flush()).rejects.toMatchObject({ fault: "failed" });
   expect(await indexes(again, 11)).toEqual(range(11, 20));
   addAll(again, 21, 500);
   expect(again.queuedBytes).toBeLessThanOrEqual(5_100);

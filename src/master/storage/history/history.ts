@@ -51,7 +51,7 @@ export interface History {
   /** `bytes` is written later without being copied, so the caller must not change it. */
   add(index: number, wall: number, bytes: Uint8Array): void;
   readonly added: number;
-  /** Writes the queued batches without a sync, so that the files have them. A failure only sets `trouble`. */
+  /** Writes the queued batches without a sync, so that the files have them. A failure only sets `failure`. */
   write(): Promise<void>;
   /** Batches up to this index survive a power failure, except those in `lacks`. */
   readonly durable: number;
@@ -59,7 +59,7 @@ export interface History {
   /** True if a new snapshot would allow old batches to be pruned, or would cover a gap. */
   readonly wantsSnapshot: boolean;
   /** Set while writes to the disk are failing. */
-  readonly trouble: StoreError | undefined;
+  readonly failure: StoreError | undefined;
   /** The missing ranges between the oldest kept batch and `added`. */
   lacks(): readonly { readonly first: number; readonly last: number }[];
   oldest(): HistoryPoint | undefined;
@@ -139,7 +139,7 @@ class DiskHistory implements History {
   durable: number;
   queuedBytes = 0;
   wantsSnapshot = false;
-  trouble: StoreError | undefined;
+  failure: StoreError | undefined;
 
   constructor(options: HistoryOptions, segments: Segment[], kept: KeptSnapshots, log: Log) {
     this.#options = options;
@@ -200,9 +200,9 @@ class DiskHistory implements History {
         await this.#write(this.#inFlight);
         for (const { bytes } of this.#inFlight) this.queuedBytes -= bytes.length + headerBytes;
         this.#inFlight = [];
-        this.#setTrouble(undefined);
+        this.#setFailure(undefined);
       } catch (cause) {
-        this.#setTrouble(diskError(cause, "History cannot be written"));
+        this.#setFailure(diskError(cause, "History cannot be written"));
         // Put the records back at the front of the queue, where an overflow can drop them too.
         this.#queue = [...this.#inFlight, ...this.#queue];
         this.#inFlight = [];
@@ -296,7 +296,7 @@ class DiskHistory implements History {
     const handle = this.#handle;
     this.#handle = undefined;
     await handle?.close().catch((cause: unknown) => {
-      this.#setTrouble(diskError(cause, "History cannot be written"));
+      this.#setFailure(diskError(cause, "History cannot be written"));
     });
   }
 
@@ -309,15 +309,15 @@ class DiskHistory implements History {
     } catch (cause) {
       // A second fsync of this file could succeed even though pages were lost.
       this.#suspect = true;
-      this.#setTrouble(diskError(cause, "History cannot be written"));
+      this.#setFailure(diskError(cause, "History cannot be written"));
     }
   }
 
-  #setTrouble(trouble: StoreError | undefined): void {
-    if (trouble && trouble.message !== this.trouble?.message) {
-      this.#log.error("history: failed to write to disk", { cause: trouble.message });
+  #setFailure(failure: StoreError | undefined): void {
+    if (failure && failure.message !== this.failure?.message) {
+      this.#log.error("history: failed to write to disk", { cause: failure.message });
     }
-    this.trouble = trouble;
+    this.failure = failure;
   }
 
   #replace(old: Segment, by: Segment | undefined): void {
@@ -333,7 +333,7 @@ class DiskHistory implements History {
         await this.prune();
       } catch (cause) {
         // The segment stays plain and readable. The next open seals it.
-        this.#setTrouble(diskError(cause, `A history segment cannot be sealed`));
+        this.#setFailure(diskError(cause, `A history segment cannot be sealed`));
       }
     });
   }
@@ -423,7 +423,7 @@ class DiskHistory implements History {
 
   async flush(): Promise<void> {
     await this.#writeAndSync();
-    if (this.trouble) throw this.trouble;
+    if (this.failure) throw this.failure;
   }
 
   keepSnapshots(): Promise<void> {

@@ -179,7 +179,7 @@ test("a copy that the disk refuses costs no moment, and is made later", async ()
   await add(1);
   await tidy();
   expect(warned).toContain("failed to retain a snapshot");
-  expect([history.begins()?.index, history.trouble]).toEqual([1, undefined]);
+  expect([history.begins()?.index, history.failure]).toEqual([1, undefined]);
   rmSync(draft, { recursive: true });
   await tidy();
   expect(history.begins()?.index).toBe(3);

@@ -26,7 +26,7 @@ const isOngoing = "trimming the journal although the history is missing batches"
 const pruned = async () => ({ segments: 0, bytes: 0 });
 const history = {
   durable: 0,
-  trouble: undefined,
+  failure: undefined,
   wantsSnapshot: false,
   prune: pruned,
   async write() {},
@@ -304,7 +304,7 @@ test("a digest in the journal is what the disk alone gives again (L10)", async (
   await expect(keeper.refold(99)).rejects.toThrow("the journal has no batch");
 });
 
-test("a failed snapshot is a trouble until a retry succeeds, which needs no further batch", async () => {
+test("a failed snapshot is an alert until a retry succeeds, which needs no further batch", async () => {
   const { journal, archive, master } = world;
   const after = vi.fn<typeof clock.after>(() => () => {});
   const options = { dir, journal, archive, history, log: silentLog, clock: { ...clock, after } };
@@ -312,9 +312,9 @@ test("a failed snapshot is a trouble until a retry succeeds, which needs no furt
   own.serve(master.loop);
   writeFileSync(join(dir, "snapshots"), "");
   await expect(own.take()).rejects.toThrow("snapshots");
-  expect(own.trouble).toContain("snapshots");
+  expect(own.failure).toContain("snapshots");
   rmSync(join(dir, "snapshots"));
   after.mock.lastCall?.[1]();
-  await expect.poll(() => own.trouble).toBeUndefined();
+  await expect.poll(() => own.failure).toBeUndefined();
   expect(own.newest).toBeGreaterThan(0);
 });

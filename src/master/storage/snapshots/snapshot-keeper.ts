@@ -3,7 +3,7 @@
 //
 // - snapshot-pace.ts says when a snapshot is due. A trim is tried after each one.
 // - A snapshot is recorded only after it has been written, reloaded and compared.
-// - A failed snapshot is a trouble until one succeeds. It is retried on a timer, because no further batch need follow.
+// - A failed snapshot is an alert until one succeeds. It is retried on a timer, because no further batch need follow.
 // - A trim stops at the older of the two newest snapshots, so one damaged file is survivable. It never passes
 //   the archive's watermark.
 // - A trim waits for the history only while the journal has room. No guarantee depends on the history, and an
@@ -56,7 +56,7 @@ export interface SnapshotKeeperOptions extends PaceOptions {
   readonly archive: Archive;
   readonly history: Pick<
     History,
-    "durable" | "trouble" | "wantsSnapshot" | "prune" | "segmentWith" | "write"
+    "durable" | "failure" | "wantsSnapshot" | "prune" | "segmentWith" | "write"
   >;
   readonly log: Log;
   readonly clock?: Clock | undefined;
@@ -101,8 +101,8 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** The size of all batches that have become durable since this master loaded its state. */
   appendedBytes = 0;
   #failure: unknown;
-  /** Why snapshots are failing. An outage of the journal and a lack of memory have troubles of their own. */
-  trouble: string | undefined;
+  /** Why snapshots are failing. An outage of the journal and a lack of memory have alerts of their own. */
+  failure: string | undefined;
   #retries = 0;
   readonly #retry: Deadline;
   #closed = false;
@@ -116,7 +116,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#pace = new SnapshotPace(options, options.journal.engine);
     this.#clock = options.clock ?? systemClock;
     this.#retry = new Deadline(this.#clock, () => {
-      if (this.trouble === undefined || !this.#loop) return;
+      if (this.failure === undefined || !this.#loop) return;
       this.#begin(this.#loop.durableIndex);
       if (!this.#making) this.#retryLater();
     });
@@ -222,7 +222,7 @@ export class SnapshotKeeper implements AsyncDisposable {
           return;
         }
         log.error("failed to create a snapshot", { error });
-        if (this.newest < index) this.trouble = asError(error).message.replace(/\.?(\n.*)?$/s, "");
+        if (this.newest < index) this.failure = asError(error).message.replace(/\.?(\n.*)?$/s, "");
       })
       .finally(() => {
         this.#making = undefined;
@@ -235,7 +235,7 @@ export class SnapshotKeeper implements AsyncDisposable {
   }
 
   #retryLater(): void {
-    if (this.trouble === undefined) this.#retries = 0;
+    if (this.failure === undefined) this.#retries = 0;
     else if (!this.#closed) this.#retry.within(backoffMs(this.#retries++, retryBackoff));
   }
 
@@ -300,7 +300,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       addVerified(await thread.call("verifiedFiles"));
       await archive.flush();
       madeIndex = this.newest = made.index;
-      this.trouble = undefined;
+      this.failure = undefined;
       log.info("snapshot taken", { index: made.index, digest: made.digest });
       if (loop.leads) await propose({ loop }, { kind: "noteSnapshot", ...made }).catch(ifDeposed);
     } finally {
@@ -388,9 +388,9 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** Whether the history has these batches, or the journal is too full to wait for it. */
   async #mayTrim(upTo: number): Promise<boolean> {
     const { journal, history, log } = this.#options;
-    const { durable, trouble } = history;
+    const { durable, failure } = history;
     if (durable >= upTo) return true;
-    const why = trouble?.message ?? "it is behind";
+    const why = failure?.message ?? "it is behind";
     if (shareOf(await journal.usage()) < limits.trimAnywayAt) {
       log.warn("journal trim is waiting for the history", { upTo, durable, why });
       return false;

@@ -62,7 +62,7 @@ test("any flipped bit and any cut is found, and the one before is used", async (
   await found?.snapshot[Symbol.asyncDispose]();
   expect(found?.file.file).toBe(older.file);
   expect(problems).toHaveLength(1);
-  expect(problems[0]).toMatchObject({ trouble: "corrupt" });
+  expect(problems[0]).toMatchObject({ fault: "corrupt" });
 });
 
 test("the search for a usable file finds damage anywhere in a large snapshot", async () => {
@@ -94,7 +94,7 @@ test("a snapshot of another journal, of another name, or too new is not used", a
   const { found, problems } = await openLatest(dir, { journalId: "j1" });
   await using snapshot = found?.snapshot;
   expect(snapshot?.index).toBe(5);
-  expect(problems.map(({ trouble }) => trouble)).toEqual(["corrupt", "foreign"]);
+  expect(problems.map(({ fault }) => fault)).toEqual(["corrupt", "foreign"]);
   expect(await latestUsableFile(dir, { indexMax: 4 })).toBeUndefined();
   expect((await latestUsableFile(dir, { indexMax: 8 }))?.index).toBe(8);
 });
@@ -122,5 +122,5 @@ test("a snapshot that a crash has kept from being pruned is removed without wait
 });
 
 test("a snapshot that is gone says so", async () => {
-  await expect(readSnapshot(join(dir, snapshotName(1)))).rejects.toMatchObject({ trouble: "gone" });
+  await expect(readSnapshot(join(dir, snapshotName(1)))).rejects.toMatchObject({ fault: "gone" });
 });

@@ -235,7 +235,7 @@ function rangeOf({ fd }: FileHandle, file: string, start: number, length: number
 
 function openFile(file: string): Promise<FileHandle> {
   return open(file, "r").catch((cause: unknown) => {
-    throw openTrouble(cause, file);
+    throw openError(cause, file);
   });
 }
 
@@ -426,7 +426,7 @@ function unknownKind(file: string, all: Buffer): StoreError {
   });
 }
 
-function openTrouble(cause: unknown, file: string): StoreError {
+function openError(cause: unknown, file: string): StoreError {
   const missing = cause instanceof Error && "code" in cause && cause.code === "ENOENT";
   if (!missing) return diskError(cause, `Snapshot ${basename(file)} cannot be read`);
   return new StoreError("gone", {

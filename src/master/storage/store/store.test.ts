@@ -8,7 +8,7 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { MemoryStore } from "../../../lib/objects/memory-store.fixture.ts";
 import { StoreUnavailable, type GetOptions } from "../../../lib/objects/object-store.ts";
-import { ofStore } from "../../health/troubles/of-store.ts";
+import { ofStore } from "../../health/alerts/check-store.ts";
 import { Store } from "./store.ts";
 
 const hour = 3_600_000;
@@ -52,7 +52,7 @@ function leader(
     secure: (sent = bytes) => store.secure({ hash, place, size: bytes.length }, async () => [sent]),
     free: () => now().ask({ kind: "freePayloads", hashes: [hash] }),
     keys: () => [...memory.objects.keys()].filter((key) => !key.includes("/markers/")),
-    troubles: () => ofStore(store.facts()).flatMap(({ troubles = [] }) => troubles),
+    alerts: () => ofStore(store.facts()).flatMap(({ alerts = [] }) => alerts),
     async read(options?: GetOptions) {
       const chunks = await store.read(hash, options);
       return chunks && String(await buffer(chunks));
@@ -80,13 +80,13 @@ test("callers share one upload, which can be read whole and in part", async () =
 });
 
 test("nothing is uploaded from a damaged copy or by a standby", async () => {
-  const { secure, keys, store, troubles } = leader("bucket");
+  const { secure, keys, store, alerts } = leader("bucket");
   for (const wrong of ["an invalid value", "a large", "a large value!"]) {
     await expect(secure(Buffer.from(wrong))).rejects.toMatchObject({ code: "payload_differs" });
   }
   store.deposed();
   await expect(secure()).rejects.toMatchObject({ code: "not_leading" });
-  expect([keys(), troubles()]).toEqual([[], []]);
+  expect([keys(), alerts()]).toEqual([[], []]);
 });
 
 test("a bucket that takes no write is not recorded, so its address can still be corrected", async () => {
@@ -186,18 +186,18 @@ test("a damaged read fails, and only lasting damage strikes the object out", asy
   }
 });
 
-test("a bucket that refuses writes is a trouble although it can be read, until a write works", async () => {
-  const { memory, secure, read, troubles, pass } = leader("bucket");
+test("a bucket that refuses writes is an alert although it can be read, until a write works", async () => {
+  const { memory, secure, read, alerts, pass } = leader("bucket");
   await secure();
   memory.before = failing("put", "refused");
   await pass(hour);
   await read();
   const text =
     "The bucket is rejecting requests, so large values cannot be stored yet. It said no. Mend it.";
-  expect(troubles()).toMatchObject([{ name: "StoreFailing", text }]);
+  expect(alerts()).toMatchObject([{ name: "StoreFailing", text }]);
   memory.before = () => {};
   await pass(20_000);
-  expect(troubles()).toEqual([]);
+  expect(alerts()).toEqual([]);
 });
 
 test("a copy deletes nothing of an idle original, until the original has been gone for the grace", async () => {
@@ -208,12 +208,12 @@ test("a copy deletes nothing of an idle original, until the original has been go
   const copy = leader("bucket", { ...original, state: decodeState(encodeState(original.state)) });
   copy.free();
   await pass(20 * day);
-  for (const { troubles } of [original, copy]) {
-    expect(troubles()).toMatchObject([{ name: "BucketShared" }]);
+  for (const { alerts } of [original, copy]) {
+    expect(alerts()).toMatchObject([{ name: "BucketShared" }]);
   }
   original.store.stop();
   await pass(6 * day);
   expect(keys()).toHaveLength(1);
   await pass(2 * day);
-  expect([keys(), copy.troubles(), memory.objects.size]).toEqual([[], [], 1]);
+  expect([keys(), copy.alerts(), memory.objects.size]).toEqual([[], [], 1]);
 });

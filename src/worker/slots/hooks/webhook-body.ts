@@ -32,7 +32,7 @@ export function webhookBody(
 function lineOf(event: HookEvent): string {
   if ("trouble" in event) {
     const how = event.type === "trouble.began" ? "began" : "is resolved";
-    return `Trouble ${quoted(event.trouble.name)} ${how}: ${quoted(event.trouble.text)}`;
+    return `Alert ${quoted(event.trouble.name)} ${how}: ${quoted(event.trouble.text)}`;
   }
   const { id, task, error } = event.job;
   const how = event.type === "job.cancelled" ? "was cancelled" : event.type.slice("job.".length);

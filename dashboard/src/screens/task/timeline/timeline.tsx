@@ -6,7 +6,7 @@ import { isEndState } from "../../../../../src/protocol/model.ts";
 import { count, plural } from "../../../../../src/protocol/text.ts";
 import { masterNow } from "../../../api/clock.ts";
 import { useJob, useLinkedJob, useSteps, useTask } from "../../../api/queries.ts";
-import { Card, Trouble, useNow } from "../../../ui/parts.tsx";
+import { Card, LoadError, useNow } from "../../../ui/parts.tsx";
 import { RowList, type Cursor } from "./row-list.tsx";
 import { isFailure, type Flow, type Row } from "./row.ts";
 import { rowsOf } from "./rows.ts";
@@ -20,7 +20,7 @@ export function Timeline(props: { readonly job: string; readonly task: number })
   const isRunning = task?.state === "running" || task?.state === "assigned";
   const { data: steps, error } = useSteps(props.job, props.task, isRunning);
   const undo = useLinkedJob(steps?.undo?.job ?? undefined);
-  if (error && !steps) return <Trouble error={error} what="Its timeline" />;
+  if (error && !steps) return <LoadError error={error} what="Its timeline" />;
   if (!steps || !job || !hasAttempts(task)) return null;
   if (steps.items.length === 0 && !steps.running?.length && !steps.undo) return null;
   return <Chart job={job} task={task} steps={steps} undo={undo} />;

@@ -7,7 +7,7 @@ import { endReasons } from "../../../../protocol/model.ts";
 import { unknownGap } from "../../../../protocol/model/step-evidence.ts";
 import type { StepAsk } from "../../../../protocol/model/steps.ts";
 import { propose } from "../../../deciding/loop/propose.ts";
-import { ofUndos } from "../../../health/troubles/of-undos.ts";
+import { ofUndos } from "../../../health/alerts/check-undos.ts";
 import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
 import {
   call,
@@ -40,8 +40,8 @@ useWorld();
 async function lose(about = "7"): Promise<void> {
   const words = { name: "BatchesLost", about, text: "", hint: null, since: 0 } as const;
   await propose(world.master, {
-    kind: "setTrouble",
-    trouble: { ...words, level: "bad" },
+    kind: "setAlert",
+    alert: { ...words, level: "bad" },
     until: null,
   });
 }

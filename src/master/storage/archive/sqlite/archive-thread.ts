@@ -20,7 +20,7 @@ import { EndsCache } from "../pictures/ends-cache.ts";
 import { taskStreamPicture } from "../pictures/task-stream.ts";
 import type { PlainStoreError } from "../../store-error.ts";
 import {
-  archiveTrouble,
+  archiveFailure,
   closeArchiveConnection,
   openArchiveConnection,
   type ArchiveOptions,
@@ -80,9 +80,9 @@ let committedSpecs: readonly string[] = [];
 let committedAt = -Infinity;
 let timer: NodeJS.Timeout | undefined;
 let timerAt = 0;
-let trouble: StoreError | undefined;
-/** The trouble that was last reported, so that a failed retry is not reported again. */
-let reported: StoreError["trouble"] | undefined;
+let failure: StoreError | undefined;
+/** The failure that was last reported, so that a failed retry is not reported again. */
+let reported: StoreError["fault"] | undefined;
 
 const handlers: ThreadHandlers<ArchiveCalls> = {
   open,
@@ -234,7 +234,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
 
 serveCalls<ArchiveCalls, PlainStoreError>(handlers, {
   encodeError: (cause, method) =>
-    plainError(troubleOf(cause, `The archive failed to execute "${method}"`)),
+    plainError(failureOf(cause, `The archive failed to execute "${method}"`)),
   // A result that is a buffer, or has one in `bytes`, owns it. Buffers made by the driver lie deeper and are copied.
   transfer(result) {
     const bytes = result instanceof Object && "bytes" in result ? result.bytes : result;
@@ -259,7 +259,7 @@ function open(options: ArchiveOptions) {
     pause()
       .then(withAllJobs)
       .catch(() => {
-        // The archive was closed, or has reported a trouble. The next list or pruning does the rest.
+        // The archive was closed, or has reported a failure. The next list or pruning does the rest.
       });
     eraseSoon();
     return {
@@ -279,7 +279,7 @@ function open(options: ArchiveOptions) {
 function accept(piece: Pending): void {
   pending.push(piece);
   if ("bytes" in piece) pendingBytes += sizeOf(piece);
-  if (trouble || !tryWrite(() => write(requireDatabase().store, piece))) return;
+  if (failure || !tryWrite(() => write(requireDatabase().store, piece))) return;
   const { uncommitted, tasks } = requireDatabase().store;
   const isQuiet = uncommitted < quietBatchesMax && !tasks.hasNews;
   if (pendingBytes >= commitBytes) commit();
@@ -289,7 +289,7 @@ function accept(piece: Pending): void {
 
 function flush(): void {
   commit();
-  if (trouble) throw trouble;
+  if (failure) throw failure;
 }
 
 /** Schedules a commit for `gapMs` after the last one, unless an earlier one is scheduled. */
@@ -311,7 +311,7 @@ function write(store: ArchiveStore, piece: Pending): void {
 
 function commit(): void {
   const store = database?.store;
-  if (trouble || !store) return;
+  if (failure || !store) return;
   clearTimeout(timer);
   timer = undefined;
   if (tryWrite(() => store.commit())) committed(store);
@@ -332,15 +332,15 @@ function tryWrite(step: () => void): boolean {
     step();
     return true;
   } catch (cause) {
-    const found = troubleOf(cause, "The archive cannot be written");
-    setTrouble(found);
+    const found = failureOf(cause, "The archive cannot be written");
+    setFailure(found);
     try {
       database?.store.rollBack();
       database?.ends.drop();
       clearTimeout(timer);
-      timer = found.trouble === "full" ? setTimeout(retry, retryMs) : undefined;
+      timer = found.fault === "full" ? setTimeout(retry, retryMs) : undefined;
     } catch (error) {
-      setTrouble(troubleOf(error, "The archive cannot be rolled back"));
+      setFailure(failureOf(error, "The archive cannot be rolled back"));
     }
     return false;
   }
@@ -351,7 +351,7 @@ function retry(): void {
   timer = undefined;
   const store = database?.store;
   if (!store) return;
-  trouble = undefined;
+  failure = undefined;
   specs = [...committedSpecs];
   const done = tryWrite(() => {
     for (const piece of pending) write(store, piece);
@@ -359,19 +359,19 @@ function retry(): void {
   });
   if (!done) return;
   reported = undefined;
-  notify({ kind: "trouble", trouble: undefined });
+  notify({ kind: "failure", failure: undefined });
   committed(store);
 }
 
-function troubleOf(cause: unknown, what: string): StoreError {
-  return archiveTrouble(cause, what, database?.store.connection.path ?? "");
+function failureOf(cause: unknown, what: string): StoreError {
+  return archiveFailure(cause, what, database?.store.connection.path ?? "");
 }
 
-function setTrouble(found: StoreError): void {
-  const isNew = reported !== found.trouble;
-  trouble = found;
-  reported = found.trouble;
-  if (isNew) notify({ kind: "trouble", trouble: plainError(found) });
+function setFailure(found: StoreError): void {
+  const isNew = reported !== found.fault;
+  failure = found;
+  reported = found.fault;
+  if (isNew) notify({ kind: "failure", failure: plainError(found) });
 }
 
 // ── reading ──────────────────────────────────────────────────────────────────────────────
@@ -387,10 +387,10 @@ function requireDatabase(): Database {
   return database;
 }
 
-/** Throws while there is trouble, because a read would miss the batches that were rolled back. */
+/** Throws while there is failure, because a read would miss the batches that were rolled back. */
 function readable(): Database {
   const found = requireDatabase();
-  if (trouble) throw trouble;
+  if (failure) throw failure;
   return found;
 }
 
@@ -417,7 +417,7 @@ async function withAllJobs(): Promise<Database> {
 }
 
 function mustWrite(step: () => void): void {
-  if (!tryWrite(step)) throw trouble ?? new TypeError("a write failed without setting `trouble`");
+  if (!tryWrite(step)) throw failure ?? new TypeError("a write failed without setting `failure`");
 }
 
 /** Repeats a short write until it returns false. */
@@ -503,7 +503,7 @@ function eraseSoon(): void {
   isErasing = true;
   erase(database.store)
     .catch(() => {
-      // The archive was closed, or has reported a trouble. The next pruning begins again.
+      // The archive was closed, or has reported a failure. The next pruning begins again.
     })
     .finally(() => (isErasing = false));
 }

@@ -57,7 +57,7 @@ export function openArchiveConnection(options: ArchiveOptions): ArchiveConnectio
     return { db, path: options.path, fd: openSync(options.path, "r+") };
   } catch (cause) {
     if (db?.isOpen) db.close();
-    throw archiveTrouble(cause, `The archive ${options.path} cannot be opened`, options.path);
+    throw archiveFailure(cause, `The archive ${options.path} cannot be opened`, options.path);
   }
 }
 
@@ -178,7 +178,7 @@ export function single(db: DatabaseSync, sql: string): unknown {
 }
 
 /** Translates an SQLite error on the archive at `path` into a StoreError. */
-export function archiveTrouble(cause: unknown, what: string, path: string): StoreError {
+export function archiveFailure(cause: unknown, what: string, path: string): StoreError {
   if (cause instanceof StoreError) return cause;
   const code = sqliteExtendedCode(cause);
   const why = describeCause(cause);

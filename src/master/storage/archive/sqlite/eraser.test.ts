@@ -155,7 +155,7 @@ test("the archive erases by itself, also after a read that stopped early, and ke
   expect(await archive.jobCounts([])).toMatchObject({ failed: 1 });
   archive.add(6, 4, [deleted(1)]);
   await expect.poll(() => traces(dir)).toEqual([]);
-  expect([(await archive.usage()).bytes, archive.trouble]).toEqual([0, undefined]);
+  expect([(await archive.usage()).bytes, archive.failure]).toEqual([0, undefined]);
 });
 
 test("a master that is killed before its sweep does it after the restart", async () => {
@@ -254,7 +254,7 @@ test("an archive that is replaced answers from the new file, also about callers'
   await archive.flush();
   expect(meanwhile).toHaveLength(1);
   expect(mayHave()).toBe(true);
-  expect(archive).toMatchObject({ watermark: 3, queuedBytes: 0, trouble: undefined });
+  expect(archive).toMatchObject({ watermark: 3, queuedBytes: 0, failure: undefined });
 });
 
 test("an archive stays in use if its replacement belongs to another journal", async () => {
@@ -263,8 +263,8 @@ test("an archive stays in use if its replacement belongs to another journal", as
   await using archive = await openArchive(optionsOf(dir));
   archive.add(1, 1, [jobEvent(1)]);
   const [replacing, meanwhile] = [archive.replaceWith(path), archive.job(1)];
-  await expect(replacing).rejects.toMatchObject({ trouble: "foreign" });
-  expect([(await meanwhile).length, archive.trouble]).toEqual([1, undefined]);
+  await expect(replacing).rejects.toMatchObject({ fault: "foreign" });
+  expect([(await meanwhile).length, archive.failure]).toEqual([1, undefined]);
 });
 
 test("copies that are requested together are all made", async () => {

@@ -54,16 +54,16 @@ function bulk(number: number, length: number): ArchiveEvent[] {
   return [jobEvent(number), { kind: "inputs", job: number, first: 0, count: 1, bytes }];
 }
 
-function troubleOf(archive: Archive): Promise<StoreError | undefined> {
+function failureOf(archive: Archive): Promise<StoreError | undefined> {
   return new Promise((resolve) => {
-    archive.onTrouble(resolve);
+    archive.onFailure(resolve);
   });
 }
 
 test("an archive of another journal is refused and left as it is", async () => {
   await (await openArchive({ path, journalId }))[Symbol.asyncDispose]();
   await expect(openArchive({ path, journalId: "j2" })).rejects.toMatchObject({
-    trouble: "foreign",
+    fault: "foreign",
     message: expect.stringContaining("j1"),
   });
   await (await openArchive({ path, journalId }))[Symbol.asyncDispose]();
@@ -73,19 +73,19 @@ test("a database of somebody else, or no database at all, is refused", async () 
   const db = new DatabaseSync(path);
   db.exec("CREATE TABLE recipes (name TEXT)");
   db.close();
-  await expect(openArchive({ path, journalId })).rejects.toMatchObject({ trouble: "foreign" });
+  await expect(openArchive({ path, journalId })).rejects.toMatchObject({ fault: "foreign" });
   writeFileSync(path, "a page of text ".repeat(10_000));
-  await expect(openArchive({ path, journalId })).rejects.toMatchObject({ trouble: "corrupt" });
+  await expect(openArchive({ path, journalId })).rejects.toMatchObject({ fault: "corrupt" });
 });
 
 test("a second master on the same file is told so", async () => {
   const first = await open();
   first.add(1, 5, [jobEvent(1)]);
-  await expect(openArchive({ path, journalId })).rejects.toMatchObject({ trouble: "in_use" });
+  await expect(openArchive({ path, journalId })).rejects.toMatchObject({ fault: "in_use" });
   expect(await first.job(1)).toHaveLength(1);
 });
 
-test("damage inside the file is a trouble that says what to do, not a wrong answer", async () => {
+test("damage inside the file is a failure that says what to do, not a wrong answer", async () => {
   const archive = await open();
   for (let number = 1; number <= 200; number++) archive.add(number, 5, bulk(number, 5_000));
   await archive[Symbol.asyncDispose]();
@@ -100,7 +100,7 @@ test("damage inside the file is a trouble that says what to do, not a wrong answ
     for (let number = 1; number <= 200; number++) await again.inputs(number, 0, 1);
   };
   await expect(ask()).rejects.toMatchObject({
-    trouble: "corrupt",
+    fault: "corrupt",
     code: "data_unusable",
     hint: expect.stringContaining("move the file elsewhere"),
   });
@@ -127,11 +127,11 @@ test("a second of lone jobs wakes the thread once, and a read never has many to 
 
 test("a full disk stops the watermark, refuses reads, and loses nothing", async () => {
   const archive = await open(60);
-  const full = troubleOf(archive);
+  const full = failureOf(archive);
   const batches = 40;
   for (let index = 1; index <= batches; index++) archive.add(index, 5, bulk(index, 50_000));
-  expect((await full)?.trouble).toBe("full");
-  expect(archive.trouble?.code).toBe("journal_full");
+  expect((await full)?.fault).toBe("full");
+  expect(archive.failure?.code).toBe("journal_full");
   expect(archive.watermark).toBeLessThan(batches);
   expect(archive.queuedBytes).toBeGreaterThan(0);
   await expect(archive.job(1)).rejects.toMatchObject({ code: "journal_full" });
@@ -153,13 +153,13 @@ test("once a full disk has space again it goes on", async ({ skip }) => {
     const archive = await open();
     const { bavail, bsize } = statfsSync(at);
     writeFileSync(ballast, Buffer.alloc(bavail * bsize - 400_000));
-    const full = troubleOf(archive);
+    const full = failureOf(archive);
     for (let index = 1; index <= 50; index++) archive.add(index, 5, bulk(index, 50_000));
-    expect((await full)?.trouble).toBe("full");
-    const over = troubleOf(archive);
+    expect((await full)?.fault).toBe("full");
+    const over = failureOf(archive);
     rmSync(ballast);
     expect(await over).toBeUndefined();
-    expect(archive.trouble).toBeUndefined();
+    expect(archive.failure).toBeUndefined();
     await archive.flush();
     expect(archive.watermark).toBe(50);
     expect(archive.queuedBytes).toBe(0);
@@ -232,7 +232,7 @@ test("a closed archive refuses calls, and closing it again does nothing", async 
   archive.add(1, 5, [jobEvent(1)]);
   await archive[Symbol.asyncDispose]();
   await archive[Symbol.asyncDispose]();
-  await expect(archive.job(1)).rejects.toMatchObject({ trouble: "closed" });
+  await expect(archive.job(1)).rejects.toMatchObject({ fault: "closed" });
   const again = await open();
   expect(again.watermark).toBe(1);
 });

@@ -72,13 +72,13 @@ class SqliteArchive implements ArchiveFile {
   readonly #file: ArchiveOptions;
   #thread = this.#start();
   readonly #onWatermark = new Set<(watermark: number) => void>();
-  readonly #onTrouble = new Set<(trouble: StoreError | undefined) => void>();
+  readonly #onFailure = new Set<(failure: StoreError | undefined) => void>();
   #packed = new PackWriter();
   #packedItems = 0;
   #ids = new IdFilter(() => this.#call("idFilter"));
   readonly #samples = new IdleSamples((sample) => {
     // Samples must not pile up while the disk is full, and a missing one only leaves a dip in a chart.
-    if (!this.trouble && !this.#replacing) this.#thread.send("sampleBacklogs", sample);
+    if (!this.failure && !this.#replacing) this.#thread.send("sampleBacklogs", sample);
   });
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
@@ -92,7 +92,7 @@ class SqliteArchive implements ArchiveFile {
   watermark = 0;
   extent = { bytes: 0, unretiredBytes: 0, fileBytes: 0, usedBytes: 0, prunedUntil: 0 };
   failingTasks: Archive["failingTasks"] = [];
-  trouble: StoreError | undefined;
+  failure: StoreError | undefined;
 
   readonly blocks = this.#remote("blocks");
   readonly task = this.#gathered("task");
@@ -189,11 +189,11 @@ class SqliteArchive implements ArchiveFile {
         this.#sentBytes = 0;
         await this.open(this.#file);
       } catch (cause) {
-        this.#setTrouble(notReplaced(cause));
+        this.#setFailure(notReplaced(cause));
         throw cause;
       }
     });
-    if (this.trouble) this.#setTrouble(undefined);
+    if (this.failure) this.#setFailure(undefined);
   }
 
   get queuedBytes(): number {
@@ -238,9 +238,9 @@ class SqliteArchive implements ArchiveFile {
     this.#samples.add(this.added, sample);
   }
 
-  /** Any trouble but a full disk requires reopening the archive. Batches added until then are dropped. */
+  /** Any failure but a full disk requires reopening the archive. Batches added until then are dropped. */
   #isDead(): boolean {
-    return this.trouble !== undefined && this.trouble.trouble !== "full";
+    return this.failure !== undefined && this.failure.fault !== "full";
   }
 
   #send(): void {
@@ -273,15 +273,15 @@ class SqliteArchive implements ArchiveFile {
     ...args: ArgsOf<ArchiveCalls[K]>
   ): Promise<ResultOf<ArchiveCalls[K]>> {
     if (this.#replacing) return this.#replacing.then(() => this.#call(method, ...args));
-    if (this.#isDead()) return Promise.reject(this.trouble);
+    if (this.#isDead()) return Promise.reject(this.failure);
     this.#send(); // A read must see everything that was added before it.
     if (method === "taskActivity" || method === "queueActivity") this.#samples.flush();
     return this.#thread.call(method, ...args);
   }
 
   #receive(notice: ArchiveNotice): void {
-    if (notice.kind === "trouble") {
-      return this.#setTrouble(notice.trouble && fromPlain(notice.trouble));
+    if (notice.kind === "failure") {
+      return this.#setFailure(notice.failure && fromPlain(notice.failure));
     }
     this.#sentBytes -= notice.bytes;
     this.extent = notice.extent;
@@ -291,9 +291,9 @@ class SqliteArchive implements ArchiveFile {
     for (const listener of this.#onWatermark) listener(this.watermark);
   }
 
-  #setTrouble(trouble: StoreError | undefined): void {
-    this.trouble = trouble;
-    for (const listener of this.#onTrouble) listener(trouble);
+  #setFailure(failure: StoreError | undefined): void {
+    this.failure = failure;
+    for (const listener of this.#onFailure) listener(failure);
   }
 
   #die(cause: Error): Error {
@@ -301,8 +301,8 @@ class SqliteArchive implements ArchiveFile {
       return new SkeinError("overloaded", "This master is replacing its archive.");
     }
     const why = this.#closing ? closed() : threadGone(cause);
-    if (!this.#closing && !this.#isDead()) this.#setTrouble(why);
-    this.trouble ??= why;
+    if (!this.#closing && !this.#isDead()) this.#setFailure(why);
+    this.failure ??= why;
     return why;
   }
 
@@ -311,9 +311,9 @@ class SqliteArchive implements ArchiveFile {
     return () => this.#onWatermark.delete(listener);
   }
 
-  onTrouble(listener: (trouble: StoreError | undefined) => void): () => void {
-    this.#onTrouble.add(listener);
-    return () => this.#onTrouble.delete(listener);
+  onFailure(listener: (failure: StoreError | undefined) => void): () => void {
+    this.#onFailure.add(listener);
+    return () => this.#onFailure.delete(listener);
   }
 
   async results(job: number, query: ResultsQuery): Promise<ResultsPage> {

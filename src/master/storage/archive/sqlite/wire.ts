@@ -87,7 +87,7 @@ type Committed = Pick<Archive, "watermark" | "extent" | "failingTasks">;
 
 export type ArchiveNotice =
   | ({ readonly kind: "committed"; readonly bytes: number } & Committed)
-  | { readonly kind: "trouble"; readonly trouble: PlainStoreError | undefined };
+  | { readonly kind: "failure"; readonly failure: PlainStoreError | undefined };
 
 const kinds = [
   "job",

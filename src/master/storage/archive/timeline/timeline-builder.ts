@@ -77,7 +77,7 @@ export class TimelineBuilder {
           return this.#addRow(about, () => ({ ...row, kind: about }), row.by);
         // The versions of attempts are read from these rows, so none may be left out (U7).
         if (about === "app.changed") return this.#push({ ...row, kind: about });
-        // The audit must be complete, and so must the records of freed results and troubles. They have no rate limit.
+        // The audit must be complete, and so must the records of freed results and alerts. They have no rate limit.
         if (row.by !== undefined || about === "data.freed" || row.trouble)
           return this.#push({ ...row, kind: about });
         return this.#addRow(about, () => ({ ...row, kind: about }));

@@ -16,7 +16,7 @@ import { oldLossCause } from "../../../../protocol/old-messages.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
 import { scheduleWords } from "./schedule-words.ts";
 import { serviceWords } from "./service-words.ts";
-import { troubleWords } from "./trouble-words.ts";
+import { alertWords } from "./alert-words.ts";
 import type { AppNote } from "../../../../core/apps/app.ts";
 import { keepText } from "../../../../protocol/apps/keep-text.ts";
 import { stallAfterText } from "../../../../protocol/apps/stall-after-text.ts";
@@ -87,7 +87,7 @@ export function noteWords(
       return { ...nobody, kind, ...hookWords(note) };
     case "trouble.began":
     case "trouble.ended":
-      return { ...nobody, kind, ...troubleWords(note) };
+      return { ...nobody, kind, ...alertWords(note) };
     default:
       return { ...nobody, kind, level: "info", ...fleetWords(note) };
   }

@@ -1,0 +1,17 @@
+// Finds the erasures of tenants that take long (A20). Their callers may be gone, and their tenants get no new jobs.
+
+import type { State } from "../../../core/state.ts";
+import { age } from "../../../protocol/text.ts";
+import type { Erasures } from "../../controllers/erasure/erasures.ts";
+import { bad, warn, type Alert } from "./alert.ts";
+
+const slowMs = 60_000;
+
+export function ofErasures(state: State, time: number, erasures: Erasures | undefined): Alert[] {
+  return [...state.erasures].flatMap(([key, { tenant, beganTime, ended }]) => {
+    const obstacle = ended ? undefined : erasures?.obstacleOf(key);
+    if (!obstacle || (!obstacle.error && time - beganTime < slowMs)) return [];
+    const text = `The erasure of tenant ${JSON.stringify(tenant)} began ${age(time - beganTime)} ago, and has not ended. ${obstacle.text}`;
+    return (obstacle.error ? bad : warn)(text, obstacle.hint ?? null);
+  });
+}

@@ -1,0 +1,51 @@
+// Finds the masters whose archives have gaps (A11). A leader with a gap has lost ids that callers gave (I2). Its gap
+// may never close, so that alert lasts for the leader's first hour. `skein status` keeps reporting the gap.
+
+import type { State } from "../../../core/state.ts";
+import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
+import type { IndexRange } from "../../storage/archive/archive.ts";
+import { rangesText } from "../../storage/store-error.ts";
+import { asAlert, bad, warn, type Alert } from "./alert.ts";
+
+const toldMs = 3_600_000;
+
+export function ofGaps(
+  masters: readonly { readonly id: string; readonly gaps?: ArchiveGaps | undefined }[],
+  leader: string | undefined,
+): Alert[] {
+  return masters.flatMap(({ id, gaps }) => {
+    if (!gaps) return [];
+    const what = `Master ${id}'s archive is missing batches ${rangesText(gaps.missing)}`;
+    const lost = "Ids, steps and results from that period are unavailable.";
+    if (gaps.repair === "impossible") {
+      const text = `${what}, and no master can supply them. ${lost} Only a backup can restore them.`;
+      return bad(text, null, "/masters");
+    }
+    const effect = id === leader ? lost : "It is not a spare until it is repaired.";
+    const problem = id === leader || gaps.error !== undefined ? bad : warn;
+    const isStuck = id === leader && gaps.error !== undefined;
+    const retry = isStuck ? " A leader cannot retry it, so fix the cause and restart it." : "";
+    const text = `${what}. ${effect} ${repairText(gaps)}${retry}`;
+    return problem(text, "skein status --wait", "/masters");
+  });
+}
+
+function repairText({ repair, error }: ArchiveGaps): string {
+  if (repair === "running") return "The repair is in progress.";
+  if (error !== undefined) return `The last repair failed: ${error.replace(/\.$/, "")}.`;
+  return "It is waiting for a master that has these batches.";
+}
+
+export function ofIds(
+  { leader, definitions }: Pick<State, "leader" | "definitions">,
+  lacks: readonly IndexRange[],
+  time: number,
+): Alert[] {
+  if (lacks.length === 0 || definitions.size === 0) return [];
+  if (!leader || time - leader.electedAt > toldMs) return [];
+  const text =
+    `The archive on leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
+    "A job from that period will run again if its id is re-enqueued.";
+  const problem = warn(text, "skein master list", "/masters");
+  return [asAlert(problem, { name: "IdsForgotten", about: leader.id })];
+}

@@ -1,0 +1,43 @@
+// Finds hooks that have stopped. Such a hook leaves no failed job that anybody would notice.
+
+import type { Hook } from "../../../core/hooks/hook.ts";
+import { checkSubmitter } from "../../../core/schedules/fire.ts";
+import type { State } from "../../../core/state.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
+import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
+import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
+import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { restoredText } from "./sentences.ts";
+
+/** `token` is the cluster's own. */
+export function ofHooks(state: State, token: string, wall: number): Alert[] {
+  const problems = [...state.hooks.values()].flatMap((hook) => {
+    const stopped = hook.paused === null && whyHookStopped(state, hook, token, wall);
+    if (!stopped) return [];
+    const hint = stopped.hint ?? `skein hook get ${hook.name}`;
+    const problem = bad(`Hook ${hook.name} has stopped. ${stopped.why}`, hint);
+    return [asAlert(problem, { name: "HookStopped", about: hook.name })];
+  });
+  return [...problems.slice(0, pastLimits.alertsEachMax), ...ofRestored(state)];
+}
+
+function ofRestored({ hooks }: State): Alert[] {
+  const restored = [...hooks.values()].filter(({ paused }) => paused === restoredReason);
+  const names = restored.map(({ name }) => name);
+  const [about] = names;
+  if (about === undefined) return [];
+  const problem = warn(restoredText("Hook", names), "skein hook resume --restored");
+  return [asAlert(problem, { name: "HookStopped", about })];
+}
+
+export function whyHookStopped(state: State, hook: Hook, token: string, wall: number) {
+  const { name, settings, refused } = hook;
+  const gone = checkSubmitter({ state, wall }, settings.by);
+  if (gone) return { why: gone.message, hint: `skein token create ${settings.by}` };
+  if (openWebhook(token, hook) === undefined) {
+    const only = settings.tasks.length > 0 ? ` --for ${settings.tasks.join()}` : "";
+    const hint = `skein hook set ${name} --on ${settings.on.join()}${only} --webhook-env NAME`;
+    return { why: lostWebhook, hint };
+  }
+  return refused === null ? null : { why: refused, hint: null };
+}

@@ -1,0 +1,26 @@
+// Describes a loss of batches (X30). Unlike other alerts, it is not found again each second: an election or
+// loss-watch.ts begins it, and only an acknowledgement ends it.
+
+import type { State } from "../../../core/state.ts";
+import { lossAlert } from "../../../core/alerts/alert.ts";
+import { lossHint } from "../../../protocol/past/loss-words.ts";
+import { listed } from "../../../protocol/text.ts";
+import { bad, type Alert } from "./alert.ts";
+
+export function ofLosses(state: State): Alert[] {
+  const open = [...state.alerts.values()].filter(({ name }) => name === lossAlert);
+  const advice = `List the jobs with \`${lossHint}\`, reconcile that span, and then run \`skein journal acknowledge\`.`;
+  return open.map(({ about, text }) => ({
+    ...bad(`${text}${holdText(state, about)} ${advice}`, lossHint),
+    loss: Number(about),
+  }));
+}
+
+function holdText({ losses }: State, about: string): string {
+  const loss = losses.known.find(({ batch }) => String(batch) === about);
+  if (!loss) return "";
+  const names = loss.queues?.map(({ name }) => name) ?? [];
+  const except =
+    names.length > 0 ? `, except in ${names.length > 1 ? "queues" : "queue"} ${listed(names)}` : "";
+  return ` Earlier jobs, schedules and hooks are held back, and so are all \`once\` steps${except}.`;
+}

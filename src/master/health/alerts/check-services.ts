@@ -1,0 +1,89 @@
+// What `skein status` and the overview say about services.
+
+import { isStuck } from "../../../core/explain/stuck.ts";
+import type { Service } from "../../../core/services/service.ts";
+import { explainService } from "../../../core/services/explain.ts";
+import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
+import { serviceState } from "../../../core/services/status.ts";
+import type { State } from "../../../core/state.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
+import { explained, lostSecrets, missingGateway } from "../../controllers/services/obstacles.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { asAlert, bad, type Alert } from "./alert.ts";
+
+/** The most services that are reported. */
+const shownMax = 3;
+
+/** The worst come first. */
+export function serviceProblems(master: Master, state: State, time: number): Alert[] {
+  const services = servicesInUse(state);
+  const problems = worstOf(services, (service) => problemOf(master, state, service, time));
+  const missing = services.length > 0 && missingGateway(master);
+  if (!missing) return problems;
+  const { text, step } = missing;
+  const alert = { name: "NoGateway", about: "", patienceMs: pastLimits.alertGraceMs } as const;
+  return [asAlert(bad(text, step.command, "/services"), alert), ...problems];
+}
+
+/** The problems that the state alone shows. */
+export function recordedServiceProblems(state: State, time: number): Alert[] {
+  return worstOf(servicesInUse(state), (service) =>
+    shortage(state, service, new Map(), () => explainService(state, service, time).verdict),
+  );
+}
+
+function servicesInUse(state: State): Service[] {
+  return [...state.services.values()].filter(({ record }) => !record.removed);
+}
+
+function worstOf(services: readonly Service[], find: (one: Service) => Alert | undefined): Alert[] {
+  return services
+    .flatMap((service) => find(service) ?? [])
+    .sort((a, b) => Number(b.level === "bad") - Number(a.level === "bad"))
+    .slice(0, shownMax);
+}
+
+function problemOf(
+  master: Master,
+  state: State,
+  service: Service,
+  time: number,
+): Alert | undefined {
+  const { name } = service.record;
+  const link = `/services/${name}`;
+  const lost = lostSecrets(master, state, service);
+  if (lost) return { level: "bad", text: lost.text, hint: lost.step.command, link };
+  const ailing = master.sessions.conditions.ailing(state);
+  return shortage(state, service, ailing, () => explained(master, state, service, time).verdict);
+}
+
+function shortage(
+  state: State,
+  service: Service,
+  ailing: ReadonlyMap<number, string>,
+  verdictOf: () => string,
+): Alert | undefined {
+  const { name } = service.record;
+  const link = `/services/${name}`;
+  const word = serviceState(state, service);
+  if (word === "ready" || word === "asleep") return undefined;
+  const all = replicasOf(state, service);
+  // A start or a deploy needs attention only if no worker could ever run the version.
+  const waits = all.findLast(needsRoom);
+  const isUnrecoverable = waits && isStuck(state, waits.job, ailing);
+  if (word !== "failed" && word !== "short" && !isUnrecoverable) return undefined;
+  // The verdict on a deploy begins with the version, and every other with the service's name.
+  const text = `Service ${word === "deploying" ? `${name} ` : ""}${verdictOf()}`;
+  const answers = all.some(isHealthy);
+  const problem = {
+    level: answers ? "warn" : "bad",
+    text,
+    hint: `skein why ${name}`,
+    link,
+  } as const;
+  // Whoever deploys sees a start that fails.
+  if (word !== "short") return problem;
+  // A service that still answers is short during every upgrade of its workers.
+  const patienceMs = answers ? pastLimits.alertPlannedMs : pastLimits.alertGraceMs;
+  return asAlert(problem, { name: "ServiceShort", about: name, patienceMs });
+}

@@ -1,0 +1,26 @@
+// Finds the problems of the store: a place that fails (O9), and a bucket that another cluster uses too (O7).
+
+import { iso } from "../../../lib/clock.ts";
+import type { StoreFacts } from "../../storage/store/store.ts";
+import { asAlert, bad, warn, type Alert } from "./alert.ts";
+
+const does = { away: "is not responding", refused: "is rejecting requests", full: "is full" };
+
+export function ofStore({ places, sharedUntil }: StoreFacts): Alert[] {
+  const problems: Alert[] = [];
+  const failures = places.flatMap(({ place, failure }) => {
+    if (!failure) return [];
+    const why = failure.message.endsWith(".") ? failure.message : `${failure.message}.`;
+    return `The ${place} ${does[failure.kind]}, so large values cannot be stored yet. ${why} ${failure.todo}`;
+  });
+  if (failures.length > 0) {
+    problems.push(asAlert(bad(failures.join(" ")), { name: "StoreFailing", about: "" }));
+  }
+  if (sharedUntil !== undefined) {
+    const text =
+      `A copy of this cluster's journal has used the same bucket, so nothing in it will be deleted before ${iso(sharedUntil)}. ` +
+      "Stop the copy. This is expected after a database restore.";
+    problems.push(asAlert(warn(text), { name: "BucketShared", about: "" }));
+  }
+  return problems;
+}

@@ -1,0 +1,199 @@
+// Turns evidence of lost batches into an alert, whoever the witness is (X30).
+//
+// Owns: what this master has seen itself, until the journal has recorded the loss or has proved to be complete.
+//
+// - Only a leader judges a witness. If it was deposed without noticing, the journal rejects its entry.
+// - A standby offers its own loss to the leader. On PostgreSQL it also leaves a memo, because it may have no
+//   connection to the leader. So does a master that halts, because its successor may start on an empty disk.
+
+import { positionOf } from "../../../core/masters/elections.ts";
+import type { Answer } from "../../../core/refusal.ts";
+import type { Election, State } from "../../../core/state.ts";
+import { forkOf, type LossEvidence } from "../../../core/alerts/losses.ts";
+import { lossAlert, alertKey } from "../../../core/alerts/alert.ts";
+import { JournalHalt } from "../../../journal/halt.ts";
+import type { Database } from "../../../journal/postgres/database.ts";
+import { deleteMemo, readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { Log } from "../../../lib/log.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import type { Standby } from "../../masters/peers/peers.ts";
+import { readLossEvidence, removeLossEvidence } from "../../storage/disk/loss-evidence.ts";
+import { alertOfLoss } from "../../deciding/state-machine/loss-alert.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { toError } from "../../deciding/loop/propose.ts";
+
+export interface LossPorts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly loop: Loop;
+  readonly own: string;
+  /** The master's own folder. */
+  readonly dir: string;
+  readonly database: Database | undefined;
+  readonly live: () => readonly Standby[];
+}
+
+interface Testimony {
+  readonly witness: string;
+  readonly evidence: LossEvidence;
+}
+
+/** A master that halts waits this long for its memo. */
+const memoMs = 2_000;
+/** A batch that the journal refuses makes the master rebuild its state, so retries are rare. */
+const retryMs = 15_000;
+
+export class LossWatch {
+  /** The first batch of a loss that this standby knows of, and that the journal has not recorded. */
+  offered: number | undefined;
+  readonly #ports: LossPorts;
+  /** Each has the function that discards its stored copy. */
+  readonly #pending = new Map<Testimony, (() => Promise<void>) | undefined>();
+  readonly #memoPrefix: string;
+  #askAt = 0;
+  #memosTerm = 0;
+
+  constructor(ports: LossPorts) {
+    this.#ports = ports;
+    this.#memoPrefix = ports.loop.peek(({ journalId }) => `lost-batches-${journalId}-`);
+    const stored = readLossEvidence(ports.dir).map((evidence) => this.#own(evidence));
+    const discard = async () => {
+      if (!stored.some((one) => this.#pending.has(one))) await removeLossEvidence(ports.dir);
+    };
+    for (const testimony of stored) this.#pending.set(testimony, discard);
+  }
+
+  /** Calls `done` once a new loss is durable, and immediately if there is none. Call it only on a leader. */
+  report(witness: string, evidence: LossEvidence, done: (answer: Answer) => void = () => {}): void {
+    const fork = this.#ports.loop.peek((state) => forkOf(state, evidence));
+    if (!fork || fork.loss) return done({ ok: true });
+    const leader = ("incarnation" in evidence && evidence.incarnation?.slice(0, 64)) || "";
+    this.#begin(fork, { witness, leader }, done);
+  }
+
+  /** Is called once per second. */
+  look(state: State): void {
+    const { clock, loop } = this.#ports;
+    // On a leader, the batch that records a loss must be durable before its evidence is discarded.
+    if (loop.durableIndex >= state.index) this.#discardSettled(state);
+    if (!loop.leads) return this.#offer(state);
+    if (clock.now() < this.#askAt) return;
+    for (const { witness, evidence } of this.#testimonies()) this.report(witness, evidence);
+    // In a stored journal, a leader of 0.9.0 may have ended these.
+    for (const fork of state.elections) {
+      if (!fork.loss || fork.loss.isAcknowledged) continue;
+      const key = alertKey({ name: lossAlert, about: String(fork.index) });
+      if (!state.alerts.has(key)) this.#begin(fork, fork.loss);
+    }
+  }
+
+  /**
+   * Records the losses that this leader has evidence of. Await this before a `once` step or an undo may
+   * begin, because workers get their orders before the first call of `look`.
+   */
+  async catchUp(): Promise<void> {
+    const { database, loop } = this.#ports;
+    if (!loop.leads) return;
+    const term = loop.peek((state) => state.term);
+    if (database && term !== this.#memosTerm) {
+      const memos = await readMemos(database).catch((cause: unknown) => {
+        throw new SkeinError("stalled", "The leader cannot read its database.", { cause });
+      });
+      this.readMemos(memos);
+      this.#memosTerm = term;
+    }
+    for (const { witness, evidence } of loop.leads ? this.#testimonies() : []) {
+      const answer = await new Promise<Answer>((done) => this.report(witness, evidence, done));
+      if (!answer.ok) throw toError(answer);
+    }
+  }
+
+  *#testimonies(): Iterable<Testimony> {
+    yield* this.#pending.keys();
+    for (const { id, lost } of this.#ports.live())
+      if (lost !== undefined)
+        yield { witness: `master ${id}`, evidence: { first: lost, index: lost } };
+  }
+
+  /** Takes over the evidence that other masters have left in the database. */
+  readMemos(memos: ReadonlyMap<string, string>): void {
+    const { database, loop } = this.#ports;
+    if (!database || !loop.leads) return;
+    for (const [name, text] of memos) {
+      // The cast is safe, because only `#writeMemo` writes these rows.
+      if (name.startsWith(this.#memoPrefix))
+        this.#pending.set(JSON.parse(text) as Testimony, () => deleteMemo(database, name));
+    }
+  }
+
+  /** Call this before the state is rebuilt, because the journal may have been replaced meanwhile. */
+  rememberPosition(): void {
+    const testimony = this.#position();
+    if (testimony) this.#pending.set(testimony, undefined);
+  }
+
+  /** Calls `halt` once the next leader can learn how far this master had come. */
+  beforeHalt(why: Error, halt: () => void): void {
+    const { clock, database, loop } = this.#ports;
+    const isRewound =
+      why instanceof JournalHalt && (why.kind === "head_went_back" || why.kind === "broken_chain");
+    const testimony = database && (isRewound || loop.halted) && this.#position();
+    if (!testimony) return halt();
+    const late = new Promise<void>((resolve) => clock.after(memoMs, resolve));
+    void Promise.race([this.#writeMemo(testimony), late]).then(halt);
+  }
+
+  #begin(
+    fork: Election,
+    facts: { readonly witness: string; readonly leader: string },
+    done?: (answer: Answer) => void,
+  ): void {
+    const { clock, loop } = this.#ports;
+    const alert = loop.peek((state) => alertOfLoss(state, fork, facts, Math.floor(clock.wall())));
+    loop.request({ kind: "setAlert", alert, until: null }, 1_024, (answer) => {
+      if (!answer.ok) this.#askAt = clock.now() + retryMs;
+      done?.(answer);
+    });
+  }
+
+  #discardSettled(state: State): void {
+    for (const [testimony, discard] of this.#pending) {
+      const fork = forkOf(state, testimony.evidence);
+      // A journal that is still shorter has yet to get its fork, or to get the batches back.
+      if (fork ? !fork.loss : state.index < testimony.evidence.index) continue;
+      this.#pending.delete(testimony);
+      discard?.().catch(() => {}); // Evidence that remains is judged again, with the same result.
+    }
+  }
+
+  #offer(state: State): void {
+    for (const testimony of this.#pending.keys()) {
+      const fork = forkOf(state, testimony.evidence);
+      if (!fork) continue;
+      if (fork.index !== this.offered) void this.#writeMemo(testimony);
+      this.offered = fork.index;
+      return;
+    }
+    this.offered = undefined;
+  }
+
+  async #writeMemo(testimony: Testimony): Promise<void> {
+    const { database, log } = this.#ports;
+    if (!database) return;
+    const name = this.#memoPrefix + testimony.evidence.index;
+    await writeMemo(database, name, JSON.stringify(testimony)).catch((error: unknown) =>
+      log.warn("failed to store this master's last position for the leader", { error }),
+    );
+  }
+
+  #position(): Testimony | undefined {
+    const { loop } = this.#ports;
+    const position = loop.peek(positionOf);
+    return position ? this.#own({ ...position, index: loop.durableIndex }) : undefined;
+  }
+
+  #own(evidence: LossEvidence): Testimony {
+    return { witness: `master ${this.#ports.own}`, evidence };
+  }
+}

@@ -1,0 +1,289 @@
+// Runs the health checks, and has the journal record those that last (X11).
+//
+// Owns: since when each alert has been seen, and the requests that begin and end it.
+// Does not own: what an alert is (the of-*.ts files), or which alerts are open (the state).
+//
+// - Each look compares what has been seen with the state. So a request that was refused or lost is simply made
+//   again, with the same times (X12), and a new leader continues the open alerts.
+// - After an election or a sleep, workers and standbys need time to come back. Nothing that a look finds begins in
+//   that time, and nothing ends for a minute.
+// - A standby watches only itself. It offers its alerts to the leader until the journal has them. The leader
+//   tells it which open alerts have stopped, because the journal learns that only a minute later.
+// - The checks run once per second while the state changes or anything is being timed. Otherwise they sleep, and
+//   only poll for conditions outside the state. Such a condition counts from the first check that was skipped, so
+//   sleeping never delays its alert.
+
+import type { State } from "../../../core/state.ts";
+import { hasRoomForAlert } from "../../../core/alerts/set-alert.ts";
+import { lossAlert, alertKey, type RecordedAlert } from "../../../core/alerts/alert.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { onEveryTick } from "../../../lib/deadline.ts";
+import type { Log } from "../../../lib/log.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
+import { isStall, subjectOf } from "../../../protocol/alerts.ts";
+import type { PeerAlert } from "../../../protocol/peer-messages.ts";
+import type { Loop } from "../../deciding/loop/loop.ts";
+import { truncateText } from "../../../protocol/text.ts";
+import { shownByState } from "./check-leader.ts";
+import type { NamedAlert } from "./alert.ts";
+
+export interface MonitorPorts {
+  readonly clock: Clock;
+  readonly loop: Pick<Loop, "leads" | "rebuilding" | "peek" | "request">;
+  readonly log: Log;
+  readonly own: string;
+  /** Is called every second, also while the checks sleep. */
+  readonly sample: (state: State) => void;
+  /** Whether the checks are timing nothing, so that they may sleep while the state is unchanged. */
+  readonly isIdle: (state: State) => boolean;
+  /** The alerts of this moment. A standby finds only its own. */
+  readonly find: (state: State) => readonly NamedAlert[];
+  /** Whether this master knows too little to say that an alert of an earlier leader is over. */
+  readonly isUndecided: (state: State, alert: RecordedAlert) => boolean;
+}
+
+interface TrackedAlert {
+  alert: RecordedAlert;
+  size: number;
+  readonly firstAt: number;
+  /** When its last evidence came, and when a look last found it. The latter is null for an earlier leader's. */
+  lastAt: number;
+  lastWall: number;
+  foundAt: number | null;
+  hasLasted: boolean;
+  /** This standby has seen it in the journal. */
+  isRecorded: boolean;
+  /** Its end has been requested. */
+  isEnding: boolean;
+  /** No request is made before this time. */
+  askAt: number;
+}
+
+const lookMs = 1_000;
+/** The most consecutive checks that are skipped, so that an idle master polls every 5 s. */
+const skipsMax = 4;
+/** An alert that has not lasted yet survives a pause of this length. */
+const flickerMs = 3_000;
+/** A look that is this late follows a sleep, a stall, or a step of the clock. */
+const gapMs = 5_000;
+/** A batch that the journal refuses makes the master rebuild its state, so retries are rare. */
+const retryMs = 15_000;
+const none: readonly string[] = [];
+
+export class AlertMonitor {
+  readonly #ports: MonitorPorts;
+  readonly #seen = new Map<string, TrackedAlert>();
+  #looked: { readonly at: number; readonly wall: number };
+  /** The term in which this master leads, or 0. */
+  #term = 0;
+  /** When this master was elected, or woke up. */
+  #wokeAt = -Infinity;
+  #isFailing = false;
+  /** The state's index at the last check, and the number of checks that have been skipped since. */
+  #checkedIndex = -1;
+  #skips = 0;
+  /** The keys of the open alerts that the leader no longer finds, and when this master last learned them. */
+  #stopped = { keys: none, at: -Infinity };
+  readonly #cancel: CancelTimer;
+
+  constructor(ports: MonitorPorts) {
+    this.#ports = ports;
+    this.#looked = { at: ports.clock.now(), wall: ports.clock.wall() };
+    this.#cancel = onEveryTick(ports.clock, lookMs, () => this.#tick());
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  /** Whether the alert has lasted long enough for the journal, even if the journal cannot take it. */
+  hasLasted(alert: Pick<RecordedAlert, "name" | "about">): boolean {
+    return this.#seen.get(alertKey(alert))?.hasLasted ?? false;
+  }
+
+  /** When an open alert was last seen, if this leader does not find it. The journal learns that a minute later. */
+  stoppedAt(alert: Pick<RecordedAlert, "name" | "about">): number | undefined {
+    const { loop, isUndecided } = this.#ports;
+    const seen = this.#seen.get(alertKey(alert));
+    if (!seen || !loop.leads || loop.rebuilding || this.#isFailing) return undefined;
+    if (this.#looked.at - (seen.foundAt ?? seen.firstAt) < flickerMs) return undefined;
+    const isInherited = seen.foundAt === null;
+    if (isInherited && loop.peek((state) => isUndecided(state, seen.alert))) return undefined;
+    return seen.lastWall;
+  }
+
+  /** The keys of the alerts with a `stoppedAt` on the leader. Old news is void, because they may have returned. */
+  get stopped(): readonly string[] {
+    const { keys, at } = this.#stopped;
+    return keys.length > 0 && this.#ports.clock.now() - at < flickerMs ? keys : none;
+  }
+
+  /** Takes the leader's `stopped`. */
+  heardStopped(keys = none): void {
+    this.#stopped = { keys, at: this.#ports.clock.now() };
+  }
+
+  /** What this master sends to the leader while it stands by. */
+  offered(): PeerAlert[] {
+    const now = this.#ports.clock.now();
+    return [...this.#seen.values()]
+      .filter((seen) => seen.hasLasted && this.#isOwn(seen.alert))
+      .map(({ alert: { name, level, text, hint, facts }, firstAt, lastAt }) => {
+        const ages = { firstMs: Math.round(now - firstAt), lastMs: Math.round(now - lastAt) };
+        return { name, level, text, hint, ...(facts && { facts }), ...ages };
+      });
+  }
+
+  #tick(): void {
+    const { clock, loop, log } = this.#ports;
+    const [now, wall] = [clock.now(), Math.floor(clock.wall())];
+    // Some systems stop the monotonic clock while they sleep, so both clocks are read.
+    const passed = [now - this.#looked.at, wall - this.#looked.wall];
+    this.#looked = { at: now, wall };
+    if (passed.some((ms) => Math.abs(ms - lookMs) > gapMs)) {
+      this.#wokeAt = now;
+      this.#skips = 0;
+      for (const [key, { hasLasted }] of this.#seen) if (!hasLasted) this.#seen.delete(key);
+    }
+    if (loop.rebuilding) return;
+    try {
+      loop.peek((state) => {
+        this.#ports.sample(state);
+        if (this.#maySleep(state, now)) this.#skips++;
+        else this.#look(state, now);
+      });
+      this.#isFailing = false;
+    } catch (error) {
+      // A look only reads. If a state made it end this master, that state would end each next leader too.
+      if (!this.#isFailing) log.error("health check failed", { error });
+      this.#isFailing = true;
+    }
+  }
+
+  #maySleep(state: State, now: number): boolean {
+    const { loop, isIdle } = this.#ports;
+    if (this.#skips === skipsMax || this.#seen.size > 0 || this.#isFailing) return false;
+    const hasChanged =
+      state.index !== this.#checkedIndex || (loop.leads ? state.term : 0) !== this.#term;
+    return !hasChanged && now - this.#wokeAt >= pastLimits.alertGraceMs && isIdle(state);
+  }
+
+  #look(state: State, now: number): void {
+    const { loop, find } = this.#ports;
+    const [sleptMs, hasChanged] = [this.#skips * lookMs, state.index !== this.#checkedIndex];
+    [this.#skips, this.#checkedIndex] = [0, state.index];
+    const term = loop.leads ? state.term : 0;
+    if (term !== this.#term && term !== 0) this.#wokeAt = now;
+    this.#term = term;
+    if (loop.leads) this.#inherit(state, now);
+    const counts = new Map<string, number>();
+    for (const { alert } of this.#seen.values()) addOne(counts, alert.name);
+    for (const sighting of find(state)) {
+      const isNew = !this.#seen.has(alertKey(sighting));
+      // A thousand workers with a full disk must leave room for other alerts.
+      if (isNew && addOne(counts, sighting.name) > pastLimits.alertsEachMax) continue;
+      this.#found(sighting, now, hasChanged && shownByState.has(sighting.name) ? 0 : sleptMs);
+    }
+    for (const [key, seen] of this.#seen) {
+      if (!seen.hasLasted) {
+        if (now - (seen.foundAt ?? now) >= flickerMs) this.#seen.delete(key);
+      } else if (loop.leads) this.#record(state, key, seen, now);
+      else this.#keepOffering(state, key, seen, now);
+    }
+    if (!loop.leads) return;
+    const stopped = [...state.alerts.values()].filter((one) => this.stoppedAt(one) !== undefined);
+    this.heardStopped(stopped.map(alertKey));
+  }
+
+  #inherit({ alerts, leader }: State, now: number): void {
+    for (const [key, alert] of alerts) {
+      if (alert.name === lossAlert) continue; // Only an acknowledgement ends it.
+      const seen = this.#seen.get(key);
+      if (seen) seen.hasLasted = true;
+      else {
+        const first = newSeen(alert, now);
+        const lastWall = leader?.electedWall ?? this.#looked.wall;
+        this.#seen.set(key, { ...first, lastWall, hasLasted: true });
+      }
+    }
+  }
+
+  /** `unseenMs` is how long the condition may have held before this check. */
+  #found(sighting: NamedAlert, now: number, unseenMs: number): void {
+    const { name, about, level, facts, ages, size = 0 } = sighting;
+    const { firstMs = unseenMs, lastMs = 0 } = ages ?? {};
+    const { wall } = this.#looked;
+    const text = truncateText(sighting.text, pastLimits.alertTextMax);
+    const hint = sighting.hint && truncateText(sighting.hint, pastLimits.alertTextMax);
+    const since = Math.round(wall - firstMs);
+    const alert = { name, about, level, text, hint, ...(facts && { facts }), since };
+    const key = alertKey(alert);
+    const seen = this.#seen.get(key) ?? newSeen(alert, now - firstMs);
+    this.#seen.set(key, seen);
+    // Two findings may be the same alert, and the first is the worse.
+    if (seen.foundAt === now) return;
+    if (size >= seen.size)
+      Object.assign(seen, { size, alert: { ...alert, since: seen.alert.since } });
+    Object.assign(seen, {
+      foundAt: now,
+      lastAt: now - lastMs,
+      lastWall: Math.round(wall - lastMs),
+    });
+    const isSettled = now - this.#wokeAt >= pastLimits.alertGraceMs;
+    const { patienceMs = pastLimits.alertAfterMs } = sighting;
+    if (ages || (isSettled && now - seen.firstAt >= patienceMs)) seen.hasLasted = true;
+  }
+
+  #record(state: State, key: string, seen: TrackedAlert, now: number): void {
+    if (now < seen.askAt) return;
+    const open = state.alerts.get(key);
+    if (open) {
+      if (this.#isOver(state, seen, now)) this.#ask(key, seen, seen.lastWall);
+    } else if (seen.isEnding) this.#seen.delete(key);
+    else if (hasRoomForAlert(state)) this.#ask(key, seen, null);
+  }
+
+  #isOver(state: State, seen: TrackedAlert, now: number): boolean {
+    if (isStall(seen.alert.name)) return seen.foundAt !== now;
+    const goneMs = now - Math.max(seen.lastAt, this.#wokeAt);
+    if (seen.foundAt === now || goneMs < pastLimits.alertResolveMs) return false;
+    if (seen.foundAt !== null || goneMs >= pastLimits.alertUndecidedMs) return true;
+    if (!this.#ports.isUndecided(state, seen.alert)) return true;
+    seen.lastWall = this.#looked.wall;
+    return false;
+  }
+
+  #ask(key: string, seen: TrackedAlert, until: number | null): void {
+    const { clock, loop } = this.#ports;
+    const { alert } = seen;
+    seen.askAt = Infinity;
+    seen.isEnding = until !== null;
+    loop.request({ kind: "setAlert", alert, until }, 256 + alert.text.length, (answer) => {
+      seen.askAt = answer.ok ? 0 : clock.now() + retryMs;
+      if (answer.ok && until !== null && this.#seen.get(key) === seen) this.#seen.delete(key);
+    });
+  }
+
+  /** The leader sees for itself what is not about this master. */
+  #keepOffering(state: State, key: string, seen: TrackedAlert, now: number): void {
+    seen.isRecorded ||= state.alerts.has(key);
+    const isDone = seen.isRecorded || seen.isEnding;
+    if (seen.foundAt !== now && (isDone || !this.#isOwn(seen.alert))) this.#seen.delete(key);
+  }
+
+  #isOwn({ name, about }: RecordedAlert): boolean {
+    return about === this.#ports.own && subjectOf(name) === "master";
+  }
+}
+
+function newSeen(alert: RecordedAlert, firstAt: number): TrackedAlert {
+  const times = { firstAt, lastAt: firstAt, lastWall: alert.since, foundAt: null, askAt: 0 };
+  return { alert, size: 0, ...times, hasLasted: false, isRecorded: false, isEnding: false };
+}
+
+/** Returns the new count. */
+function addOne(counts: Map<string, number>, name: string): number {
+  const count = (counts.get(name) ?? 0) + 1;
+  counts.set(name, count);
+  return count;
+}
