@@ -48,7 +48,7 @@ function historiesFrom(orders: readonly object[], change: object = {}): boolean[
     if (!sent[0]) return [];
     const support = { workerId: "w1", environmentOf: () => undefined };
     const told = jobMessage(sent[0].job, { kind: "function", file: "" }, support);
-    return attemptsIn({ ...giveMessage(sent[0], sent), ...change }, told);
+    return [...attemptsIn({ ...giveMessage(sent[0], sent), ...change }, told)];
   });
   return attempts.toSorted((a, b) => a.task - b.task).map(({ hasHistory }) => hasHistory);
 }

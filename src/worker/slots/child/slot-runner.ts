@@ -11,7 +11,8 @@
 import { performance } from "node:perf_hooks";
 import { measuredFromMs } from "../../../protocol/compute/advice.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { abortRunning, attemptsIn, unstartedJson } from "./slot-attempt.ts";
+import { AttemptQueue } from "./attempt-queue.ts";
+import { abortRunning, unstartedJson } from "./slot-attempt.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import { processScope } from "./process-scope.ts";
 import { SlotFiles } from "./slot-files.ts";
@@ -68,8 +69,7 @@ export class Runner implements AttemptHost {
   #performer: AttemptPerformer | undefined;
   /** The id of the job that may start without a handover. */
   #admitted: string | undefined;
-  #queue: RunnerAttempt[] = [];
-  #head = 0;
+  readonly #queue = new AttemptQueue();
   #running: RunnerAttempt | undefined;
   #lastSeq = 0;
   #now = 0;
@@ -98,7 +98,7 @@ export class Runner implements AttemptHost {
   }
 
   get isIdle(): boolean {
-    return !this.#running && this.#queue.length === 0;
+    return !this.#running && !this.#queue.first;
   }
 
   get running(): RunnerAttempt | undefined {
@@ -145,7 +145,7 @@ export class Runner implements AttemptHost {
   }
 
   give(message: SlotGive): void {
-    for (const attempt of attemptsIn(message, this.#told)) this.#queue.push(attempt);
+    this.#queue.push(message, this.#told);
     this.#turn();
   }
 
@@ -157,11 +157,7 @@ export class Runner implements AttemptHost {
   abort(message: SlotAbort): void {
     const running = this.#running;
     if (running?.seq === message.seq) return abortRunning(running, message, this.files);
-    const at = this.#queue.findIndex(
-      (attempt, i) => i >= this.#head && attempt.seq === message.seq,
-    );
-    if (at < 0) return;
-    this.#queue.splice(at, 1);
+    if (!this.#queue.remove(message.seq)) return;
     this.#sayUnstarted(message, performance.now());
     this.#flushSoon();
   }
@@ -256,7 +252,7 @@ export class Runner implements AttemptHost {
     while (this.#running === undefined) {
       if (this.#now >= this.#betweenAt && this.#lastSeq > 0) this.#pause();
       if (this.#closed) break;
-      const attempt = this.#queue[this.#head];
+      const attempt = this.#queue.first;
       if (!attempt) break;
       if (attempt.job.job !== (this.#admitted ??= attempt.job.job)) {
         this.#handOver(attempt.job.job);
@@ -270,14 +266,10 @@ export class Runner implements AttemptHost {
         this.#runSoon();
         break;
       }
-      this.#head++;
+      this.#queue.shift();
       if (claim(this.#cells, attempt.seq) > 0) this.#start(attempt);
     }
     this.#looping = false;
-    if (this.#head > 1_024 || this.#head === this.#queue.length) {
-      this.#queue = this.#queue.slice(this.#head);
-      this.#head = 0;
-    }
     this.#rest();
   }
 
@@ -332,7 +324,7 @@ export class Runner implements AttemptHost {
   /** Flushes rows so that they do not wait for a slow attempt or for more work. */
   #rest(): void {
     if (this.#running) this.#flushSoon();
-    else if (this.#queue.length === 0) {
+    else if (!this.#queue.first) {
       Atomics.store(this.#cells, cell.seq, 0);
       this.outbox.flush();
     }
