@@ -42,6 +42,11 @@ export function signalRecorded(recorded: RecordedProcess, signal: NodeJS.Signals
   return presenceOf(recorded) === "present" && tryKill(recorded.pid, signal);
 }
 
+/** Signals a child that Node has not started, unless its pid has passed to another program. Linux only. */
+export function signalChild(pid: number, signal: NodeJS.Signals): boolean {
+  return statFields(pid)?.[1] === String(process.pid) && tryKill(pid, signal);
+}
+
 /**
  * Whether any process of this user has the pid. A zombie does not count, because nobody collects an orphan in a
  * container without an init process.

@@ -3,8 +3,8 @@
 // A script must not outlive this process, because the next command may then be working on the same name. So it
 // has a process group of its own, and a guard in that group kills it when a pipe from this process closes.
 
-import { spawn } from "node:child_process";
 import { Writable } from "node:stream";
+import { startCommand } from "../../lib/commands/start-command.ts";
 import type { Io } from "../process/io.ts";
 
 export interface ScriptEnd {
@@ -30,7 +30,8 @@ export function runScript(
   line: string,
   { env, timeoutMs, signal }: ScriptOptions,
 ): Promise<ScriptEnd> {
-  const child = spawn("sh", ["-c", guarded, "sh", line], {
+  const child = startCommand("sh", ["-c", guarded, "sh", line], {
+    cwd: ".",
     env,
     detached: true,
     stdio: ["ignore", "pipe", "pipe", "pipe"],
@@ -64,8 +65,8 @@ export function runScript(
         resolve({ succeeded, how, output: output.trim() });
       }, lastOutputMs);
     };
-    child.once("error", (error) => end(false, error.message));
-    child.once("exit", (code, by) =>
+    child.on("error", (error) => end(false, error.message));
+    child.on("exit", (code, by) =>
       end(code === 0, killed ?? (by ? `it was killed by ${by}` : `exit code ${code}`)),
     );
   });

@@ -1,7 +1,7 @@
 // The stdout of a local command, as a stream that ends only if the command succeeds, and otherwise throws.
 
-import { spawn, type ChildProcess } from "node:child_process";
 import { asError } from "../../lib/as-error.ts";
+import { type Child, startCommand } from "../../lib/commands/start-command.ts";
 import { invocationOf } from "../../lib/platform/programs.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -10,7 +10,7 @@ import type { Io } from "../process/io.ts";
 export class CommandOutput implements AsyncIterable<Uint8Array>, Disposable {
   readonly #words: readonly string[];
   readonly #env: Io["env"];
-  #child: ChildProcess | undefined;
+  #child: Child | undefined;
 
   constructor(words: readonly string[], env: Io["env"]) {
     this.#words = words;
@@ -19,9 +19,10 @@ export class CommandOutput implements AsyncIterable<Uint8Array>, Disposable {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     const [program = "", ...words] = this.#words;
-    const env = this.#env;
-    const { file, args, ...more } = invocationOf(program, words, { env, cwd: process.cwd() });
-    const child = spawn(file, args, { ...more, env, stdio: ["inherit", "pipe", "inherit"] });
+    const place = { env: this.#env, cwd: "." };
+    const { file, args, ...more } = invocationOf(program, words, place);
+    const stdio = ["inherit", "pipe", "inherit"] as const;
+    const child = startCommand(file, args, { ...more, ...place, stdio });
     this.#child = child;
     const failure = new Promise<string | undefined>((resolve) => {
       child.on("error", (error) => resolve(`could not be started (${asError(error).message})`));
@@ -30,7 +31,7 @@ export class CommandOutput implements AsyncIterable<Uint8Array>, Disposable {
         else resolve(signal ? `was killed by ${signal}` : `exited with code ${code}`);
       });
     });
-    yield* child.stdout;
+    yield* child.stdout ?? [];
     const why = await failure;
     if (why === undefined) return;
     throw new SkeinError("invalid", `${shellWord(program)} ${why}, so nothing was stored.`, {

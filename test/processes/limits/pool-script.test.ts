@@ -15,3 +15,12 @@ test.each([
   stop.abort();
   expect(await end).toMatchObject({ succeeded: false, how });
 });
+
+test("a script that a real-time signal kills has failed", async () => {
+  const options = { env: process.env, timeoutMs: 60_000, signal: new AbortController().signal };
+  expect(await runScript("echo half; kill -40 $$", options)).toEqual({
+    succeeded: false,
+    how: "it was killed by SIG40",
+    output: "half",
+  });
+});

@@ -3,9 +3,9 @@
 // SIGTERM goes to all its processes, and the slot waits for all of them. Under `npm start` or `sh -c`, the
 // first process exits at once, while the server behind it is still finishing its calls.
 
-import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { startCommand } from "../../../lib/commands/start-command.ts";
 import { isLinux } from "../../../lib/platform.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { commandEnvironment, startFailure } from "../../slots/commands/command-start.ts";
@@ -54,20 +54,23 @@ export async function serveCommand(
   const env = { ...given, NODE_OPTIONS: nodeOptions, [cookieName]: cookie };
   const before = new Set(listPids());
   try {
-    const stdio = ["ignore", "inherit", "inherit"] as const;
-    const child = spawn(program, args, {
+    const child = startCommand(program, args, {
       cwd: code.cwd ?? work,
       env,
       detached: true,
-      stdio: [...stdio],
+      stdio: ["ignore", "inherit", "inherit"],
     });
-    const { pid } = child.on("error", cannotStart);
+    child.on("error", cannotStart);
+    const { pid } = child;
     if (pid === undefined) return;
     host.setGroup(pid);
     host.send({ kind: "running", onSocket: false, functions: [] });
-    child.on("exit", (exitCode, signal) => host.fail(endReasons.exit, errorOf(exitCode, signal)));
+    let isStopping = false;
+    child.on("exit", (exitCode, signal) => {
+      if (!isStopping) host.fail(endReasons.exit, errorOf(exitCode, signal));
+    });
     host.onStop = () => {
-      child.removeAllListeners("exit");
+      isStopping = true;
       stopAll(pid, before, () => host.exit());
     };
   } catch (error) {
@@ -83,7 +86,7 @@ function linkPackages({ env }: ReplicaOrder): void {
   if (packages !== undefined && !existsSync(link)) symlinkSync(packages, link);
 }
 
-function errorOf(exitCode: number | null, signal: NodeJS.Signals | null) {
+function errorOf(exitCode: number | null, signal: string | null) {
   const name = "CommandFailed";
   if (exitCode === null)
     return { name, message: `it was killed by ${signal}`, signal: String(signal) };

@@ -17,7 +17,7 @@ interface AskingAttempt {
   readonly seq: number;
   readonly abort: SlotAbort | undefined;
   canSeeAbort?: boolean;
-  readonly bursts?: { track<T>(request: Promise<T>): Promise<T> };
+  readonly bursts?: { track<T>(request: Promise<T>): Promise<T> } | undefined;
   readonly steps?: { readonly isHalted: boolean };
   readonly abandoned?: { acted(): void } | undefined;
 }

@@ -9,25 +9,26 @@
 // socket. Named pipes would also be slow on macOS, where kqueue does not report that the last writer has gone.
 
 import { type ChildProcess, execFileSync, spawn, type SpawnOptions } from "node:child_process";
-import { closeSync, constants, openSync, rmSync } from "node:fs";
+import { closeSync, rmSync } from "node:fs";
 import { Socket } from "node:net";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import {
+  type Child,
+  type CommandOptions,
+  openPipe,
+  type Pipe,
+  startCommand,
+} from "../../../lib/commands/start-command.ts";
 import { platform } from "../../../lib/platform.ts";
 import { ownGroup } from "../../../lib/platform/programs.ts";
 import { openFilesLimit } from "../../../lib/proc.ts";
-import { type Child, type Place, posixSpawn } from "./posix-spawn.ts";
 
 /** Running `mkfifo` costs as much as a short command, so each run creates many pipes. */
 const batchMax = 32;
 /** A batch takes at most a sixteenth of the limit on open files, because each pipe has two ends. */
 const filesPerPipeMin = 32;
 const sockets = ["pipe", "pipe"] as const;
-
-interface Pipe {
-  readonly read: number;
-  readonly write: number;
-}
 
 export interface Piped<Process = ChildProcess> {
   readonly child: Process;
@@ -44,7 +45,7 @@ export interface PipedOptions extends Omit<SpawnOptions, "stdio"> {
   readonly more?: readonly ("pipe" | "overlapped" | number)[];
 }
 
-type CommandOptions = Place & Pick<PipedOptions, "folder" | "stdin" | "windowsVerbatimArguments">;
+type PipedCommand = Omit<CommandOptions, "stdio"> & Pick<PipedOptions, "folder" | "stdin">;
 
 export class RealPipes {
   readonly #onMissing: (error: Error) => void;
@@ -73,19 +74,20 @@ export class RealPipes {
     );
   }
 
-  /** Starts a command in its own process group, and without a fork where that is possible. */
-  spawnCommand(program: string, args: readonly string[], options: CommandOptions): Piped<Child> {
+  /** Starts a command in its own process group. */
+  spawnCommand(program: string, args: readonly string[], options: PipedCommand): Piped<Child> {
     const { folder, stdin, ...rest } = options;
-    return this.#start(
-      folder,
-      (outputs) =>
-        (outputs && posixSpawn(program, args, rest, [stdin, ...outputs])) ??
-        spawn(program, args, { ...rest, ...ownGroup, stdio: [stdin, ...(outputs ?? sockets)] }),
+    return this.#start(folder, (outputs) =>
+      startCommand(program, args, {
+        ...rest,
+        ...ownGroup,
+        stdio: [stdin, ...(outputs ?? sockets)],
+      }),
     );
   }
 
   /** `start` gets the write ends, if there are real pipes. */
-  #start<Process extends Child & Partial<Pick<ChildProcess, "stdout" | "stderr">>>(
+  #start<Process extends Child>(
     folder: string,
     start: (outputs?: readonly number[]) => Process,
   ): Piped<Process> {
@@ -129,7 +131,7 @@ export class RealPipes {
   /** Unlike duplicates, the new descriptors do not have the flags that the last process has set. */
   #reopen(fd: number): void {
     try {
-      this.#ready.push(openBoth(`/proc/self/fd/${fd}`));
+      this.#ready.push(openPipe(`/proc/self/fd/${fd}`));
     } catch {
       // The process has changed the pipe's mode, or there is no /proc. A new pipe takes its place.
     }
@@ -147,7 +149,7 @@ export class RealPipes {
     const names = Array.from({ length }, () => join(folder, `pipe-${this.#made++}`));
     try {
       execFileSync("mkfifo", ["-m", "600", ...names], { stdio: ["ignore", "ignore", "pipe"] });
-      for (const name of names) this.#ready.push(openBoth(name));
+      for (const name of names) this.#ready.push(openPipe(name));
     } catch (error) {
       // A missing `mkfifo` is permanent. A full disk or too many open files may be temporary.
       this.#canMake = (error as NodeJS.ErrnoException).code !== "ENOENT";
@@ -166,17 +168,6 @@ function batchSize(): number {
 /** Whether a link in /proc/<pid>/fd with this target is one of these pipes. */
 export function isRealPipe(target: string): boolean {
   return /\/pipe-\d+ \(deleted\)$/.test(target);
-}
-
-/** Opens the nonblocking read end first, because opening the write end blocks until there is a reader. */
-function openBoth(name: string): Pipe {
-  const read = openSync(name, constants.O_RDONLY | constants.O_NONBLOCK);
-  try {
-    return { read, write: openSync(name, constants.O_WRONLY) };
-  } catch (error) {
-    closeSync(read);
-    throw error;
-  }
 }
 
 /** How long to wait on a silent pipe, which an unkillable process may be holding open. */
