@@ -6,9 +6,9 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
+import { alertTable, isAlertName, runbookOf } from "../src/protocol/alerts/table.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { pastLimits } from "../src/protocol/limits/past.ts";
-import { isAlertName, alertSubjects } from "../src/protocol/alerts.ts";
 import { allMetrics } from "./reference/metrics.ts";
 import { findTool, howToGet } from "./tools/find-tool.ts";
 
@@ -58,25 +58,41 @@ test("the runbooks name only metrics that there are", () => {
   expect(unknownNames(read("docs/runbooks.md"))).toEqual([]);
 });
 
-test("every alert and every alert has its runbook, and there is no other", () => {
-  const alerts = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name]) => name ?? "");
-  const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url]) => url);
-  const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(([, name]) => name);
-  expect(alerts).toHaveLength(27);
-  const others = Object.keys(alertSubjects).filter((name) => !alerts.includes(`Skein${name}`));
-  expect(sections.toSorted()).toEqual([...alerts, ...others].toSorted());
-  expect(urls).toEqual(alerts.map((name) => `docs/runbooks.md#${name.toLowerCase()}`));
+const alertNames = Object.keys(alertTable).filter(isAlertName);
+
+test("every alert and every rule has its runbook, and there is no other", () => {
+  const rules = [...read(alertsPath).matchAll(/- alert: (\w+)/g)].map(([, name = ""]) => name);
+  const urls = [...read(alertsPath).matchAll(/runbook_url: (\S+)/g)].map(([, url = ""]) => url);
+  const sections = [...read("docs/runbooks.md").matchAll(/^## (.+)$/gm)].map(
+    ([, name = ""]) => name,
+  );
+  const urlOf = (name: string) => `docs/runbooks.md#${name.toLowerCase()}`;
+  expect(rules).toHaveLength(27);
+  expect(urls).toEqual(rules.map(urlOf));
+  const expected = new Set([...urls, ...alertNames.map(runbookOf)]);
+  expect(sections.map(urlOf).toSorted()).toEqual([...expected].toSorted());
 });
 
-test("every alert is in the table of levels and delays", () => {
-  const rows =
-    read("docs/reference/events.md")
-      .match(/^\| \[.*$/gm)
-      ?.join("\n") ?? "";
-  expect(Object.keys(alertSubjects).filter((name) => !rows.includes(`[${name}]`))).toEqual([]);
+test("the rules that are named after alerts have the table's severity", () => {
+  const rules = [...read(alertsPath).matchAll(/- alert: Skein(\w+)[^]*?severity: (\w+)/g)];
+  const severities = new Map(rules.map(([, name, severity]) => [name, severity]));
+  expect(alertNames.map((name) => [name, severities.get(name)])).toEqual(
+    alertNames.map((name) => [name, alertTable[name].rule]),
+  );
 });
 
-test("an alert has the threshold of the alert with its name (X14)", () => {
+test("the manual gives each alert the table's level, runbook and grace period", () => {
+  const rows = read("docs/reference/events.md").match(/^\| \[.*$/gm) ?? [];
+  for (const name of alertNames) {
+    const link = `[${name}](${runbookOf(name).replace("docs", "..")})`;
+    const [, , levels = "", delay = ""] = rows.find((row) => row.includes(link))?.split("|") ?? [];
+    const { level, hasGrace = false } = alertTable[name];
+    const documented = [/\w+/.exec(levels)?.[0], /^ 20 s(;| $)/.test(delay)];
+    expect([name, ...documented]).toEqual([name, level, hasGrace]);
+  }
+});
+
+test("an alert has the threshold of the rule with its name (X14)", () => {
   const rules = read(alertsPath).matchAll(/- alert: Skein(\w+)\s+expr:([^]*?)\n +for:/g);
   const thresholds = [...rules]
     .filter(([, name = ""]) => isAlertName(name))

@@ -4,9 +4,10 @@
 // Only the journal decides anything. A message is a notification, evidence, or a go-ahead (for a trim or a
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
+import type { Ages, NamedAlert } from "./alerts/alert.ts";
 import type { ArchiveGaps } from "./masters/archive-gaps.ts";
 import type { Incarnation, PayloadHash } from "./ids.ts";
-import type { FeatureLevels, Facts } from "./model/cluster.ts";
+import type { FeatureLevels } from "./model/cluster.ts";
 
 export const peerProtocol = { min: 1, max: 1 } as const;
 
@@ -66,17 +67,7 @@ export interface WorkerReach {
 }
 
 /** An alert about its sender. It has ages instead of times, because the clocks may differ. */
-export interface PeerAlert {
-  readonly name: string;
-  readonly level: "warn" | "bad";
-  readonly text: string;
-  readonly hint: string | null;
-  /** Only some kinds of alert have them. */
-  readonly facts?: Facts;
-  /** How long ago it was first seen, and last seen. */
-  readonly firstMs: number;
-  readonly lastMs: number;
-}
+export type PeerAlert = Pick<NamedAlert, "name" | "level" | "text" | "hint" | "facts"> & Ages;
 
 /** Answers `fetch`, fully or in part: these payloads are fsynced on the standby as of index `applied`. */
 export interface PeerHave {

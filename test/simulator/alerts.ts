@@ -9,8 +9,9 @@ import { createLog } from "../../src/lib/log.ts";
 import type { Loop } from "../../src/master/deciding/loop/loop.ts";
 import { ofQueues, ofStuck } from "../../src/master/health/alerts/check-tasks.ts";
 import { ofWorkers } from "../../src/master/health/alerts/check-workers.ts";
-import type { Alert } from "../../src/master/health/alerts/alert.ts";
 import { AlertMonitor } from "../../src/master/health/alerts/monitor.ts";
+import { recordsOf } from "../../src/master/health/alerts/raise.ts";
+import type { Alert } from "../../src/protocol/alerts/alert.ts";
 import { pastLimits } from "../../src/protocol/limits/past.ts";
 
 export const firstAlertSeed = 4_000_001;
@@ -31,14 +32,12 @@ export function watchIn(clock: Clock, loop: Loop, own: string, stalls: () => Ale
   const find = (state: State) => {
     if (!loop.leads) return [];
     const time = loop.time();
-    return [
+    return recordsOf([
       ...ofWorkers(state, time),
       ...ofStuck(state, time, new Map()),
       ...ofQueues(state),
       ...stalls(),
-    ]
-      .flatMap(({ alerts = [] }) => alerts)
-      .map((alert) => ({ ...alert, ages: { firstMs: 0, lastMs: 0 } }));
+    ]).map((alert) => ({ ...alert, ages: { firstMs: 0, lastMs: 0 } }));
   };
   // A master only logs a look that fails. Here it must fail the run.
   const write = (line: string) => {

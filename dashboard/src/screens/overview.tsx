@@ -48,7 +48,7 @@ export function Overview() {
     return (
       <div className="page">
         {headline}
-        <Problems view={data} />
+        <Alerts view={data} />
         {isOnlyHosted(data) ? <FirstEnqueue /> : <FirstSteps />}
         <Workers view={data} />
       </div>
@@ -94,10 +94,10 @@ export function Overview() {
 
 function headlineOf({ attention, verdict }: OverviewView): string {
   if (attention.length === 0) return verdict;
-  return `${plural(attention.length, "problem needs", "problems need")} attention.`;
+  return `${plural(attention.length, "alert needs", "alerts need")} attention.`;
 }
 
-function Problems({ view: { attention } }: { readonly view: OverviewView }) {
+function Alerts({ view: { attention } }: { readonly view: OverviewView }) {
   return (
     <>
       <Attention items={attention} />

@@ -333,7 +333,7 @@ const rows: readonly Row[] = [
     "masters at ease",
     reported.checkAttention(fakeOverview()),
     "ok",
-    "the masters report no problems",
+    "the masters report no alerts",
   ],
   [
     "masters that warn",
@@ -442,7 +442,7 @@ describe("a cluster", () => {
       ok    restores            noticed, except for a disk snapshot or a copy that overwrites journal.db in place
       ?     backup              age unknown: the cluster does not track backups
                                 do   skein doctor --backup FILE-OR-DIR checks yours.
-      ok    cluster             the masters report no problems
+      ok    cluster             the masters report no alerts
       "
     `);
   });

@@ -11,7 +11,7 @@ export function checkLeader({
   master,
 }: Pick<StatusView, "leader" | "master">): CheckResult {
   if (leader && !master.leads) {
-    const why = `The standby ${master.id} responded instead. It knows the leader's problems only after a delay, and cannot check the database, the bucket or other standbys.`;
+    const why = `The standby ${master.id} responded instead. It knows the leader's alerts only after a delay, and cannot check the database, the bucket or other standbys.`;
     const todo = `Run this where ${leader.address} is reachable, or use a master's --proxy-port.`;
     return warn("leader", `${leader.id} is the leader, but did not respond`, why, todo);
   }
@@ -79,9 +79,9 @@ export function checkArchive({
   });
 }
 
-/** Passes on the problems that the masters report themselves. */
+/** Passes on the masters' own alerts. */
 export function checkAttention({ attention }: Pick<OverviewView, "attention">): CheckResult {
-  if (attention.length === 0) return ok("cluster", "the masters report no problems");
+  if (attention.length === 0) return ok("cluster", "the masters report no alerts");
   const level = attention.some((one) => one.level === "bad") ? bad : warn;
   const what = attention.map(({ text }) => text).join("\n");
   const hints = attention.flatMap(({ hint }) => (hint === null ? [] : [hint]));

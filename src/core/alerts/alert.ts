@@ -1,19 +1,11 @@
-// An alert is something that `skein status` reports as wrong. The journal says when it began and ended (X11).
+// The alerts that the journal records. One entry begins an alert, and another ends it (X11).
 
-import type { Facts } from "../../protocol/model/cluster.ts";
+import type { NamedAlert } from "../../protocol/alerts/alert.ts";
 
-export interface RecordedAlert {
-  /** A key of `alertSubjects`. A newer master may have written a name that this version does not know. */
-  readonly name: string;
-  /** The worker, master, task, queue or service that it is about. It is empty for the whole cluster. */
-  readonly about: string;
-  readonly level: "warn" | "bad";
-  /** Whole sentences, with the numbers of the moment when they were written. */
-  readonly text: string;
-  /** A command that helps, if there is one. */
-  readonly hint: string | null;
-  /** The core only keeps these. They are absent for most kinds of alert, and below feature level 7. */
-  readonly facts?: Facts;
+export interface RecordedAlert extends Pick<
+  NamedAlert,
+  "name" | "about" | "level" | "text" | "hint" | "facts"
+> {
   /** When it began, in wall-clock time. This is earlier than the batch that records it. */
   readonly since: number;
 }

@@ -103,7 +103,7 @@ export const pastLimits = {
   // Alerts and incidents
 
   /**
-   * How long a problem must persist before it is journaled as an alert. Shorter problems are not worth recording.
+   * How long an alert must persist before it is journaled. Shorter ones are not worth recording.
    * @reached The alert is journaled.
    */
   alertAfterMs: 10_000,
@@ -114,13 +114,13 @@ export const pastLimits = {
    */
   alertResolveMs: 60_000,
   /**
-   * Replaces `alertAfterMs` for problems that a restart, a load spike or a short pause can cause, since those
+   * Replaces `alertAfterMs` for alerts that a restart, a load spike or a short pause can cause, since those
    * resolve on their own.
    * @reached The alert is journaled.
    */
   alertGraceMs: 20_000,
   /**
-   * Replaces `alertAfterMs` for problems that a drain, a stopped master or an autoscaler can cause, since drains,
+   * Replaces `alertAfterMs` for alerts that a drain, a stopped master or an autoscaler can cause, since drains,
    * upgrades and new machines take time.
    * @reached The alert is journaled.
    */
@@ -173,8 +173,8 @@ export const pastLimits = {
    */
   failingQuietMs: 86_400_000,
   /**
-   * Disk usage that triggers a warning, before submits are rejected. This limit and the next four are also the alert
-   * thresholds in deploy/prometheus (X14).
+   * Disk usage that triggers a warning, before submits are rejected. This limit and the next four are also the
+   * thresholds of the rules in deploy/prometheus (X14).
    * @reached `DiskFull` is raised.
    */
   diskFullShare: 0.7,

@@ -100,7 +100,7 @@ export class Site {
     return "No leader responds.";
   }
 
-  /** Whether the journal has the alert that hooks and alerts follow. */
+  /** Whether the journal has the alert that hooks and Prometheus follow. */
   get hasStallAlert(): boolean {
     return this.masters.some(({ parts }) =>
       parts.loop.peek(({ alerts }) =>

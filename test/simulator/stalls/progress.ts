@@ -8,8 +8,8 @@ import {
   type WorkStall,
 } from "../../../src/master/health/progress/progress-watch.ts";
 import { ofProgress } from "../../../src/master/health/alerts/check-progress.ts";
-import type { Alert } from "../../../src/master/health/alerts/alert.ts";
 import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
+import type { Alert } from "../../../src/protocol/alerts/alert.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import { exempt } from "../../exemptions.ts";
 import type { Parts } from "../master-parts.ts";

@@ -160,7 +160,7 @@ export class SimStalls {
     // A worker whose token was replaced is removed instead of lost. If it was the last one, its absence is reported.
     return exempt(
       "last worker gone",
-      problems.some(({ alerts }) => alerts?.some(({ name }) => name === "NoWorker")),
+      problems.some(({ name }) => name === "NoWorker"),
     );
   }
 

@@ -3,6 +3,7 @@
 import { delay } from "../../../lib/abort.ts";
 import { networkId } from "../../../lib/network-id.ts";
 import { may } from "../../../protocol/access/may.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { canTakeOver } from "../../masters/leading/leadership.ts";
@@ -14,7 +15,6 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { checkCapacity } from "../jobs/submit.ts";
-import type { RecordedAlert } from "../../../core/alerts/alert.ts";
 import { shownAlerts } from "../../health/alerts/health-checks.ts";
 
 const lookMs = 20;
@@ -36,7 +36,7 @@ export async function handleBeginDrill(
 }
 
 /** The faults of an app's own code can stay reported for days, and make no hand-over risky. */
-function isOfApp({ name, facts }: Pick<RecordedAlert, "name" | "facts">): boolean {
+function isOfApp({ name, facts }: Alert): boolean {
   if (name === "TaskFailing") return facts?.["isNamed"] === true;
   return (
     name === "TaskDown" ||
@@ -54,7 +54,7 @@ function isOfApp({ name, facts }: Pick<RecordedAlert, "name" | "facts">): boolea
 async function successorOf(master: Master): Promise<string> {
   const { index, isAlone, texts } = await readState(master, (state, time) => {
     const present = shownAlerts(master, state, time).filter(
-      ({ alerts = [], isOfOneTask }) => !isOfOneTask && !alerts.some(isOfApp),
+      (alert) => !alert.isOfOneTask && !isOfApp(alert),
     );
     const open = [...state.alerts.values()].filter((alert) => !isOfApp(alert));
     const all = present.length > 0 ? present : open;

@@ -12,9 +12,10 @@ import type { State } from "../../../core/state.ts";
 import { isCurrent } from "../../../core/tasks.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { asWaiting, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
 import { shortId } from "../../../protocol/text.ts";
-import { asAlert, bad, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 interface BlockedTask extends PassAttempt {
   readonly why: string;
@@ -59,9 +60,9 @@ export class BlockedTasks {
     const name = `${shortId(job.id)}/${first.task}`;
     const more = this.#blocked.size > 1 ? ` and ${this.#blocked.size - 1} more` : "";
     const text = `The cluster is temporarily rejecting calls from task ${name} (${job.spec.task})${more}. ${first.why}`;
-    const problem = bad(text, `skein why ${name}`, `/jobs/${job.id}/${first.task}`);
-    // The alert's name is stored in journals. It does not refer to held tasks.
-    return [asAlert(problem, { name: "TasksHeld", about: "" })];
+    const [hint, link] = [`skein why ${name}`, `/jobs/${job.id}/${first.task}`];
+    // The name is stored in journals. It does not refer to held tasks.
+    return [raise("TasksHeld", text, { hint, link })];
   }
 
   #waits({ jobs }: State, { job: number, task, attempt, at }: BlockedTask): boolean {

@@ -7,11 +7,12 @@ import type { Definition } from "../../../core/apps/app.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { failuresFilter, recentJobsText } from "../../../protocol/apps/task-activity-text.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
-import { asAlert, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 import { failingTaskText } from "./sentences.ts";
 
 /** How long running jobs can postpone the verdict on their task. */
@@ -62,12 +63,10 @@ export function namedTaskProblem(state: State, failing: FailingTask): Alert {
     firstWorker: workers[0]?.info.id ?? "",
   };
   const failures = failuresFilter(task, failing);
-  const problem = warn(
-    `${failingTaskText(task, facts)} ${recentJobsText(failing)}`,
-    `skein why ${shortId(lastJob)}`,
-    `/jobs?filter=${encodeURIComponent(failures)}`,
-  );
+  const text = `${failingTaskText(task, facts)} ${recentJobsText(failing)}`;
+  const hint = `skein why ${shortId(lastJob)}`;
+  const link = `/jobs?filter=${encodeURIComponent(failures)}`;
   // One of several workers may be to blame, and that takes `alertAfterMs` to find out.
-  const patienceMs = workers.length > 1 ? pastLimits.alertGraceMs : pastLimits.alertAfterMs;
-  return asAlert({ ...problem, failures }, { name: "TaskFailing", about: task, facts, patienceMs });
+  const pendingMs = workers.length > 1 ? pastLimits.alertGraceMs : pastLimits.alertAfterMs;
+  return raise("TaskFailing", text, { about: task, hint, link, failures, facts, pendingMs });
 }

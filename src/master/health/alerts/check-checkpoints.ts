@@ -1,6 +1,7 @@
 // Finds that the leader cannot make a cluster checkpoint. The journal then grows, because trims wait for one (O12).
 
-import { asAlert, patient, warn, type Alert } from "./alert.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
+import { raise } from "./raise.ts";
 
 export function ofCheckpoints(
   failure: (Error & { readonly todo?: string; readonly hint?: string }) | undefined,
@@ -8,6 +9,7 @@ export function ofCheckpoints(
   if (!failure) return [];
   const why = `${failure.message.replace(/\.$/, "")}. ${failure.todo ?? failure.hint ?? ""}`;
   const text = `Cluster checkpoints are failing, so the journal cannot be trimmed: ${why}`.trim();
-  const problem = patient(warn(text, null, "/masters"));
-  return [asAlert(problem, { name: "ClusterCheckpointFailing", about: "" })];
+  return [
+    raise("ClusterCheckpointFailing", text, { link: "/masters", isHiddenWhilePending: true }),
+  ];
 }

@@ -2,11 +2,11 @@
 
 import { jobsUsing, largestJobs } from "../../../core/data/users.ts";
 import type { State } from "../../../core/state.ts";
-import { pastLimits } from "../../../protocol/limits/past.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { count, listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
 import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
 import { anyOf } from "../../data/relay/words.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise, warn } from "./raise.ts";
 
 type BlobStatus = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 
@@ -41,12 +41,11 @@ export function unreadableBlobs({ blobs }: { readonly blobs: BlobStatus }): Aler
   const isAnyEnough = holders.every(({ length }) => length === 0 || length === away.length);
   const what = `${share(missing, summary)} no readable copy`;
   const who = isAnyEnough ? anyOf(away) : listed(away);
-  const problem =
+  const [text, hint] =
     away.length > 0
-      ? bad(`${what}. Restart ${who}.`, `skein worker get ${away[0]}`, "/data")
-      : bad(`${what}, and no worker is known to have one.`, "skein data list", "/data");
-  const patienceMs = pastLimits.alertGraceMs;
-  return [asAlert(problem, { name: "DataUnreadable", about: "", patienceMs, size: missing })];
+      ? [`${what}. Restart ${who}.`, `skein worker get ${away[0]}`]
+      : [`${what}, and no worker is known to have one.`, "skein data list"];
+  return [raise("DataUnreadable", text, { hint, link: "/data", size: missing })];
 }
 
 /** Skein speaks of `data rm` only if it knows of no worker that could bring any of the blobs back (B14). */

@@ -1,5 +1,7 @@
 // Says that Skein's tables in PostgreSQL are full, or will be within a day, and what the operator can do (O19).
 
+import type { Alert } from "../../../protocol/alerts/alert.ts";
+import { alertTable } from "../../../protocol/alerts/table.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, sizeText } from "../../../protocol/text.ts";
@@ -7,14 +9,9 @@ import { admissionShare } from "../../storage/disk/database-quota.ts";
 import type { DatabaseQuota, RoomFacts } from "../../storage/disk/database-quota.ts";
 import { stopsWork } from "../../storage/disk/usage-watch.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 const hourMs = 3_600_000;
-
-export const roomNow =
-  "Delete jobs with `skein job delete`, remove named data, or start the masters with a higher `--database-max`.";
-export const roomChoices =
-  "Start the masters with a bucket (`--store`) or a higher `--database-max`, add workers for a backlog, or set `--keep` on busy queues.";
 
 const eviction = `At ${limits.databaseEvictsAt * 100} %, the oldest finished jobs are removed with their large values, but not within a day or any queue's \`--keep\`.`;
 
@@ -24,18 +21,16 @@ export function ofDatabase(room: Room | undefined): Alert[] {
   const facts = room?.facts;
   if (!facts) return [];
   const full = fullDatabase(room);
-  if (full) {
-    const problem = bad(`${full.text} ${full.todo}`, null, "/masters");
-    return [asAlert(problem, { name: "DatabaseFull", about: "", size: facts.bytes })];
-  }
+  const fields = { link: "/masters", size: facts.bytes };
+  if (full) return [raise("DatabaseFull", `${full.text} ${full.todo}`, fields)];
   const hours = Math.max(1, Math.ceil((facts.fullInMs ?? Infinity) / hourMs));
   if (hours > 24 && admissionShare(facts) <= pastLimits.diskFullShare) return [];
   const when =
     hours > 24
       ? `At ${limits.refuseSubmitsAt * 100} %, submits will be rejected.`
       : `At the current rate, submits will be rejected within ${plural(hours, "hour")}.`;
-  const problem = warn(`${taken(facts)}. ${when} ${eviction} ${roomChoices}`, null, "/masters");
-  return [asAlert(problem, { name: "DatabaseFilling", about: "", size: facts.bytes })];
+  const text = `${taken(facts)}. ${when} ${eviction} ${alertTable.DatabaseFilling.advice}`;
+  return [raise("DatabaseFilling", text, fields)];
 }
 
 /** Undefined while the database has room for submits. */
@@ -45,7 +40,10 @@ export function fullDatabase(room: Room | undefined) {
   const rest = room.isExhausted ? " and no tasks start." : ". Accepted jobs continue to run.";
   const late = facts.leavingBytes - facts.bytesMax * limits.databaseLeavingShare;
   const soon = late > 0 ? ` Deleted data will free ${sizeText(late)} within two hours.` : "";
-  return { text: `${taken(facts)}, so submits are rejected${rest}${soon}`, todo: roomNow };
+  return {
+    text: `${taken(facts)}, so submits are rejected${rest}${soon}`,
+    todo: alertTable.DatabaseFull.advice,
+  };
 }
 
 /** Says why no task or step starts, if the journal lacks room (J7). */

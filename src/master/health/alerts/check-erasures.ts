@@ -1,9 +1,10 @@
 // Finds the erasures of tenants that take long (A20). Their callers may be gone, and their tenants get no new jobs.
 
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { age } from "../../../protocol/text.ts";
 import type { Erasures } from "../../controllers/erasure/erasures.ts";
-import { bad, warn, type Alert } from "./alert.ts";
+import { bad, warn } from "./raise.ts";
 
 const slowMs = 60_000;
 

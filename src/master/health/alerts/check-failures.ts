@@ -5,6 +5,7 @@
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
+import type { Ages, Alert } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
 import {
@@ -15,7 +16,7 @@ import {
 } from "./failing-worker.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import { namedTaskProblem } from "./check-apps.ts";
-import { asAlert, placeOf, warn, type Ages, type Alert } from "./alert.ts";
+import { raise, workersLink } from "./raise.ts";
 import { tasksMin } from "./recent-attempts.ts";
 import type { Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
 import { failingTaskText, lonelyWorkerText } from "./sentences.ts";
@@ -131,13 +132,9 @@ function taskProblem(
   const facts = { job: id, hasNewCode: streak.newCode !== undefined, ...spread };
   const text = `${failingTaskText(task, facts)} ${ratioText(untilLastFailure(streak))} attempts failed.`;
   const cancels = streak.newCode && jobs.get(streak.newCode.number)?.ended === "";
-  const problem = warn(
-    text,
-    `skein job ${cancels ? "cancel" : "get"} ${shortId(id)}`,
-    `/jobs/${id}`,
-  );
+  const hint = `skein job ${cancels ? "cancel" : "get"} ${shortId(id)}`;
   const ages = agesOf([streak], now);
-  return asAlert(problem, { name: "TaskFailing", about: task, facts, ages });
+  return raise("TaskFailing", text, { about: task, hint, link: `/jobs/${id}`, facts, ages });
 }
 
 /** Only a few tasks get an alert of their own, so without this one no hook would hear of the others. */
@@ -146,10 +143,9 @@ function ofManyTasks({ alerts }: State, tasks: ReadonlySet<string>): Alert[] {
   const isOpen = (about: string) => alerts.has(alertKey({ name: "TaskFailing", about }));
   const names = [...tasks].toSorted((a, b) => Number(isOpen(a)) - Number(isOpen(b)));
   const text = `${count(names.length)} tasks are failing: ${listed(names)}.`;
-  const problem = warn(text, "skein job errors", "/jobs");
   // It begins after the alerts of single tasks, so that its text starts with the tasks that they leave out.
-  const patienceMs = pastLimits.alertGraceMs + pastLimits.alertAfterMs;
-  return [asAlert(problem, { name: "ManyTasksFailing", about: "", patienceMs })];
+  const pendingMs = pastLimits.alertGraceMs + pastLimits.alertAfterMs;
+  return [raise("ManyTasksFailing", text, { hint: "skein job errors", link: "/jobs", pendingMs })];
 }
 
 // ── workers ──────────────────────────────────────────────────────────────────────────────
@@ -228,13 +224,8 @@ function workerProblem({ info: { id } }: Worker, all: readonly Charge[], now: nu
     ? `Worker ${id} is failing tasks that succeed on other workers. It failed ${ratioText(own)} attempts. ` +
       `Other workers failed ${ratioText(sum(compared.map(({ elsewhere }) => elsewhere)))} of the same tasks.`
     : lonelyWorkerText(id, facts);
-  const problem = warn(text, `skein worker cordon ${id}`, placeOf([id]));
-  return asAlert(problem, {
-    name: "WorkerFailing",
-    about: id,
-    facts,
-    ages: agesOf(streaks, now),
-  });
+  const [hint, ages] = [`skein worker cordon ${id}`, agesOf(streaks, now)];
+  return raise("WorkerFailing", text, { about: id, hint, link: workersLink([id]), facts, ages });
 }
 
 // ── numbers ──────────────────────────────────────────────────────────────────────────────

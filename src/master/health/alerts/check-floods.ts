@@ -2,11 +2,12 @@
 // the status and never an alert (X13). It visits thousands of jobs, so only a request may call it.
 
 import type { JobLine, Queue, ScannedJob, State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { lasting } from "../../../protocol/text.ts";
-import { warn, type Alert } from "./alert.ts";
+import { warn } from "./raise.ts";
 
 /** A flood is this many waiting jobs that came within this time. */
 const floodJobs = 1_000;

@@ -12,9 +12,7 @@ test("a leader whose archive has a gap says for an hour that ids may be accepted
   expect(ofIds(state, gap, 2_000)).toEqual([]);
   appWorker(cluster, "w1", manifestOf(["order"]));
   expect(ofIds(state, [], 2_000)).toEqual([]);
-  expect(ofIds(state, gap, 2_000)).toMatchObject([
-    { alerts: [{ name: "IdsForgotten", about: "m1" }] },
-  ]);
+  expect(ofIds(state, gap, 2_000)).toMatchObject([{ name: "IdsForgotten", about: "m1" }]);
   expect(ofIds(state, gap, 2 * 3_600_000)).toEqual([]);
 });
 

@@ -2,10 +2,11 @@
 // may never close, so that alert lasts for the leader's first hour. `skein status` keeps reporting the gap.
 
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import type { IndexRange } from "../../storage/archive/archive.ts";
 import { rangesText } from "../../storage/store-error.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { bad, raise, warn } from "./raise.ts";
 
 const toldMs = 3_600_000;
 
@@ -46,6 +47,6 @@ export function ofIds(
   const text =
     `The archive on leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
     "A job from that period will run again if its id is re-enqueued.";
-  const problem = warn(text, "skein master list", "/masters");
-  return [asAlert(problem, { name: "IdsForgotten", about: leader.id })];
+  const hint = "skein master list";
+  return [raise("IdsForgotten", text, { about: leader.id, hint, link: "/masters" })];
 }

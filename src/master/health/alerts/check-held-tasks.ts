@@ -3,18 +3,20 @@
 import { heldTasksOf, isHeld } from "../../../core/flows/held.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import type { Job, State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { StatusView } from "../../../protocol/views.ts";
+import { warn } from "./raise.ts";
 
 /** Reports the oldest `max` jobs with held tasks, and counts the others. */
-export function heldProblems(state: State, max: number) {
+export function heldProblems(state: State, max: number): Alert[] {
   const jobs = jobsWithHeldTasks(state);
   const problems = jobs.slice(0, max).map(problemOf);
   const more = jobs.length - max;
   if (more <= 0) return problems;
   const text = `Tasks of ${more === 1 ? "1 more job" : `${more} more jobs`} are also held.`;
-  return [...problems, { text, hint: "skein job list --filter asks:true", link: "/jobs" }];
+  return [...problems, warn(text, "skein job list --filter asks:true", "/jobs")];
 }
 
 const namedMax = 5;
@@ -30,16 +32,16 @@ function jobsWithHeldTasks(state: State): Job[] {
   return findUnderway(state, (job) => heldTasksOf(job) !== undefined);
 }
 
-function problemOf(job: Job): { text: string; hint: string; link: string } {
+function problemOf(job: Job): Alert {
   const id = shortId(job.id);
   const tasks = heldTasksOf(job)?.tasks ?? 0;
   if (tasks > 1) {
     const text = `${tasks} tasks of job ${id} (${job.spec.task}) failed and are held for a manual retry.`;
-    return { text, hint: `skein job retry ${id}`, link: `/jobs/${job.id}` };
+    return warn(text, `skein job retry ${id}`, `/jobs/${job.id}`);
   }
   const task = firstHeld(job);
   const text = `Task ${id}/${task} (${job.spec.task}) failed and is held for a manual retry.`;
-  return { text, hint: `skein task retry ${id}/${task}`, link: `/jobs/${job.id}/${task}` };
+  return warn(text, `skein task retry ${id}/${task}`, `/jobs/${job.id}/${task}`);
 }
 
 function firstHeld(job: Job): number {

@@ -3,10 +3,11 @@
 import type { Hook } from "../../../core/hooks/hook.ts";
 import { checkSubmitter } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 import { restoredText } from "./sentences.ts";
 
 /** `token` is the cluster's own. */
@@ -15,8 +16,10 @@ export function ofHooks(state: State, token: string, wall: number): Alert[] {
     const stopped = hook.paused === null && whyHookStopped(state, hook, token, wall);
     if (!stopped) return [];
     const hint = stopped.hint ?? `skein hook get ${hook.name}`;
-    const problem = bad(`Hook ${hook.name} has stopped. ${stopped.why}`, hint);
-    return [asAlert(problem, { name: "HookStopped", about: hook.name })];
+    return raise("HookStopped", `Hook ${hook.name} has stopped. ${stopped.why}`, {
+      about: hook.name,
+      hint,
+    });
   });
   return [...problems.slice(0, pastLimits.alertsEachMax), ...ofRestored(state)];
 }
@@ -26,8 +29,8 @@ function ofRestored({ hooks }: State): Alert[] {
   const names = restored.map(({ name }) => name);
   const [about] = names;
   if (about === undefined) return [];
-  const problem = warn(restoredText("Hook", names), "skein hook resume --restored");
-  return [asAlert(problem, { name: "HookStopped", about })];
+  const hint = "skein hook resume --restored";
+  return [raise("HookStopped", restoredText("Hook", names), { about, level: "warn", hint })];
 }
 
 export function whyHookStopped(state: State, hook: Hook, token: string, wall: number) {

@@ -4,9 +4,10 @@
 import { isLive } from "../../../core/apps/app.ts";
 import { lacksKey } from "../../../core/apps/lacking-keys.ts";
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { plural } from "../../../protocol/text.ts";
-import { warn, type Alert } from "./alert.ts";
+import { warn } from "./raise.ts";
 
 export function ofKeys({ kinds, definitions }: State): Alert[] {
   const found = new Map<string, { readonly version: string; jobs: number }>();

@@ -3,9 +3,10 @@
 
 import type { State } from "../../../core/state.ts";
 import { lossAlert } from "../../../core/alerts/alert.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { lossHint } from "../../../protocol/past/loss-words.ts";
 import { listed } from "../../../protocol/text.ts";
-import { bad, type Alert } from "./alert.ts";
+import { bad } from "./raise.ts";
 
 export function ofLosses(state: State): Alert[] {
   const open = [...state.alerts.values()].filter(({ name }) => name === lossAlert);

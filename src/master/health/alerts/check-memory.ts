@@ -15,9 +15,10 @@ import {
 import type { Job } from "../../../core/state.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Turn } from "../../../core/turn.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 type Sized = Pick<Turn, "state" | "memory">;
 
@@ -44,8 +45,8 @@ export function ofMemory(sized: Sized): Alert[] {
     ...(sized.state.overdueDelays.size > 0 ? [delaysHeld] : []),
   ];
   const text = [fullText(sized), rejected, ...held, adviceOn(sized.state, use)].join(" ");
-  const problem = (share < fullShare ? warn : bad)(text, null, "/masters");
-  return [asAlert(problem, { name: "MemoryFull", about: "", size: use.bytes })];
+  const fields = { link: "/masters", size: use.bytes };
+  return [raise("MemoryFull", text, share < fullShare ? fields : { ...fields, level: "bad" })];
 }
 
 /** The reason that a task waits for the masters' memory, if it does. */

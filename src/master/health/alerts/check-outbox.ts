@@ -1,13 +1,14 @@
 // Finds rows of the outbox that do not become jobs (I9). Their transactions have committed, so no caller is told.
 
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { age, count, plural } from "../../../protocol/text.ts";
 import type { OutboxFacts } from "../../controllers/outbox/drain.ts";
-import { asAlert, bad, patient, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 export function ofOutbox({ schema, refused, failure }: OutboxFacts): Alert[] {
-  const alert = (text: string) => asAlert(bad(text), { name: "OutboxWaits", about: "" });
   if (failure !== undefined) {
-    return [patient(alert(`Rows in ${schema}.outbox are not being turned into jobs: ${failure}`))];
+    const text = `Rows in ${schema}.outbox are not being turned into jobs: ${failure}`;
+    return [raise("OutboxWaits", text, { isHiddenWhilePending: true })];
   }
   if (!refused) return [];
   const { rows, setAside, task, ageMs, code, error } = refused;
@@ -16,9 +17,6 @@ export function ofOutbox({ schema, refused, failure }: OutboxFacts): Alert[] {
       ? "will retry every minute"
       : `has set aside ${count(setAside)} whose id belongs to another job${setAside < rows ? ", and will retry the rest every minute" : ""}`;
   const what = `The leader rejected ${plural(rows, "row")} in ${schema}.outbox and ${retried}. If a row is wrong, delete it from that table.`;
-  return [
-    alert(
-      `${what} The oldest is for ${task}, is ${age(ageMs)} old, and failed with ${code}: ${error}`,
-    ),
-  ];
+  const oldest = `The oldest is for ${task}, is ${age(ageMs)} old, and failed with ${code}: ${error}`;
+  return [raise("OutboxWaits", `${what} ${oldest}`, {})];
 }

@@ -2,11 +2,12 @@
 // Such an attempt may be only slow, so it is a warning at first. It pages like any other stall.
 
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
 import { count, duration, shortId } from "../../../protocol/text.ts";
 import type { Overdue } from "../../workers/overdue-attempts.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 export function ofOverdue({ queues }: State, all: readonly Overdue[]): Alert[] {
   const byTask = new Map<string, { readonly oldest: Overdue; attempts: number }>();
@@ -22,9 +23,9 @@ export function ofOverdue({ queues }: State, all: readonly Overdue[]): Alert[] {
     const text = `${job.tasks.count > 1 ? "Task" : "Job"} ${name} (${about}) is stalled, because it ignores its abort.${others} ${overdueText(oldest)} If it will never stop, run "skein task abandon ${name}".`;
     const pagesAfterMs =
       queues.get(job.spec.queue)?.settings.stallAfterMs || pastLimits.stallAfterMs;
-    const level = ms < pagesAfterMs ? warn : bad;
-    const problem = level(text, `skein why ${name}`, `/jobs/${job.id}/${task}`);
-    return asAlert({ ...problem, isOfOneTask: true }, { name: "AbortIgnored", about });
+    const level = ms < pagesAfterMs ? "warn" : "bad";
+    const [hint, link] = [`skein why ${name}`, `/jobs/${job.id}/${task}`];
+    return raise("AbortIgnored", text, { about, level, hint, link, isOfOneTask: true });
   });
 }
 

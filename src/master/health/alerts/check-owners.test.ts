@@ -21,7 +21,7 @@ function alertsIn(days: number): string[] {
   const wall = world.clock.wall() + days * day;
   return world.master.loop
     .peek((state) => [...ofSchedules(state, wall), ...ofTokens(state, wall)])
-    .flatMap(({ alerts = [] }) => alerts)
+
     .map(({ level, name, about }) => `${level} ${name} ${about}`);
 }
 

@@ -7,11 +7,12 @@ import {
   vouchingCommand,
 } from "../../../core/tokens/token-table.ts";
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { listed } from "../../../protocol/text.ts";
-import { asAlert, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 /** Of the tokens that let a name submit: when the newest was made, and when the last one ends. */
 export interface Cover {
@@ -79,7 +80,6 @@ export function ofTokens(state: State, wall: number): Alert[] {
         untilWall === 0
           ? `${name} has no token that can submit jobs, so ${listed(users)} cannot call the cluster.`
           : `${name}'s last token expires at ${sentenceTime(untilWall)}. It is needed by ${listed(users)}.`;
-      const problem = warn(text, vouchingCommand(name));
-      return asAlert(problem, { name: "TokenEnding", about: name });
+      return raise("TokenEnding", text, { about: name, hint: vouchingCommand(name) });
     });
 }

@@ -30,7 +30,8 @@ test("a job is reported once every live version has refused it, and until anothe
           /refused by version v\d, version v\d\. Later jobs with its ordered key/,
         ),
         hint: `skein why ${shortId(job.id)}`,
-        alerts: [{ name: "JobsParked", about: "order" }],
+        name: "JobsParked",
+        about: "order",
       },
     ]);
   }

@@ -4,11 +4,12 @@
 import { codeText, parkedIn, parkedTasks } from "../../../core/parking/parking.ts";
 import { isRefusedByAll } from "../../../core/parking/trials.ts";
 import type { Job, State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { isOfBundle, refusersText } from "../../../protocol/apps/parked-text.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
-import { asAlert, bad, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 interface RefusedTask {
   readonly task: string;
@@ -70,7 +71,7 @@ function problemOf({ task, job, jobs }: RefusedTask): Alert {
   const remedy = needsDeploy && isOfBundle(refusers) ? "A deploy cannot change its code." : fix;
   const text = `Job ${id} (${task}) is parked, because ${cause}. It was refused by ${refusersText(refusers)}.${key}${all} ${remedy} See \`skein why ${id}\`.`;
   const link = jobs > 1 ? listLink(isTerm("task", task)) : `/jobs/${job.id}`;
-  return asAlert(bad(text, `skein why ${id}`, link), { name: "JobsParked", about: task });
+  return raise("JobsParked", text, { about: task, hint: `skein why ${id}`, link });
 }
 
 function listLink(...terms: string[]): string {

@@ -6,13 +6,14 @@ import { explain } from "../../../core/explain/explain.ts";
 import { isOverdue } from "../../../core/hosted/overdue.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { RecordedAlert } from "../../../core/alerts/alert.ts";
+import type { Alert, NamedAlert } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, listed, shortId } from "../../../protocol/text.ts";
 import type { CutOff } from "../progress/cut-offs.ts";
 import type { Deferring } from "../progress/deferrals.ts";
 import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
 import { silentMsOf } from "../progress/silences.ts";
-import { asAlert, bad, tasksWait, warn, type NamedAlert, type Alert } from "./alert.ts";
+import { raise, recordsOf, tasksWait, warn } from "./raise.ts";
 
 export function ofProgress(state: State, time: number, watch: ProgressWatch): Alert[] {
   const { alertsEachMax } = pastLimits;
@@ -70,7 +71,7 @@ function ofStalledQueues(state: State, time: number, watch: ProgressWatch, limit
 export function worstStalls(stalls: readonly Alert[], most: number): Alert[] {
   const [next, ...rest] = stalls.slice(most);
   if (!next || rest.length === 0) return [...stalls];
-  const queues = [next, ...rest].flatMap(({ alerts = [] }) => alerts.map(({ about }) => about));
+  const queues = recordsOf([next, ...rest]).map(({ about }) => about);
   const where =
     queues.length === 0 ? "" : `, in ${queues.length === 1 ? "queue" : "queues"} ${listed(queues)}`;
   const commands = [next, ...rest].map(({ hint }) => `"${hint}"`);
@@ -80,7 +81,7 @@ export function worstStalls(stalls: readonly Alert[], most: number): Alert[] {
 
 /** Every stall that pages now, including those beyond the limit on alerts. An alert stays open for a minute longer. */
 export function blockingStalls(state: State, time: number, watch: ProgressWatch): NamedAlert[] {
-  return ofStalledQueues(state, time, watch, Infinity).flatMap(({ alerts = [] }) => alerts);
+  return recordsOf(ofStalledQueues(state, time, watch, Infinity));
 }
 
 /** The name by which commands take the task that is to blame. */
@@ -165,10 +166,10 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
     const text = `Work in queue "${queue}" ${fact}: ${silenceText(stall)}. See "${command}". ${advice}`;
     return { ...warn(text, command, linkTo(stall)), isOfOneTask: true };
   }
-  const raise = stall.isWithinTimeout
+  const ifNormal = stall.isWithinTimeout
     ? ` Its timeout has not passed. If such durations are normal, run "skein queue set ${queue} --stall-after TIME".`
     : "";
-  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. The work ${fact}. ${advice}${raise}`;
+  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. The work ${fact}. ${advice}${ifNormal}`;
   const facts = {
     app: appOf(state, job),
     waitingApp: appOf(state, stall.blocked),
@@ -176,7 +177,7 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
     task: attempt?.task ?? 0,
     attempt: attempt ? attemptOf(job.tasks, attempt.task) : 0,
   };
-  return asAlert(bad(text, command, linkTo(stall)), { name: "WorkStalled", about: queue, facts });
+  return raise("WorkStalled", text, { about: queue, hint: command, link: linkTo(stall), facts });
 }
 
 function appOf(state: State, job: Job | undefined): string {
@@ -236,7 +237,7 @@ function continued(watch: ProgressWatch, alert: RecordedAlert): Alert[] {
   const known = { ...facts, app: String(facts["app"]), job: id, task, attempt };
   // A leader of 0.10.0 has recorded a cancel as the hint.
   const hint = `skein why ${shortId(id)}${task > 0 ? `/${task}` : ""}`;
-  return [asAlert(bad(text, hint, `/jobs/${id}`), { name: "WorkStalled", about, facts: known })];
+  return [raise("WorkStalled", text, { about, hint, link: `/jobs/${id}`, facts: known })];
 }
 
 function linkTo({ job, attempt }: WorkStall): string {

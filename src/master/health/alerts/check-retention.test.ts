@@ -21,7 +21,7 @@ test("a full archive is an alert only for the queues that it keeps for less than
   expect(found(3)).toMatchObject([
     {
       text: expect.stringContaining("queue mail are retained for only 3h"),
-      alerts: [{ name: "RetentionCut" }],
+      name: "RetentionCut",
     },
   ]);
   expect([found(25), found(3, 500)]).toEqual([[], []]);

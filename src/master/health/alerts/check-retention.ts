@@ -3,6 +3,7 @@
 // `--keep` for which the database or the disk has no space (A12).
 
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { moreSpace } from "../../../protocol/data/archive-bounds.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
@@ -10,7 +11,7 @@ import { age, listed, sizeText } from "../../../protocol/text.ts";
 import type { ArchiveExtent } from "../../storage/archive/archive.ts";
 import { isAtLimit, type ArchiveLimit } from "../../storage/disk/archive-limit.ts";
 import { chosenKeepMs } from "../../storage/disk/value-retention.ts";
-import { asAlert, warn, type Alert } from "./alert.ts";
+import { raise, warn } from "./raise.ts";
 
 const dayMs = 24 * 3_600_000;
 const placeOf = { database: "into the database", disk: "on the master's disk" } as const;
@@ -46,8 +47,9 @@ function ofReach({ queues }: State, { extent, limit, wall }: RetentionFacts): Al
   const text =
     `The archive has reached ${reached}, so jobs in ${which} are retained for only ${age(reachMs)}. ` +
     "After that, their ids no longer prevent duplicates.";
-  const problem = warn(text, "skein queue set QUEUE --keep 1h", "/queues");
-  return [asAlert(problem, { name: "RetentionCut", about: "" })];
+  return [
+    raise("RetentionCut", text, { hint: "skein queue set QUEUE --keep 1h", link: "/queues" }),
+  ];
 }
 
 /** The default size adapts to the space. A size that the operator has chosen must not shrink unnoticed. */

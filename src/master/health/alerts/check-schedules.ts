@@ -1,6 +1,7 @@
 // Finds the schedules that have stopped running, although nobody has paused them. The status, the metrics and the
 // views of schedules all ask here. A run that fails by itself is a job like any other, and does not stop its schedule.
 
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { shellOperand } from "../../../protocol/command-line.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
@@ -23,7 +24,7 @@ import { lossHint } from "../../../protocol/past/loss-words.ts";
 import type { StallLevel } from "../progress/line-clocks.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./check-owners.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise, warn } from "./raise.ts";
 import { restoredText } from "./sentences.ts";
 
 export interface Stop {
@@ -52,21 +53,31 @@ export function ofSchedules(state: State, wall: number, clocks?: RunClocks): Ale
     if (stop?.kind === "loss") continue;
     if (stop?.kind === "restored") restored.push(about);
     else if (stop)
-      problems.push(asAlert(problemOf(about, stop), { name: "ScheduleStopped", about }));
+      problems.push(
+        raise("ScheduleStopped", `Schedule ${about} ${stop.what}`, {
+          about,
+          hint: stop.hint,
+          link: linkTo(stop),
+        }),
+      );
     else if (warnings.length < pastLimits.alertsEachMax) {
       const slow = whyStalled(state, schedule, clocks, "warn");
-      if (slow) warnings.push({ ...problemOf(about, slow), level: "warn", isOfOneTask: true });
+      if (slow)
+        warnings.push({
+          ...warn(`Schedule ${about} ${slow.what}`, slow.hint, linkTo(slow)),
+          isOfOneTask: true,
+        });
     }
   }
   problems.push(...warnings);
   const [about] = restored;
   if (about === undefined) return problems;
-  const paused = warn(restoredText("Schedule", restored), byRestore.hint, "/schedules");
-  return [...problems, asAlert(paused, { name: "ScheduleStopped", about })];
+  const fields = { about, level: "warn", hint: byRestore.hint, link: "/schedules" } as const;
+  return [...problems, raise("ScheduleStopped", restoredText("Schedule", restored), fields)];
 }
 
-function problemOf(name: string, { what, hint, job }: Stop): Alert {
-  return bad(`Schedule ${name} ${what}`, hint, job ? `/jobs/${job}` : "/schedules");
+function linkTo({ job }: Stop): string {
+  return job ? `/jobs/${job}` : "/schedules";
 }
 
 const byRestore: Stop = {

@@ -10,6 +10,7 @@ import { StoreError } from "../../storage/store-error.ts";
 import { LatencyWatch } from "../metrics/latency-watch.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { ofSelf, type SelfFacts } from "./check-self.ts";
+import { recordsOf } from "./raise.ts";
 
 const archive = { failure: undefined, watermark: 100, queuedBytes: 0 };
 const roomy = { usedBytes: 10e9, freeBytes: 90e9 };
@@ -26,7 +27,7 @@ function problems(facts: Partial<SelfFacts>) {
 }
 
 function sightings(facts: Partial<SelfFacts>) {
-  return problems(facts).flatMap((one) => one.alerts ?? []);
+  return recordsOf(problems(facts));
 }
 
 function alerts(facts: Partial<SelfFacts>): string[] {

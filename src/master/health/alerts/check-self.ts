@@ -2,6 +2,7 @@
 // alert names the master, because a standby sends these to the leader.
 
 import type { Journal } from "../../../journal/journal.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { archiveLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -11,7 +12,7 @@ import type { Archive } from "../../storage/archive/archive.ts";
 import { archiveShare, shortageText, type Shortage } from "../../storage/disk/usage-watch.ts";
 import type { SlowSpell } from "../metrics/latency-watch.ts";
 import type { Space } from "./disk-space.ts";
-import { asAlert, bad, patient, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 export interface SelfFacts {
   readonly id: string;
@@ -37,13 +38,8 @@ export interface SelfFacts {
 const link = "/masters";
 
 export function ofSelf(facts: SelfFacts): Alert[] {
-  const { id, folderFailure } = facts;
-  const deleted = folderFailure === undefined ? [] : [bad(folderFailure, null, link)];
   return [
-    ...deleted.map((problem) => {
-      const text = `Master ${id} has lost its directory. ${problem.text}`;
-      return asAlert(problem, { name: "FolderDeleted", about: id, text });
-    }),
+    ...ofFolder(facts),
     ...ofCode(facts),
     ...ofDisk(facts),
     ...ofSnapshots(facts),
@@ -54,22 +50,32 @@ export function ofSelf(facts: SelfFacts): Alert[] {
   ];
 }
 
+function ofFolder({ id, folderFailure }: SelfFacts): Alert[] {
+  if (folderFailure === undefined) return [];
+  const recordAs = [{ text: `Master ${id} has lost its directory. ${folderFailure}` }];
+  return [raise("FolderDeleted", folderFailure, { about: id, link, recordAs })];
+}
+
 function ofCode({ id, code }: SelfFacts): Alert[] {
   if (!code?.hasChanged()) return [];
   const text = `The code of master ${id} in ${code.root} was deleted or changed, so snapshots and backups may fail.`;
   const untilReplaced =
     "It keeps serving until an application replaces it with a complete installation of Skein that can read its data.";
-  // For any other master, this is a normal stage of an upgrade in place.
-  const problem = code.isLaunched
-    ? bad(`${text} ${untilReplaced}`, "skein master --ensure", link)
-    : warn(`${text} Restart it from a complete installation.`, null, link);
-  return [asAlert(problem, { name: "CodeChanged", about: id })];
+  // For a master that no application launched, this is a normal stage of an upgrade in place.
+  if (!code.isLaunched)
+    return [
+      raise("CodeChanged", `${text} Restart it from a complete installation.`, { about: id, link }),
+    ];
+  const hint = "skein master --ensure";
+  return [
+    raise("CodeChanged", `${text} ${untilReplaced}`, { about: id, level: "bad", hint, link }),
+  ];
 }
 
 function ofSnapshots({ id, snapshotFailure }: SelfFacts): Alert[] {
   if (snapshotFailure === undefined) return [];
   const text = `The snapshots of ${id} are failing, so the journal grows and a restart takes longer: ${snapshotFailure}.`;
-  return [asAlert(bad(text, null, link), { name: "SnapshotFailing", about: id })];
+  return [raise("SnapshotFailing", text, { about: id, link })];
 }
 
 function ofDisk({ id, leads, share, space, archive, shortage }: SelfFacts): Alert[] {
@@ -87,28 +93,26 @@ function ofDisk({ id, leads, share, space, archive, shortage }: SelfFacts): Aler
   const stopped = share >= limits.stopDispatchAt ? ", and no tasks start" : "";
   // On PostgreSQL, a mention of the journal would send the operator to the wrong disk.
   const refuses = `${isDisk ? what : "The journal or its disk"} is ${percent(share)} % full: submits are rejected${stopped}.`;
-  const problem =
-    share >= limits.refuseSubmitsAt
-      ? bad(`${refuses}${sizes} Free up space.`, null, link)
-      : (hasNoReserve ? bad : warn)(`${text} Free up space.`, null, link);
-  if (isArchive && !hasNoReserve) return share >= limits.refuseSubmitsAt ? [problem] : [];
-  // All masters share the journal, so the leader speaks for them.
-  const isShared = !isArchive && share > pastLimits.diskFullShare;
-  if (isShared && !leads) return [problem];
-  const facts = { isJournal: !isDisk, refusesSubmits: share >= limits.refuseSubmitsAt };
-  return [asAlert(problem, { name: "DiskFull", about: id, facts, text, size: share })];
+  const refusesSubmits = share >= limits.refuseSubmitsAt;
+  if (isArchive && !hasNoReserve && !refusesSubmits) return [];
+  const shown = `${refusesSubmits ? refuses + sizes : text} Free up space.`;
+  const level = refusesSubmits || hasNoReserve ? "bad" : "warn";
+  // The archive has its own alert. All masters share the journal, so only the leader records that.
+  const isRecorded = isArchive ? hasNoReserve : leads || share <= pastLimits.diskFullShare;
+  const facts = { isJournal: !isDisk, refusesSubmits };
+  const recordAs = isRecorded ? [{ text }] : [];
+  return [raise("DiskFull", shown, { about: id, level, link, facts, size: share, recordAs })];
 }
 
 function ofShortage(id: string, shortage: Shortage): Alert {
   const text = `The disk of ${id} is too full for more jobs: ${shortageText(shortage)}.`;
-  const problem = bad(`${text} Submits are rejected. Free up space.`, null, link);
-  const facts = { isJournal: false, refusesSubmits: true };
-  return asAlert(problem, {
-    name: "DiskFull",
+  return raise("DiskFull", `${text} Submits are rejected. Free up space.`, {
     about: id,
-    facts,
-    text,
+    level: "bad",
+    link,
+    facts: { isJournal: false, refusesSubmits: true },
     size: limits.refuseSubmitsAt,
+    recordAs: [{ text }],
   });
 }
 
@@ -129,20 +133,28 @@ function sizesText(space: Space | undefined): string {
 
 function ofArchive({ id, archive, index }: SelfFacts): Alert[] {
   const facts = { refusesSubmits: archive.failure !== undefined };
-  const alert = { name: "ArchiveTrouble", about: id, facts } as const;
   if (archive.failure) {
     const { fault: kind, reason, message } = archive.failure;
     const why = `cannot be written: ${kind === "full" ? reason.why : message}.`;
-    const text = `The archive of ${id} ${why}`;
-    return [asAlert(bad(`The archive ${why}`), { ...alert, text })];
+    const recordAs = [{ text: `The archive of ${id} ${why}` }];
+    return [raise("ArchiveTrouble", `The archive ${why}`, { about: id, facts, recordAs })];
   }
   const behind = index - archive.watermark;
   const isQueued = archiveShare(archive) > pastLimits.diskFullShare;
   if (archiveLevel(behind) === "ok" && !isQueued) return [];
   const queued = `${sizeText(archive.queuedBytes)} is waiting to be written`;
   const text = `The archive of ${id} is ${count(behind)} batches behind, and ${queued}.`;
-  const patienceMs = pastLimits.alertGraceMs;
-  return [asAlert(patient(warn(text, null, link)), { ...alert, patienceMs, size: behind })];
+  const pending = { pendingMs: pastLimits.alertGraceMs, isHiddenWhilePending: true } as const;
+  return [
+    raise("ArchiveTrouble", text, {
+      about: id,
+      level: "warn",
+      link,
+      facts,
+      size: behind,
+      ...pending,
+    }),
+  ];
 }
 
 function ofCommits({ id, unknownCommits }: SelfFacts): Alert[] {
@@ -150,16 +162,18 @@ function ofCommits({ id, unknownCommits }: SelfFacts): Alert[] {
   const what = `The commits of ${id} repeatedly have an unknown outcome, and verifying each one delays all work.`;
   const todo = "Check the connection to the journal, including any proxy or instrumentation.";
   const text = `${what} ${todo} The last error was: ${unknownCommits.replace(/\.$/, "")}.`;
-  return [asAlert(bad(text, null, link), { name: "JournalEngine", about: id })];
+  return [raise("JournalEngine", text, { about: id, level: "bad", link })];
 }
 
 /** All masters share the engine, so the leader speaks for them, except about their own credentials. */
 function ofEngine({ id, leads, warnings }: SelfFacts): Alert[] {
   return warnings.map(({ text, todo, kind }) => {
-    const problem = (leads && kind === "refused" ? bad : warn)(`${text} ${todo}`, null, link);
-    const said = `The journal of ${id} needs attention. ${problem.text}`;
-    const isAlert = leads || kind === "refused" || kind === "credentials";
-    return isAlert ? asAlert(problem, { name: "JournalEngine", about: id, text: said }) : problem;
+    const level = leads && kind === "refused" ? "bad" : "warn";
+    const isRecorded = leads || kind === "refused" || kind === "credentials";
+    const recordAs = isRecorded
+      ? [{ text: `The journal of ${id} needs attention. ${text} ${todo}` }]
+      : [];
+    return raise("JournalEngine", `${text} ${todo}`, { about: id, level, link, recordAs });
   });
 }
 
@@ -176,5 +190,5 @@ function ofSpeed({ id, now, lag, slowAppends }: SelfFacts): Alert[] {
     : `The journal of ${id} is slow: appends take ${usual}${longest}.`;
   const ages = { firstMs: now - firstAt, lastMs: now - lastAt };
   const name = lag ? "EventLoopLag" : "JournalSlow";
-  return [asAlert(warn(text, null, link), { name, about: id, facts: { usualMs }, ages })];
+  return [raise(name, text, { about: id, link, facts: { usualMs }, ages })];
 }

@@ -6,10 +6,11 @@ import { explainService } from "../../../core/services/explain.ts";
 import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { explained, lostSecrets, missingGateway } from "../../controllers/services/obstacles.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { asAlert, bad, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 /** The most services that are reported. */
 const shownMax = 3;
@@ -21,8 +22,7 @@ export function serviceProblems(master: Master, state: State, time: number): Ale
   const missing = services.length > 0 && missingGateway(master);
   if (!missing) return problems;
   const { text, step } = missing;
-  const alert = { name: "NoGateway", about: "", patienceMs: pastLimits.alertGraceMs } as const;
-  return [asAlert(bad(text, step.command, "/services"), alert), ...problems];
+  return [raise("NoGateway", text, { hint: step.command, link: "/services" }), ...problems];
 }
 
 /** The problems that the state alone shows. */
@@ -75,15 +75,10 @@ function shortage(
   // The verdict on a deploy begins with the version, and every other with the service's name.
   const text = `Service ${word === "deploying" ? `${name} ` : ""}${verdictOf()}`;
   const answers = all.some(isHealthy);
-  const problem = {
-    level: answers ? "warn" : "bad",
-    text,
-    hint: `skein why ${name}`,
-    link,
-  } as const;
+  const fields = { level: answers ? "warn" : "bad", hint: `skein why ${name}`, link } as const;
   // Whoever deploys sees a start that fails.
-  if (word !== "short") return problem;
-  // A service that still answers is short during every upgrade of its workers.
-  const patienceMs = answers ? pastLimits.alertPlannedMs : pastLimits.alertGraceMs;
-  return asAlert(problem, { name: "ServiceShort", about: name, patienceMs });
+  if (word !== "short") return { text, ...fields };
+  // A service that still responds is short during every upgrade of its workers.
+  const pending = answers && { pendingMs: pastLimits.alertPlannedMs };
+  return raise("ServiceShort", text, { about: name, ...fields, ...pending });
 }

@@ -2,14 +2,15 @@
 // have sent.
 
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
+import { isAlertName } from "../../../protocol/alerts/table.ts";
 import { clockLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { isAlertName } from "../../../protocol/alerts.ts";
 import { lasting } from "../../../protocol/text.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import type { AnnouncedStandby } from "../../masters/peers/presence.ts";
-import { asAlert, patient, warn, type Alert } from "./alert.ts";
+import { raise, warn } from "./raise.ts";
 
 const link = "/masters";
 
@@ -36,12 +37,18 @@ export function ofStandbys(
     const plain = `Master ${about} ${what}. ${left}.`;
     // A replacement has a new id, so the leader cannot tell it from a standby that has taken over.
     const ifReplaced = `Master ${about} ${what}. ${running}. If ${about} was replaced, no action is needed: the cluster forgets it within ${lasting(limits.vanishedMs)}.`;
-    const problem = warn(areReplaceable ? ifReplaced : plain, "skein master list", link);
     const text = facts.leavesNoStandby
       ? `Master ${about} ${what}. No other master stands by.`
       : plain;
-    const patienceMs = excuse ? pastLimits.alertPlannedMs : pastLimits.alertGraceMs;
-    return asAlert(patient(problem), { name: "MasterAway", about, facts, text, patienceMs });
+    return raise("MasterAway", areReplaceable ? ifReplaced : plain, {
+      about,
+      hint: "skein master list",
+      link,
+      facts,
+      isHiddenWhilePending: true,
+      recordAs: [{ text }],
+      ...(excuse && { pendingMs: pastLimits.alertPlannedMs }),
+    });
   });
   return [...live.flatMap(sentBy), ...absences, ...ofClocks(leader?.id ?? "", live)];
 }
@@ -61,9 +68,16 @@ export function ofUnreachable(
 function sentBy({ id: about, troubles = [] }: Standby): Alert[] {
   return troubles.flatMap(({ name, level, text, hint, facts, firstMs, lastMs }) => {
     if (!isAlertName(name)) return [];
-    const ages = { firstMs, lastMs };
-    const alert = { name, about, level, text, hint, ages, ...(facts && { facts }) };
-    return { level, text, hint, link, alerts: [alert] };
+    return {
+      name,
+      about,
+      level,
+      text,
+      hint,
+      link,
+      ages: { firstMs, lastMs },
+      ...(facts && { facts }),
+    };
   });
 }
 
@@ -82,5 +96,5 @@ function skew(about: string, ms: number, other: string): Alert {
   const side = ms > 0 ? "ahead of" : "behind";
   const rounded = Math.round(Math.abs(ms) / 1_000) * 1_000;
   const text = `${about}'s clock is ${lasting(rounded)} ${side} ${other}. Synchronize all clocks with NTP.`;
-  return asAlert(patient(warn(text, null, link)), { name: "ClockSkew", about });
+  return raise("ClockSkew", text, { about, link, isHiddenWhilePending: true });
 }

@@ -1,8 +1,9 @@
 // Finds the problems of the store: a place that fails (O9), and a bucket that another cluster uses too (O7).
 
 import { iso } from "../../../lib/clock.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import type { StoreFacts } from "../../storage/store/store.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 const does = { away: "is not responding", refused: "is rejecting requests", full: "is full" };
 
@@ -13,14 +14,12 @@ export function ofStore({ places, sharedUntil }: StoreFacts): Alert[] {
     const why = failure.message.endsWith(".") ? failure.message : `${failure.message}.`;
     return `The ${place} ${does[failure.kind]}, so large values cannot be stored yet. ${why} ${failure.todo}`;
   });
-  if (failures.length > 0) {
-    problems.push(asAlert(bad(failures.join(" ")), { name: "StoreFailing", about: "" }));
-  }
+  if (failures.length > 0) problems.push(raise("StoreFailing", failures.join(" "), {}));
   if (sharedUntil !== undefined) {
     const text =
       `A copy of this cluster's journal has used the same bucket, so nothing in it will be deleted before ${iso(sharedUntil)}. ` +
       "Stop the copy. This is expected after a database restore.";
-    problems.push(asAlert(warn(text), { name: "BucketShared", about: "" }));
+    problems.push(raise("BucketShared", text, {}));
   }
   return problems;
 }

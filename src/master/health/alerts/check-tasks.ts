@@ -11,12 +11,14 @@ import { regularWorkers } from "../../../core/on-worker.ts";
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Queue, State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
+import { alertTable } from "../../../protocol/alerts/table.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import { retellOldAlert } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, shortId, listed } from "../../../protocol/text.ts";
-import { asAlert, tasksWait, warn, type Alert } from "./alert.ts";
+import { raise, tasksWait, warn } from "./raise.ts";
 import { pausedQueueText } from "./sentences.ts";
 import { workInQueue } from "../../../core/jobs/phases.ts";
 
@@ -45,12 +47,11 @@ export function ofStuck(
       // If an ailing worker would fit, that worker is the alert.
       if (ailing.size > 0 && !isStuck(state, job, new Map())) return problem;
       const isPlanned = isScaled || resting.some((worker) => couldEverRun(state, job, worker));
-      const patienceMs = isPlanned ? pastLimits.alertPlannedMs : pastLimits.alertGraceMs;
-      return asAlert(problem, {
-        name: "NothingFits",
+      return raise("NothingFits", problem.text, {
+        ...problem,
         about: job.spec.task,
-        level: "bad",
-        patienceMs,
+        recordAs: [{ level: alertTable.NothingFits.level }],
+        ...(isPlanned && { pendingMs: pastLimits.alertPlannedMs }),
       });
     });
 }
@@ -106,11 +107,10 @@ export function ofQueues(state: State, pauses?: ReadonlyMap<string, Pause>): Ale
       const waiting = readyIn(name);
       const line = `Queue "${name}" is paused, and ${tasksWait(waiting)} in it.`;
       const { told, facts } = pauseOf(state, queue, pauses?.get(name));
-      const text = `${told} ${tasksWait(waiting)}.`;
-      const problem = warn(line, `skein queue resume ${name}`, "/queues");
-      const words = { level: problem.level, text, hint: problem.hint, ...(facts && { facts }) };
-      const patienceMs = pastLimits.alertGraceMs;
-      return { ...problem, alerts: [{ name: "QueuePaused", about: name, ...words, patienceMs }] };
+      const recordAs = [{ text: `${told} ${tasksWait(waiting)}.` }];
+      const alert = warn(line, `skein queue resume ${name}`, "/queues");
+      // Not `raise`, because a pause that an older version recorded has no facts.
+      return { ...alert, name: "QueuePaused", about: name, ...(facts && { facts }), recordAs };
     });
 }
 

@@ -2,7 +2,8 @@
 
 import type { State } from "../../../core/state.ts";
 import { stateOfSubscription } from "../../../core/topics/status.ts";
-import { warn, type Alert } from "./alert.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
+import { warn } from "./raise.ts";
 
 export function ofSubscriptions(state: State): Alert[] {
   return [...state.topics].flatMap(([topic, { subscriptions }]) =>

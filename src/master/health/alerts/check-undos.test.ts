@@ -37,7 +37,8 @@ test("failed undos are reported, also from a snapshot, until each has succeeded 
     {
       text: expect.stringContaining("2 undos of trip"),
       link: `/jobs/${cluster.undoOf(first).id}`,
-      alerts: [{ name: "UndoFailed", about: "trip" }],
+      name: "UndoFailed",
+      about: "trip",
     },
   ]);
   cluster.tryRetry(cluster.undoOf(first));
@@ -149,7 +150,8 @@ test.each(["deploys", "app remove"])(
     expect(ofStuck(cluster.state, cluster.state.time, new Map())).toMatchObject([
       {
         text: expect.stringContaining("Deploy a version with an undo"),
-        alerts: [{ name: "NothingFits", about: "trip/undo" }],
+        name: "NothingFits",
+        about: "trip/undo",
       },
     ]);
     appWorker(cluster, "back", withUndo);

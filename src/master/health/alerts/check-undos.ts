@@ -7,12 +7,13 @@ import { lossHidingRetry } from "../../../core/losses/exposure.ts";
 import { overtakerOf } from "../../../core/settling/retried-undos.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { overdueUndos, type OverdueUndo } from "../../../core/undos/failing.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, shortId } from "../../../protocol/text.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 interface FailedUndos {
   first: Job;
@@ -59,12 +60,12 @@ function ofFailed(state: State, { first: undo, undos, recoverable }: FailedUndos
   const effect = loss
     ? `but the loss at batch ${loss.batch} may hide a retry that has reversed its work, so check that first`
     : "so its work has not been reversed";
-  const problem =
-    undo.ended === ""
-      ? warn(`${subject} failed, and its retry has not finished.${all}`, hint, link)
-      : bad(`${subject} ${end}, ${effect}.${all} ${advice}`, hint, link);
   const failures = `${isTerm("undoOf", original)} state:failed`;
-  return asAlert({ ...problem, failures }, { name: "UndoFailed", about: task });
+  const fields = { about: task, hint, link, failures };
+  if (undo.ended !== "")
+    return raise("UndoFailed", `${subject} ${end}, ${effect}.${all} ${advice}`, fields);
+  const text = `${subject} failed, and its retry has not finished.${all}`;
+  return raise("UndoFailed", text, { ...fields, level: "warn" });
 }
 
 function recovery(undo: Job): string {
@@ -88,7 +89,7 @@ function ofFailing({ oldest, forMs, failing }: OverdueUndo): Alert {
   const key = concurrency?.hold ? ` Later jobs with its ordered key wait for it.` : "";
   const all = failing > 1 ? ` In all, ${count(failing)} undos of ${task} are failing.` : "";
   const text = `${subject} has been failing for ${duration(forMs)}, and is still being retried.${key}${all}`;
-  return asAlert(bad(text, hint, link), { name: "UndoFailing", about: task });
+  return raise("UndoFailing", text, { about: task, hint, link });
 }
 
 function namesOf({ id, spec }: Job) {

@@ -9,16 +9,15 @@ import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { isDraining, shownState } from "../../../core/workers/worker.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import { withoutAdvice } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import type { FactsOf } from "../../../protocol/alerts.ts";
 import { listed, plural } from "../../../protocol/text.ts";
 import { clusterWork, inQueues } from "../metrics/series.ts";
-import { asAlert, bad, placeOf, tasksWait, warn } from "./alert.ts";
-import type { Alert, NamedAlert } from "./alert.ts";
+import { bad, raise, tasksWait, warn, workersLink } from "./raise.ts";
 
 /** The number of successive crashes that are reported as a loop. */
 const crashLoopMin = 3;
@@ -35,11 +34,7 @@ export function ofWorkers(state: State, time: number, isScaled = false): Alert[]
     problems.push(...ofNone(state, workers.filter(isDraining), isScaled));
   }
   const silent = idsOf("suspect");
-  if (silent.length > 0) {
-    const text = `${beingWorkers(silent)} not responding${braked === undefined ? " for a few seconds" : ""}.`;
-    const alerts = silences(state, silent, braked !== undefined);
-    problems.push({ ...warn(text, null, placeOf(silent)), alerts });
-  }
+  if (silent.length > 0) problems.push(ofSilent(state, silent, braked !== undefined));
   const missed = workers.filter((one) => one.state === "lost" && !isRestarted(one, workers));
   if (missed.length > 0) {
     const lost = missed.map(({ info }) => info.id);
@@ -49,7 +44,7 @@ export function ofWorkers(state: State, time: number, isScaled = false): Alert[]
     const choice = ids.length === 0 ? "" : " Remove a worker only if you will not restart it.";
     const text = `${beingWorkers(lost)} lost: unfinished tasks will restart elsewhere.${choice}`;
     const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
-    problems.push(warn(text, hint, placeOf(lost)));
+    problems.push(warn(text, hint, workersLink(lost)));
   }
   return [...problems, ...ofCrashLoops(workers)];
 }
@@ -107,14 +102,18 @@ function ofNone(state: State, resting: readonly Worker[], isScaled: boolean): Al
       ([word, some]) => `${listed(some.map(idOf))} ${some.length === 1 ? "is" : "are"} ${word}`,
     );
     const hint = `skein worker uncordon ${ids.slice(0, 5).join(" ")}`;
-    problem = warn(`No worker is accepting work: ${states.join(", ")}${wait}.`, hint, placeOf(ids));
+    problem = warn(
+      `No worker is accepting work: ${states.join(", ")}${wait}.`,
+      hint,
+      workersLink(ids),
+    );
   }
   // A cluster that has neither workers nor work is only idle.
   if (waiting === 0) return resting.length > 0 ? [problem] : [];
   if (!needsWorker(state)) return [problem];
   const isPlanned = resting.length > 0 || isScaled;
-  const patienceMs = isPlanned ? pastLimits.alertPlannedMs : pastLimits.alertGraceMs;
-  return [asAlert(problem, { name: "NoWorker", about: "", patienceMs })];
+  const pending = isPlanned && { pendingMs: pastLimits.alertPlannedMs };
+  return [raise("NoWorker", problem.text, { ...problem, ...pending })];
 }
 
 /** The apps whose hosted workers would run the ready tasks, or all such apps if no task is ready. */
@@ -134,18 +133,19 @@ function needsWorker({ classes, queues }: State): boolean {
 }
 
 /** Many silent workers have one cause, so they are one alert. */
-function silences(state: State, silent: readonly string[], isBraked: boolean): NamedAlert[] {
-  const hint = "skein worker list";
+function ofSilent(state: State, silent: readonly string[], isBraked: boolean): Alert {
+  const shown = `${beingWorkers(silent)} not responding${isBraked ? "" : " for a few seconds"}.`;
+  const [hint, link] = ["skein worker list", workersLink(silent)];
   if (!isBraked && silent.length < limits.brakeWorkersMin) {
-    return silent.map((about) => {
-      const text = `Worker ${about} is not responding and receives no new work.`;
-      return { name: "WorkerSilent", about, level: "warn", text, hint };
+    const recordAs = silent.map((about) => {
+      return { about, text: `Worker ${about} is not responding and receives no new work.`, hint };
     });
+    return raise("WorkerSilent", shown, { link, recordAs });
   }
   const { live, where } = silenceOf(state);
   const text = `${silent.length} of ${live} workers stopped responding at the same time${where && `, ${where}`}: ${listed(silent)}.`;
-  const level = isBraked ? "bad" : "warn";
-  return [{ name: "WorkersSilent", about: "", level, text, hint, size: silent.length }];
+  const recordAs = [{ text, hint, ...(isBraked && { level: "bad" as const }) }];
+  return raise("WorkersSilent", shown, { link, size: silent.length, recordAs });
 }
 
 /** Reports workers that cannot start anything, grouped by cause. */
@@ -161,13 +161,13 @@ export function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Ale
   return [...alike].map(([why, ids]) => {
     const who =
       ids.length === 1 ? `Worker ${listed(ids)}` : `${ids.length} workers (${listed(ids)})`;
-    const facts: FactsOf["WorkerAiling"] = { reason: withoutAdvice(why) };
-    const alerts = ids.map((about): NamedAlert => {
+    const facts = { reason: withoutAdvice(why) };
+    const recordAs = ids.map((about) => {
       const text = `Worker ${about} can start nothing now: ${why}.`;
-      const hint = `skein worker get ${about}`;
-      return { name: "WorkerAiling", about, facts, level: "bad", text, hint };
+      return { about, text, hint: `skein worker get ${about}` };
     });
-    return { ...bad(`${who} cannot start tasks: ${why}.`, null, placeOf(ids)), alerts };
+    const text = `${who} cannot start tasks: ${why}.`;
+    return raise("WorkerAiling", text, { link: workersLink(ids), facts, recordAs });
   });
 }
 

@@ -8,6 +8,7 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { LatencyWatch } from "../metrics/latency-watch.ts";
 import { ofQueues, ofStuck } from "./check-tasks.ts";
 import { ofWorkers } from "./check-workers.ts";
+import { recordsOf } from "./raise.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
@@ -50,7 +51,7 @@ test.each([
     cluster.run(12);
     for (const worker of workers) cluster.lose(worker);
     cluster.run(5);
-    expect(cluster.problems().flatMap(({ alerts = [] }) => alerts)).toHaveLength(2);
+    expect(recordsOf(cluster.problems())).toHaveLength(2);
     for (const id of ["w1", "w2"]) cluster.worker(id, { cpu: 1_000 }, { incarnation: "2" });
     cluster.live = [standby];
     cluster.run(60);
@@ -189,7 +190,7 @@ test("the only worker, and the only one that fits, is drained for minutes", () =
   cluster.run(200);
   cluster.worker("small");
   cluster.run(200);
-  expect(cluster.problems()).toMatchObject([{ alerts: [{ name: "NothingFits" }] }]);
+  expect(cluster.problems()).toMatchObject([{ name: "NothingFits" }]);
 });
 
 test("an autoscaler takes minutes to start the first machine", () => {

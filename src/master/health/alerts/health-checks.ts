@@ -5,6 +5,8 @@
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { OverviewView } from "../../../protocol/picture-views.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEngine, freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";
 import { isLinked, standbysOf } from "../../masters/peers/addresses.ts";
@@ -30,7 +32,6 @@ import { ofStore } from "./check-store.ts";
 import { ofFullQueues, ofQueues, ofStuck, ofBuilds } from "./check-tasks.ts";
 import { ofUndos } from "./check-undos.ts";
 import { ofAiling, ofWorkers } from "./check-workers.ts";
-import { asAlert, bad, warn, type Alert } from "./alert.ts";
 import { checkBlobs, unreadableBlobs } from "./check-data.ts";
 import { recordedServiceProblems, serviceProblems } from "./check-services.ts";
 import { heldProblems } from "./check-held-tasks.ts";
@@ -41,16 +42,17 @@ import { ofSubscriptions } from "./check-topics.ts";
 import { ofErasures } from "./check-erasures.ts";
 import { ofOutbox } from "./check-outbox.ts";
 import { ofGaps, ofIds } from "./check-gaps.ts";
+import { bad, raise, recordsOf, warn } from "./raise.ts";
 
-export type ShownAlert = Pick<Alert, "level" | "text" | "hint" | "link" | "failures" | "loss">;
+type Attention = OverviewView["attention"];
 
 /** The most problems that are reported of each kind. */
 const eachMax = 3;
 
 /** Lists the cluster's problems, roughly worst first. */
-export function attentionOf(master: Master, state: State, time: number): ShownAlert[] {
+export function attentionOf(master: Master, state: State, time: number): Attention {
   const shown = shownAlerts(master, state, time);
-  return shown.map(({ level, text, hint, link, failures, loss }) => {
+  return shown.map(({ level, text, hint, link = null, failures, loss }) => {
     const more = {
       ...(failures !== undefined && { failures }),
       ...(loss !== undefined && { loss }),
@@ -63,8 +65,8 @@ export function attentionOf(master: Master, state: State, time: number): ShownAl
 export function shownAlerts(master: Master, state: State, time: number): Alert[] {
   const found = findWatched(master, state, time);
   const { watch } = master.health;
-  const isShown = ({ isPatient, alerts = [] }: Alert) =>
-    !isPatient || alerts.some((alert) => watch.hasLasted(alert));
+  const isShown = (alert: Alert) =>
+    !alert.isHiddenWhilePending || recordsOf([alert]).some((one) => watch.hasLasted(one));
   // The compiler demands a row for each finder of `findWatched`. The rows are shown in this order.
   const all: Record<keyof typeof found, Alert[]> & Record<string, Alert[]> = {
     leader: master.loop.leads ? ofJournal(master) : [warn(standsBy(master), null, "/masters")],
@@ -107,7 +109,7 @@ export function shownAlerts(master: Master, state: State, time: number): Alert[]
     retention: found.retention,
     tokens: worstFew(found.tokens),
     subscriptions: ofSubscriptions(state).slice(0, eachMax),
-    held: ofHeldTasks(state),
+    held: heldProblems(state, eachMax),
   };
   return Object.values(all).flat().filter(isShown);
 }
@@ -120,7 +122,7 @@ function worstFew(problems: readonly Alert[]): Alert[] {
 }
 
 /** The problems that the state alone shows, in the same order. */
-export function stateAlerts(state: State, time: number): ShownAlert[] {
+export function stateAlerts(state: State, time: number): Alert[] {
   return [
     ...ofLosses(state).slice(0, eachMax),
     ...ofWorkers(state, time),
@@ -133,7 +135,7 @@ export function stateAlerts(state: State, time: number): ShownAlert[] {
     ...ofQueues(state).slice(0, eachMax),
     ...ofFullQueues(state).slice(0, eachMax),
     ...ofSubscriptions(state).slice(0, eachMax),
-    ...ofHeldTasks(state),
+    ...heldProblems(state, eachMax),
   ];
 }
 
@@ -245,15 +247,18 @@ function ofResults({ sessions, copies }: Master, state: State): Alert[] {
     if (!job) return [];
     const name = `${shortId(job.id)}/${task}`;
     const text = `Task ${name} (${job.spec.task}) finished, but its result is waiting to be stored: ${why}.`;
-    return [bad(text, `skein why ${name}`, `/jobs/${job.id}/${task}`)];
+    return raise("ResultsWait", text, {
+      hint: `skein why ${name}`,
+      link: `/jobs/${job.id}/${task}`,
+    });
   });
   const alone = copies.unreplicatedCount;
   if (alone > 0) {
     const what = alone === 1 ? "1 large value is waiting" : `${alone} large values are waiting`;
     const text = `${what} to be replicated, but no standby is accepting copies. Check their disks.`;
-    problems.unshift(bad(text, "skein master list", "/masters"));
+    problems.unshift(raise("ResultsWait", text, { hint: "skein master list", link: "/masters" }));
   }
-  return problems.map((problem) => asAlert(problem, { name: "ResultsWait", about: "" }));
+  return problems;
 }
 
 /** Reports workers whose failures are too rare, or too long ago, for an alert. */
@@ -263,15 +268,11 @@ function ofLastHour(
   failures: readonly Alert[],
 ): Alert[] {
   const ailing = sessions.conditions.ailing(state);
-  const named = failures.flatMap(({ alerts = [] }) => alerts.map(({ about }) => about));
+  const named = failures.map(({ about }) => about);
   return regularWorkers(state).flatMap(({ number, info: { id }, state: word }) => {
     const { fault } = workerEnds.of(number);
     const isHere = word === "active" || word === "suspect";
     if (fault === null || !isHere || ailing.has(number) || named.includes(id)) return [];
     return [warn(`Worker ${id} ${fault}.`, `skein worker cordon ${id}`, `/workers/${id}`)];
   });
-}
-
-function ofHeldTasks(state: State): Alert[] {
-  return heldProblems(state, eachMax).map(({ text, hint, link }) => warn(text, hint, link));
 }

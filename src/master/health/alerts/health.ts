@@ -3,6 +3,7 @@
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { isLinux } from "../../../lib/platform.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
@@ -10,7 +11,7 @@ import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import { DiskSpace, type Folders } from "./disk-space.ts";
 import { Evidence } from "./evidence.ts";
 import { BlockedTasks } from "./blocked-tasks.ts";
-import type { Alert } from "./alert.ts";
+import { recordsOf } from "./raise.ts";
 import { Stalls } from "./stalls.ts";
 import { AlertMonitor, type MonitorPorts } from "./monitor.ts";
 
@@ -62,7 +63,7 @@ export function watchHealth(options: HealthOptions): Health {
     options.track(state);
     evidence.standBy(live());
     evidence.outages.look(state, options.failingTasks());
-    const found = problems(state).flatMap(({ alerts = [] }) => alerts);
+    const found = recordsOf(problems(state));
     isDiskFull = found.some(({ name, about }) => name === "DiskFull" && about === own);
     return [...found, ...stalls.found(state)];
   };

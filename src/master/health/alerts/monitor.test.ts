@@ -7,8 +7,8 @@ import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { ofLeader } from "./check-leader.ts";
-import { asAlert, bad } from "./alert.ts";
 import { ofStandbys } from "./check-standbys.ts";
+import { raise } from "./raise.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
@@ -19,7 +19,7 @@ beforeEach(() => {
 
 const facts = { isJournal: false, refusesSubmits: true };
 const fullDisk = (percent = 91, about = "m1") =>
-  asAlert(bad(`The disk is ${percent} % full.`), { name: "DiskFull", about, facts });
+  raise("DiskFull", `The disk is ${percent} % full.`, { about, level: "bad", facts });
 
 function fullFor(seconds: number, percent?: number): void {
   cluster.own = [fullDisk(percent)];
@@ -228,7 +228,7 @@ describe("if the journal cannot take the entry (X12)", () => {
 
     const leader = new WatchedCluster();
     leader.run(329);
-    leader.live = [leader.standby("m2", { alerts })];
+    leader.live = [leader.standby("m2", { troubles: alerts })];
     leader.run(1);
     leader.live = [leader.standby("m2")];
     leader.run(2);
@@ -373,5 +373,5 @@ test("where masters are replaced under new ids, the warning about a dead one say
   cluster.standby("m2");
   const [problem] = ofStandbys(cluster.state, [], () => undefined, { areReplaceable: true });
   expect(problem?.text).toContain("One master is running. If m2 was replaced, no action is needed");
-  expect(problem?.alerts?.[0]?.text).toMatch(/No other master stands by\.$/);
+  expect(problem?.recordAs?.[0]?.text).toMatch(/No other master stands by\.$/);
 });

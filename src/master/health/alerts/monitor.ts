@@ -19,13 +19,12 @@ import { lossAlert, alertKey, type RecordedAlert } from "../../../core/alerts/al
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
+import type { NamedAlert } from "../../../protocol/alerts/alert.ts";
+import { definitionOf, isStall, subjectOf } from "../../../protocol/alerts/table.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { isStall, subjectOf } from "../../../protocol/alerts.ts";
 import type { PeerAlert } from "../../../protocol/peer-messages.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { truncateText } from "../../../protocol/text.ts";
-import { shownByState } from "./check-leader.ts";
-import type { NamedAlert } from "./alert.ts";
 
 export interface MonitorPorts {
   readonly clock: Clock;
@@ -182,7 +181,11 @@ export class AlertMonitor {
       const isNew = !this.#seen.has(alertKey(sighting));
       // A thousand workers with a full disk must leave room for other alerts.
       if (isNew && addOne(counts, sighting.name) > pastLimits.alertsEachMax) continue;
-      this.#found(sighting, now, hasChanged && shownByState.has(sighting.name) ? 0 : sleptMs);
+      this.#found(
+        sighting,
+        now,
+        hasChanged && definitionOf(sighting.name)?.isOfState ? 0 : sleptMs,
+      );
     }
     for (const [key, seen] of this.#seen) {
       if (!seen.hasLasted) {
@@ -230,8 +233,9 @@ export class AlertMonitor {
       lastWall: Math.round(wall - lastMs),
     });
     const isSettled = now - this.#wokeAt >= pastLimits.alertGraceMs;
-    const { patienceMs = pastLimits.alertAfterMs } = sighting;
-    if (ages || (isSettled && now - seen.firstAt >= patienceMs)) seen.hasLasted = true;
+    const { alertAfterMs, alertGraceMs } = pastLimits;
+    const { pendingMs = definitionOf(name)?.hasGrace ? alertGraceMs : alertAfterMs } = sighting;
+    if (ages || (isSettled && now - seen.firstAt >= pendingMs)) seen.hasLasted = true;
   }
 
   #record(state: State, key: string, seen: TrackedAlert, now: number): void {

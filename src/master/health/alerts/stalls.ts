@@ -9,10 +9,11 @@ import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
+import type { NamedAlert } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { lasting } from "../../../protocol/text.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
-import type { NamedAlert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 export interface StallPorts {
   readonly clock: Clock;
@@ -166,12 +167,7 @@ export class Stalls {
 function sightingOf({ since, until, stillMs }: Stall, about: string, now: number): NamedAlert {
   const stoodStill = stillMs > (until - since) / 2;
   const what = stoodStill ? "stalled" : "could not write to the journal";
-  return {
-    name: stoodStill ? "MasterStalled" : "JournalStalled",
-    about,
-    level: "warn",
-    text: `Leader ${about} ${what} for ${lasting(until - since)}. No work was accepted or started.`,
-    hint: null,
-    ages: { firstMs: now - since, lastMs: now - until },
-  };
+  const text = `Leader ${about} ${what} for ${lasting(until - since)}. No work was accepted or started.`;
+  const ages = { firstMs: now - since, lastMs: now - until };
+  return raise(stoodStill ? "MasterStalled" : "JournalStalled", text, { about, ages });
 }

@@ -13,13 +13,13 @@ import { isTaken } from "../../../core/placement/takes.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import type { Alert, FactsOf } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import type { FactsOf } from "../../../protocol/alerts.ts";
 import { lasting, shortId } from "../../../protocol/text.ts";
 import { measuresOf, type Measure } from "../../storage/archive/named/measures.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
-import { asAlert, bad, type Alert } from "./alert.ts";
+import { raise } from "./raise.ts";
 
 type Outage = FactsOf["TaskDown"] & { readonly task: string; firstAt: number };
 
@@ -77,13 +77,9 @@ export class TaskOutages {
       const firstMs = this.#clock.now() - firstAt;
       const cause = facts.hasWorker ? "only failures" : "no worker";
       const text = `Task ${task} is down: it has had ${cause} for ${lasting(firstMs)}, and work waits for it in queue "${facts.queue}".`;
-      const problem = bad(text, `skein why ${shortId(facts.job)}`, `/jobs/${facts.job}`);
-      return asAlert(problem, {
-        name: "TaskDown",
-        about: task,
-        facts,
-        ages: { firstMs, lastMs: 0 },
-      });
+      const [hint, link] = [`skein why ${shortId(facts.job)}`, `/jobs/${facts.job}`];
+      const ages = { firstMs, lastMs: 0 };
+      return raise("TaskDown", text, { about: task, hint, link, facts, ages });
     });
   }
 

@@ -9,6 +9,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { AlertSet } from "../../../core/alerts/alert.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { measuresOf } from "../../storage/archive/named/measures.ts";
@@ -23,7 +24,7 @@ import { ofStandbys } from "./check-standbys.ts";
 import { ofQueues, ofStuck } from "./check-tasks.ts";
 import { ofUndos } from "./check-undos.ts";
 import { ofAiling, ofWorkers } from "./check-workers.ts";
-import type { Alert } from "./alert.ts";
+import { recordsOf } from "./raise.ts";
 import { Stalls } from "./stalls.ts";
 import { AlertMonitor, type MonitorPorts } from "./monitor.ts";
 
@@ -224,7 +225,7 @@ export class WatchedCluster extends Cluster {
         this.checks++;
         this.evidence.standBy(this.live);
         this.evidence.outages.look(state, this.named.failingTasks);
-        const found = this.problems(state).flatMap(({ alerts = [] }) => alerts);
+        const found = recordsOf(this.problems(state));
         return [...found, ...this.stalls.found(state)];
       },
       isUndecided: (state, alert) => this.evidence.isUndecided(state, alert, this.live),

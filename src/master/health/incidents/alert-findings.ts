@@ -1,16 +1,17 @@
 // Makes a finding of the two rows of each alert. The alert's own words speak of the present and have the
 // numbers of their moment. So they serve as proof, and an alert that has stopped gets a sentence in the past.
 
+import type { FactsOf } from "../../../protocol/alerts/alert.ts";
+import { definitionOf } from "../../../protocol/alerts/table.ts";
 import { isDrillWorker } from "../../../protocol/model/drills.ts";
 import { retellOldAlert } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import type { FactsOf } from "../../../protocol/alerts.ts";
 import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { failingTaskText, lonelyWorkerText, pausedQueueText } from "../alerts/sentences.ts";
 import { absorb, factsOf, isUncomparable, named, type Finding } from "./finding.ts";
-import { kindOf } from "./kinds.ts";
+import { fillIn } from "./kinds.ts";
 
 /** The leader looks for alerts once a second, so their times differ a little from those of other rows. */
 const noticedMs = 5_000;
@@ -98,12 +99,12 @@ function sentenceOf(finding: Finding): string {
   }
   if (kind === "QueuePaused" && lasted) return `${retold(finding, true)} Tasks waited${lasted}.`;
   const hasSpecificText = until === null && !isMany && kind !== "WorkerFailing";
-  const { sentence } = kindOf(finding);
-  if (!sentence || hasSpecificText) return said;
+  const summary = definitionOf(kind)?.summary;
+  if (!summary || hasSpecificText) return said;
   const [present, past] = isMany ? ["are", "were"] : ["is", "was"];
   const { reason } = factsOf(finding, "WorkerAiling");
   const reported = reason === undefined || isMany ? "" : `. It reported: ${reason}`;
-  return `${sentence(about, until === null ? present : past)}${lasted}${reported}.`;
+  return `${fillIn(summary, finding, until === null ? present : past)}${lasted}${reported}.`;
 }
 
 /** An alert's own sentence, without the counts of its moment. */

@@ -1,10 +1,10 @@
 // Groups findings into incidents (X15). One thing is one finding, so a finding first absorbs its own echoes.
 // Then whatever began within a minute forms an incident, with the likeliest root first.
 
+import { subjectOf } from "../../../protocol/alerts/table.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { formatPosition } from "../../../protocol/outcome-stream.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { subjectOf } from "../../../protocol/alerts.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import { absorb, endOf, factsOf, type Finding } from "./finding.ts";
 import { rankOf } from "./kinds.ts";

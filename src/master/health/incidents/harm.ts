@@ -1,10 +1,10 @@
 // Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
 
+import { definitionOf } from "../../../protocol/alerts/table.ts";
 import { count, listed, plural, shortId, took } from "../../../protocol/text.ts";
 import type { AttemptCounts, Failures, NamedJob } from "../../past/incident-facts.ts";
 import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { isOngoing, type Finding } from "./finding.ts";
-import { kindOf } from "./kinds.ts";
 
 /** A shorter span says nothing about the pace. */
 const paceSpanMs = 10_000;
@@ -24,7 +24,7 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
   }
   const hasBlamed = blamed.attempts + blamed.tasks > 0;
   if (hasBlamed) harm.push(failuresText(blamed));
-  if (waitingMax > 0 && findings.some((one) => kindOf(one).blocksTasks)) {
+  if (waitingMax > 0 && findings.some((one) => definitionOf(one.kind)?.blocksTasks)) {
     harm.push(`Up to ${plural(waitingMax, "task")} waited.`);
   }
   if (findings.some(({ kind }) => !kind.startsWith("Leader"))) harm.push(...slowdown(facts));

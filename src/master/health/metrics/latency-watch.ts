@@ -69,7 +69,7 @@ export class LatencyWatch {
       spell.totalMs += slow.totalMs;
       spell.longestMs = Math.max(spell.longestMs, slow.longestMs, hangsMs);
       spell.hasLasted ||=
-        spell.slowLooks >= slowLooksMin && now - spell.firstAt >= this.#patienceMs(spell);
+        spell.slowLooks >= slowLooksMin && now - spell.firstAt >= this.#pendingMs(spell);
     } else if (this.#spell && fastMs > 0 && ++this.#spell.fastLooks >= this.#spell.slowLooks) {
       this.#spell = undefined;
     }
@@ -80,7 +80,7 @@ export class LatencyWatch {
     return this.#spell?.hasLasted ? this.#spell : undefined;
   }
 
-  #patienceMs({ count, totalMs, fastCount }: SlowSpell): number {
+  #pendingMs({ count, totalMs, fastCount }: SlowSpell): number {
     const isFarOver = totalMs >= count * this.#limitMs * plainFactor;
     const isAlways = fastCount <= (count + fastCount) * plainFastShare;
     return isFarOver || isAlways ? pastLimits.alertGraceMs : pastLimits.alertPlannedMs;

@@ -8,6 +8,7 @@ import type { Job } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { blockingStalls, worstStalls } from "../alerts/check-progress.ts";
+import { recordsOf } from "../alerts/raise.ts";
 import { ProgressCluster } from "./progress.fixture.ts";
 
 const hour = 3_600;
@@ -42,7 +43,7 @@ function giveBack(cluster: ProgressCluster, worker: number, job: Job): void {
 }
 
 function blamed(cluster: ProgressCluster) {
-  return cluster.problems().map(({ level, alerts }) => [level, alerts?.[0]?.facts?.["job"]]);
+  return cluster.problems().map(({ level, facts }) => [level, facts?.["job"]]);
 }
 
 describe("work that waits for a hung attempt is an alert that names it", () => {
@@ -58,7 +59,9 @@ describe("work that waits for a hung attempt is an alert that names it", () => {
         level: "bad",
         text: expect.stringMatching(/^Work in queue "mail" is stalled: .* usually takes 5 ms/),
         hint: `skein why ${oldest.id.slice(0, 8)}`,
-        alerts: [{ name: "WorkStalled", about: "mail", facts: { app: "shop", job: oldest.id } }],
+        name: "WorkStalled",
+        about: "mail",
+        facts: { app: "shop", job: oldest.id },
       },
     ]);
     cluster.succeed(oldest);
@@ -193,7 +196,7 @@ describe("other stalls", () => {
     expect(cluster.problems()).toEqual([
       expect.objectContaining({ text: expect.stringContaining("In all, 2 attempts") }),
     ]);
-    expect(cluster.problems()[0]?.alerts).toBeUndefined();
+    expect(cluster.problems()[0]?.name).toBeUndefined();
   });
 
   test("an attempt that awaits a job behind its own task's limit is a deadlock", () => {
@@ -301,7 +304,7 @@ describe("other stalls", () => {
     const { cluster } = shop();
     const [oldest] = cluster.enqueue("send", 3);
     cluster.run(65);
-    for (const found of cluster.problems()[0]?.alerts ?? [])
+    for (const found of recordsOf(cluster.problems().slice(0, 1)))
       cluster.ask({ kind: "setAlert", alert: { ...found, since: 1 }, until: null });
     cluster.restart();
     cluster.run(300, () => expect(blamed(cluster)).toEqual([["bad", oldest?.id]]));

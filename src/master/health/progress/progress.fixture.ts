@@ -5,8 +5,8 @@ import { sinceOf, workerOf } from "../../../core/columns.ts";
 import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Job } from "../../../core/state.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { ofProgress } from "../alerts/check-progress.ts";
-import type { Alert } from "../alerts/alert.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 
 export class ProgressCluster extends HostedCluster {

@@ -11,6 +11,7 @@ import type { AnswerOf, Request } from "../../../core/machine.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
+import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
@@ -26,7 +27,7 @@ import { ofProgress } from "../alerts/check-progress.ts";
 import { ofSchedules } from "../alerts/check-schedules.ts";
 import { ofQueues, ofStuck } from "../alerts/check-tasks.ts";
 import { ofWorkers } from "../alerts/check-workers.ts";
-import type { Alert } from "../alerts/alert.ts";
+import { recordsOf } from "../alerts/raise.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 
 export interface Run {
@@ -143,7 +144,7 @@ export class Workload extends HostedCluster {
 
   /** The journal gets the present alerts, and a leader without clocks takes over. */
   failOver(): void {
-    for (const alert of this.problems().flatMap(({ alerts = [] }) => alerts))
+    for (const alert of recordsOf(this.problems()))
       this.ask({ kind: "setAlert", alert: { ...alert, since: 1 }, until: null });
     this.#term++;
   }
@@ -157,7 +158,7 @@ export class Workload extends HostedCluster {
       const worst = problems.find(({ level }) => level === "bad") ?? problems[0];
       const level = worst?.level ?? "ok";
       if (level !== before)
-        changes.push(`${level} ${second} ${worst?.alerts?.[0]?.name ?? ""}`.trim());
+        changes.push(`${level} ${second} ${recordsOf(worst ? [worst] : [])[0]?.name ?? ""}`.trim());
       before = level;
     }
     return changes.join(", ");

@@ -164,7 +164,7 @@ test("steady growth is an alert a day before submits are refused, with the choic
   expect(said()).toBeUndefined();
   await pass(60, grow);
   expect(said()?.text).toMatch(/within 24 hours.*At 75 %.* are removed.*--store.*--database-max/);
-  expect(said()?.alerts?.[0]?.name).toBe("DatabaseFilling");
+  expect(said()?.name).toBe("DatabaseFilling");
   await pass(70);
   expect(said()).toBeUndefined();
 });

@@ -52,7 +52,7 @@ function leader(
     secure: (sent = bytes) => store.secure({ hash, place, size: bytes.length }, async () => [sent]),
     free: () => now().ask({ kind: "freePayloads", hashes: [hash] }),
     keys: () => [...memory.objects.keys()].filter((key) => !key.includes("/markers/")),
-    alerts: () => ofStore(store.facts()).flatMap(({ alerts = [] }) => alerts),
+    alerts: () => ofStore(store.facts()),
     async read(options?: GetOptions) {
       const chunks = await store.read(hash, options);
       return chunks && String(await buffer(chunks));

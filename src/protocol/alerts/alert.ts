@@ -1,55 +1,55 @@
-// The names of alerts (X11). A name that has an alert in deploy/prometheus is that alert's without "Skein".
+// An alert says that something is wrong. Health checks raise alerts, and `skein status`, `skein doctor` and the
+// dashboard show them. The leader also records a named alert that persists, for hooks and incidents (X11).
 
-/** What the `about` of each alert names. It is "" for an alert of the whole cluster. */
-export const alertSubjects = {
-  NoWorker: "cluster",
-  WorkersSilent: "cluster",
-  WorkerSilent: "worker",
-  WorkerAiling: "worker",
-  WorkerFailing: "worker",
-  TaskFailing: "task",
-  TaskDown: "task",
-  ManyTasksFailing: "cluster",
-  UndoFailing: "task",
-  UndoFailed: "task",
-  JobsParked: "task",
-  QueuePaused: "queue",
-  NothingFits: "task",
-  AbortIgnored: "task",
-  WorkStalled: "queue",
-  ArchiveTrouble: "master",
-  IdsForgotten: "master",
-  FolderDeleted: "master",
-  CodeChanged: "master",
-  SnapshotFailing: "master",
-  DiskFull: "master",
-  DatabaseFilling: "cluster",
-  DatabaseFull: "cluster",
-  MemoryFull: "cluster",
-  JournalEngine: "master",
-  JournalSlow: "master",
-  JournalStalled: "master",
-  EventLoopLag: "master",
-  MasterStalled: "master",
-  MasterAway: "master",
-  ClockSkew: "master",
-  ServiceShort: "service",
-  NoGateway: "cluster",
-  ResultsWait: "cluster",
-  StoreFailing: "cluster",
-  BucketShared: "cluster",
-  DataUnreadable: "cluster",
-  ScheduleStopped: "schedule",
-  OutboxWaits: "cluster",
-  HookStopped: "hook",
-  TokenEnding: "owner",
-  TasksHeld: "cluster",
-  ClusterCheckpointFailing: "cluster",
-  RetentionCut: "cluster",
-  /** The first batch that was lost. */
-  BatchesLost: "batch",
-} as const;
-export type AlertName = keyof typeof alertSubjects;
+import type { Facts } from "../model/cluster.ts";
+
+export type AlertLevel = "warn" | "bad";
+
+export interface Alert {
+  readonly level: AlertLevel;
+  /** Complete sentences. They quote no error of a job, because the journal outlives a deleted job. */
+  readonly text: string;
+  /** A command that helps, if there is one. */
+  readonly hint: string | null;
+  /** A key of the table, or a name that only a newer version knows. An alert without a name is never recorded. */
+  readonly name?: string;
+  /** The worker, master, task, queue or other subject of a named alert. It is empty for the cluster. */
+  readonly about?: string;
+  /** See `FactsOf`. They are absent for most names, and below feature level 7. */
+  readonly facts?: Facts;
+
+  // How it is shown
+
+  /** The dashboard page with the details. */
+  readonly link?: string | null;
+  /** The filter for the jobs whose errors explain it. */
+  readonly failures?: string;
+  /** The first batch of a loss that awaits its acknowledgement. */
+  readonly loss?: number;
+  /** The condition is normal for a moment, so it is shown only once it has persisted. */
+  readonly isHiddenWhilePending?: true;
+  /** It says nothing about the cluster itself, so it does not prevent a drill. */
+  readonly isOfOneTask?: true;
+
+  // How it is recorded
+
+  /** How long it must persist, if that differs from the table. */
+  readonly pendingMs?: number;
+  /** Given by a check that has applied its own delay, so that the alert is recorded immediately. */
+  readonly ages?: Ages;
+  /** For a condition that shrinks before it ends. The journal keeps the text of its greatest size. */
+  readonly size?: number;
+  /** One record per item, with the fields that differ from what is shown. An empty list records nothing. */
+  readonly recordAs?: readonly Partial<Pick<Alert, "about" | "level" | "text" | "hint">>[];
+}
+
+export type NamedAlert = Alert & { readonly name: string; readonly about: string };
+
+/** How long ago the first and the latest evidence was seen. */
+export interface Ages {
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
 
 /**
  * What incidents need to know of an alert, so that they never read its text. The journal stores these facts. So
@@ -106,18 +106,4 @@ export interface FactsOf {
   readonly JournalSlow: { readonly usualMs: number };
   readonly EventLoopLag: { readonly usualMs: number };
   readonly MasterAway: { readonly wasStopped: boolean; readonly leavesNoStandby: boolean };
-}
-
-export function isAlertName(name: string): name is AlertName {
-  return Object.hasOwn(alertSubjects, name);
-}
-
-/** A stall keeps the leader from appending, so it is over by the time that it is recorded (X12). */
-export function isStall(name: string): boolean {
-  return name === "JournalStalled" || name === "MasterStalled";
-}
-
-/** Returns undefined for a name that only a newer version knows. */
-export function subjectOf(name: string): (typeof alertSubjects)[AlertName] | undefined {
-  return isAlertName(name) ? alertSubjects[name] : undefined;
 }

@@ -1,0 +1,354 @@
+// The table of named alerts (X11). The health checks, the journal, hooks and incident reports take an alert's level,
+// delay and advice from here. test/deploy.test.ts holds the runbooks and the Prometheus rules to it.
+
+import type { AlertLevel } from "./alert.ts";
+
+export interface AlertDefinition {
+  /** What `about` names. It is "" for the cluster, and the first lost batch for a loss. */
+  readonly subject:
+    | "cluster"
+    | "master"
+    | "worker"
+    | "task"
+    | "queue"
+    | "service"
+    | "schedule"
+    | "hook"
+    | "owner"
+    | "batch";
+  /** The usual severity. A check may raise or lower it, as for a disk that is almost full. */
+  readonly level: AlertLevel;
+  /** The severity of the rule `Skein<name>` in deploy/prometheus, if there is one. */
+  readonly rule?: "warning" | "critical";
+  /** A restart or a short pause can cause it, so it is recorded after `alertGraceMs` instead of `alertAfterMs`. */
+  readonly hasGrace?: true;
+  /** The state alone shows it, so a standby and a query of the past evaluate it instead of repeating its record. */
+  readonly isOfState?: true;
+  /** It keeps tasks waiting. With any other alert, a backlog is normal (X13). */
+  readonly blocksTasks?: true;
+  /**
+   * Replaces the alert's text in a report once it has ended, or if it has several subjects. `{who}` stands for the
+   * subjects, and `{was}` for the matching form of "to be".
+   */
+  readonly summary?: string;
+  /** What to do while it is open. Advice that depends on the cluster's condition is in master/health/incidents/kinds.ts. */
+  readonly advice?: string;
+  /** The command that goes with the advice, if that is not the alert's own hint. */
+  readonly command?: string;
+}
+
+/** The order matters: an alert can cause those after it, but seldom those before it. */
+const table = {
+  BatchesLost: {
+    subject: "batch",
+    level: "bad",
+    isOfState: true,
+    advice:
+      "Compare the jobs of that time span with your own records and external services, then acknowledge the loss.",
+  },
+  FolderDeleted: {
+    subject: "master",
+    level: "bad",
+    summary: "{who} {was} running with a deleted directory",
+  },
+  DiskFull: {
+    subject: "master",
+    level: "warn",
+    rule: "critical",
+    blocksTasks: true,
+    summary: "{who} {was} low on disk space",
+  },
+  DatabaseFull: {
+    subject: "cluster",
+    level: "bad",
+    blocksTasks: true,
+    summary: "The database {was} too full to accept submits",
+    advice:
+      "Delete jobs with `skein job delete`, remove named data, or start the masters with a higher `--database-max`.",
+  },
+  DatabaseFilling: {
+    subject: "cluster",
+    level: "warn",
+    summary: "The database {was} filling up",
+    advice:
+      "Start the masters with a bucket (`--store`) or a higher `--database-max`, add workers for a backlog, or set `--keep` on busy queues.",
+    command: "skein queue list",
+  },
+  MemoryFull: {
+    subject: "cluster",
+    level: "warn",
+    summary: "The cluster's state {was} close to its memory limit",
+    advice: "Add workers, cancel jobs, or give the masters more memory. To see what uses it:",
+    command: "skein status",
+  },
+  ArchiveTrouble: {
+    subject: "master",
+    level: "bad",
+    rule: "critical",
+    blocksTasks: true,
+    summary: "{who} {was} unable to write to the archive",
+  },
+  StoreFailing: {
+    subject: "cluster",
+    level: "bad",
+    summary: "The store {was} failing, and large values had to wait",
+    advice: "Fix the database or the bucket. Pending values will then be stored. To see the error:",
+    command: "skein status",
+  },
+  BucketShared: {
+    subject: "cluster",
+    level: "warn",
+    summary: "The bucket {was} shared with a copy of this cluster",
+    advice:
+      "Stop the cluster that is running on the copy. Deletions resume after the bucket's grace period.",
+  },
+  ResultsWait: {
+    subject: "cluster",
+    level: "bad",
+    summary: "No master {was} able to store the results of some tasks",
+    advice: "Free up space on the masters' disks. The results will then be stored.",
+  },
+  IdsForgotten: {
+    subject: "master",
+    level: "warn",
+    summary: "{who} {was} leading without the ids of some earlier jobs",
+    advice:
+      "Start the masters that are down, so that the archive can be repaired, or restore a backup.",
+    command: "skein master list",
+  },
+  RetentionCut: {
+    subject: "cluster",
+    level: "warn",
+    summary: "The archive {was} too small to retain jobs for long enough",
+    advice: "Give the archive more space, or shorten the retention of busy queues.",
+    command: "skein queue list",
+  },
+  CodeChanged: {
+    subject: "master",
+    level: "warn",
+    rule: "warning",
+    summary: "{who} {was} running from deleted or changed code",
+    advice:
+      "Install the master's version of Skein or a later one, and restart the master. An application restarts its local master automatically.",
+  },
+  SnapshotFailing: {
+    subject: "master",
+    level: "bad",
+    rule: "warning",
+    summary: "{who} {was} unable to take snapshots",
+    advice: "Fix the error in the master's log. The snapshot is retried automatically.",
+  },
+  ClusterCheckpointFailing: {
+    subject: "cluster",
+    level: "warn",
+    summary: "The leader {was} unable to create a cluster checkpoint",
+    advice: "Check the leader's disk and the store.",
+    command: "skein status",
+  },
+  JournalEngine: {
+    subject: "master",
+    level: "warn",
+    rule: "warning",
+    summary: "{who} {was} reporting journal engine warnings",
+  },
+  JournalStalled: { subject: "master", level: "warn" },
+  MasterStalled: { subject: "master", level: "warn" },
+  WorkersSilent: { subject: "cluster", level: "warn", isOfState: true, blocksTasks: true },
+  WorkerAiling: { subject: "worker", level: "bad", summary: "{who} {was} unable to start tasks" },
+  WorkerSilent: {
+    subject: "worker",
+    level: "warn",
+    isOfState: true,
+    summary: "{who} {was} unresponsive",
+  },
+  DataUnreadable: {
+    subject: "cluster",
+    level: "bad",
+    rule: "critical",
+    hasGrace: true,
+    summary: "Some stored data {was} unreadable",
+    advice: "Do not discard the disks of the unavailable workers. To see which ones to start:",
+    command: "skein status",
+  },
+  WorkerFailing: {
+    subject: "worker",
+    level: "warn",
+    summary: "{who} {was} failing tasks that succeed on other workers",
+  },
+  TaskFailing: { subject: "task", level: "warn", rule: "warning" },
+  ManyTasksFailing: {
+    subject: "cluster",
+    level: "warn",
+    summary: "The cluster {was} running many failing tasks",
+  },
+  QueuePaused: {
+    subject: "queue",
+    level: "warn",
+    hasGrace: true,
+    isOfState: true,
+    blocksTasks: true,
+  },
+  MasterAway: {
+    subject: "master",
+    level: "warn",
+    rule: "warning",
+    hasGrace: true,
+    summary: "{who} {was} down",
+  },
+  JournalSlow: {
+    subject: "master",
+    level: "warn",
+    rule: "warning",
+    summary: "{who} {was} waiting for a slow journal",
+  },
+  EventLoopLag: {
+    subject: "master",
+    level: "warn",
+    rule: "warning",
+    summary: "{who} {was} slow to respond",
+  },
+  ClockSkew: {
+    subject: "master",
+    level: "warn",
+    rule: "warning",
+    summary: "{who} {was} running with a skewed clock",
+    advice: "Run NTP on every master's machine.",
+  },
+  NoWorker: {
+    subject: "cluster",
+    level: "warn",
+    hasGrace: true,
+    isOfState: true,
+    blocksTasks: true,
+    summary: "No worker {was} available for the waiting tasks",
+  },
+  NothingFits: {
+    subject: "task",
+    level: "bad",
+    hasGrace: true,
+    isOfState: true,
+    summary: "Task {who} {was} waiting for a worker that can run it",
+  },
+  TaskDown: {
+    subject: "task",
+    level: "bad",
+    rule: "critical",
+    blocksTasks: true,
+    summary: "Task {who} {was} down",
+    advice: "Find out why the task has no worker, or why it fails.",
+  },
+  JobsParked: {
+    subject: "task",
+    level: "bad",
+    rule: "critical",
+    isOfState: true,
+    summary: "Task {who} {was} left with parked jobs",
+    advice: "Find out why the workflow was refused. Then deploy a fix, or roll back.",
+  },
+  AbortIgnored: {
+    subject: "task",
+    level: "warn",
+    summary: "An attempt of {who} {was} ignoring its abort",
+    advice: "Find out what the attempt is waiting for, or abandon it.",
+  },
+  WorkStalled: {
+    subject: "queue",
+    level: "bad",
+    rule: "critical",
+    blocksTasks: true,
+    summary: "Work in queue {who} {was} stalled",
+    advice: "Unblock the work, starting with the oldest job in its way.",
+  },
+  ServiceShort: {
+    subject: "service",
+    level: "bad",
+    rule: "warning",
+    hasGrace: true,
+    isOfState: true,
+    summary: "Service {who} {was} short of replicas",
+  },
+  NoGateway: {
+    subject: "cluster",
+    level: "bad",
+    rule: "critical",
+    hasGrace: true,
+    summary: "No gateway {was} connected to the leader",
+    advice: "Start a gateway.",
+    command: "skein gateway",
+  },
+  TokenEnding: {
+    subject: "owner",
+    level: "warn",
+    rule: "warning",
+    summary: "The last token for {who} {was} expired or about to expire",
+    advice: "Create a new token for {who}.",
+  },
+  ScheduleStopped: {
+    subject: "schedule",
+    level: "bad",
+    rule: "critical",
+    isOfState: true,
+    summary: "Schedule {who} {was} not running as scheduled",
+    advice: "Fix the schedule so that it can run again.",
+  },
+  UndoFailing: {
+    subject: "task",
+    level: "bad",
+    rule: "critical",
+    isOfState: true,
+    summary: "An undo of task {who} {was} failing repeatedly",
+    advice: "Remove the cause of the undo's error. Its retries continue.",
+  },
+  UndoFailed: {
+    subject: "task",
+    level: "bad",
+    rule: "critical",
+    isOfState: true,
+    summary: "Task {who} {was} left with a failed undo",
+    advice: "Find out why the undo failed, and whether to retry it.",
+  },
+  OutboxWaits: {
+    subject: "cluster",
+    level: "bad",
+    summary: "The outbox {was} holding rows that did not become jobs",
+    advice: "Deploy the missing task, or repair or delete the rejected rows.",
+    command: "skein status",
+  },
+  HookStopped: {
+    subject: "hook",
+    level: "bad",
+    summary: "Hook {who} {was} unable to run",
+    advice: "Fix the hook so that it can run again.",
+  },
+  TasksHeld: {
+    subject: "cluster",
+    level: "bad",
+    summary: "The cluster {was} rejecting calls from running tasks",
+  },
+} satisfies Record<string, AlertDefinition>;
+
+export type AlertName = keyof typeof table;
+export const alertTable: typeof table & Readonly<Record<AlertName, AlertDefinition>> = table;
+
+export function isAlertName(name: string): name is AlertName {
+  return Object.hasOwn(table, name);
+}
+
+/** Returns undefined for a name that only a newer version knows. */
+export function definitionOf(name: string): AlertDefinition | undefined {
+  return isAlertName(name) ? alertTable[name] : undefined;
+}
+
+export function subjectOf(name: string): AlertDefinition["subject"] | undefined {
+  return definitionOf(name)?.subject;
+}
+
+/** An alert with a Prometheus rule shares its runbook, which has the rule's name. */
+export function runbookOf(name: AlertName): string {
+  return `docs/runbooks.md#${alertTable[name].rule ? "skein" : ""}${name.toLowerCase()}`;
+}
+
+/** A stall keeps the leader from appending, so it is over by the time that it is recorded (X12). */
+export function isStall(name: string): boolean {
+  return name === "JournalStalled" || name === "MasterStalled";
+}
