@@ -9,7 +9,7 @@ import { nodeTransport, type NodeTransport } from "../src/link/node-transport.ts
 import { ApiWorld, token } from "../src/master/api/api-world.fixture.ts";
 import { fail, running, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { holder, said, type Holder } from "../src/master/api/tokens/holders.fixture.ts";
-import { ofKeys } from "../src/master/health/alerts/check-keys.ts";
+import { checkKeys } from "../src/master/health/alerts/check-keys.ts";
 import { createProducer } from "../src/producer/index.ts";
 import { manifestTaskSchema } from "../src/protocol/apps/manifest-schema.ts";
 import { limits } from "../src/protocol/limits.ts";
@@ -66,7 +66,7 @@ afterEach(async () => {
 });
 
 const jobs = () => world.master.loop.peek((state) => [...state.jobs.values()]);
-const warnings = () => world.master.loop.peek(ofKeys).map(({ text }) => text);
+const warnings = () => world.master.loop.peek(checkKeys).map(({ text }) => text);
 const enqueued = async (value: unknown, options = {}) =>
   viewOf(world, (await createProducer({ skein }).enqueue("post", value, options)).jobId);
 const submit = (inputs: unknown[], spec: object = {}, who?: Holder, more = {}) =>

@@ -327,7 +327,7 @@ function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) =
   const warnings = new EngineWarnings(stores.journal, log);
   return new UsageWatch(stores.journal, stores.archive, {
     onError: (error) => halt(error as Error),
-    onLook: () => warnings.tell(),
+    onLook: () => warnings.logChanges(),
   });
 }
 

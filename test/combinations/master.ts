@@ -47,7 +47,7 @@ export async function startMaster(plan: MasterPlan): Promise<RunningMaster> {
   for (const owner of [parts, plan.journal]) Object.assign(owner, { database: undefined });
   // These measure the real machine, and no job depends on them.
   for (const part of [parts.metrics, parts.series, parts.relay]) void part.stop();
-  parts.health.disk.look = () => {};
+  parts.health.disk.poll = () => {};
   const api = createApi(parts);
   serveUpgrades({ ...api, paths: socketsOf(parts, api) });
   const server = new VirtualServer((socket) => api.server.emit("connection", socket));

@@ -7,8 +7,8 @@ import { alertKey } from "../../src/core/alerts/alert.ts";
 import type { Clock } from "../../src/lib/clock.ts";
 import { createLog } from "../../src/lib/log.ts";
 import type { Loop } from "../../src/master/deciding/loop/loop.ts";
-import { ofQueues, ofStuck } from "../../src/master/health/alerts/check-tasks.ts";
-import { ofWorkers } from "../../src/master/health/alerts/check-workers.ts";
+import { checkQueues, checkStuck } from "../../src/master/health/alerts/check-tasks.ts";
+import { checkWorkers } from "../../src/master/health/alerts/check-workers.ts";
 import { AlertMonitor } from "../../src/master/health/alerts/monitor.ts";
 import { recordsOf } from "../../src/master/health/alerts/raise.ts";
 import type { Alert } from "../../src/protocol/alerts/alert.ts";
@@ -33,9 +33,9 @@ export function watchIn(clock: Clock, loop: Loop, own: string, stalls: () => Ale
     if (!loop.leads) return [];
     const time = loop.time();
     return recordsOf([
-      ...ofWorkers(state, time),
-      ...ofStuck(state, time, new Map()),
-      ...ofQueues(state),
+      ...checkWorkers(state, time),
+      ...checkStuck(state, time, new Map()),
+      ...checkQueues(state),
       ...stalls(),
     ]).map((alert) => ({ ...alert, ages: { firstMs: 0, lastMs: 0 } }));
   };

@@ -14,7 +14,7 @@ const placesShown = 3;
 export function brakeText(state: State, time: number): string | undefined {
   if (state.brakeUntil <= time) return undefined;
   const silence = silenceOf(state);
-  return silence.silent === 0 ? undefined : `${silenceText(silence)}.`;
+  return silence.silent === 0 ? undefined : `${inactivityText(silence)}.`;
 }
 
 export function silenceOf(state: State): Silence {
@@ -29,7 +29,7 @@ export function silenceOf(state: State): Silence {
 }
 
 /** The text has no final period, like every row of the timeline. */
-export function silenceText({ silent, live, where, untilWall }: Silence): string {
+export function inactivityText({ silent, live, where, untilWall }: Silence): string {
   const who = `${silent} of ${live} workers stopped responding${where === "" ? "" : `, ${where}`}`;
   return `${who}. ${silent === 1 ? "Its" : "Their"} work will not be reassigned until ${timeOfDay(untilWall)}`;
 }

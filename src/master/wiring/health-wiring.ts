@@ -25,7 +25,7 @@ export function wireHealth(wiring: Wiring): Health {
   const [stranded, stallWarnings] = [new StrandedJobs(send), new StallWarnings(send)];
   const progress = new ProgressWatch({
     clock,
-    renewClimbs: (job, task) => parts().sessions.activity.renewClimbs(job, task),
+    resetProgressRepeats: (job, task) => parts().sessions.activity.resetProgressRepeats(job, task),
     signsOf: (...attempt) => parts().sessions.activity.signsOf(...attempt),
     isStarted: (...attempt) => parts().sessions.isStarted(...attempt),
     awaitedBy: (...task) => parts().waits.awaitedBy(...task),
@@ -44,20 +44,20 @@ export function wireHealth(wiring: Wiring): Health {
     ownDir: dir,
     sample(state) {
       sampleBacklog(state);
-      parts().losses.look(state);
-      if (loop.leads) storage.look();
+      parts().losses.poll(state);
+      if (loop.leads) storage.poll();
     },
     isIdle: () => progress.isIdle && (!loop.leads || stranded.isIdle),
     track(state) {
       const canCommit = !journalFailure(parts());
       progress.tick(state, loop.time(), { term: loop.leads ? state.term : 0, canCommit });
       if (!loop.leads) return;
-      stranded.look(state, clock.now());
-      stallWarnings.look(state, clock.now(), blockingStalls(state, loop.time(), progress));
+      stranded.poll(state, clock.now());
+      stallWarnings.poll(state, clock.now(), blockingStalls(state, loop.time(), progress));
     },
     failingTasks: () => parts().archive.failingTasks,
     live: () => standbysOf(parts()),
-    problems: (state) => monitoredAlerts(parts(), state, loop.time()),
+    alerts: (state) => monitoredAlerts(parts(), state, loop.time()),
   });
 }
 

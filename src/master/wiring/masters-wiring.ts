@@ -131,7 +131,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
       snapshot: stores.snapshots.newest,
       doubts: loop.doubts,
       wall: clock.wall(),
-      troubles: parts().health.watch.offered(),
+      troubles: parts().health.monitor.offered(),
       ...(parts().losses.offered && { lost: parts().losses.offered }),
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
       ...offeredReach(parts()),
@@ -142,9 +142,9 @@ function peersPorts(wiring: Wiring): PeersPorts {
     onLeaderGone: (term) => parts().leadership.gone(term),
     onAppended: (notification) => {
       parts().tail.notified(notification);
-      parts().health.watch.heardStopped(notification.stopped);
+      parts().health.monitor.heardStopped(notification.stopped);
     },
-    stoppedAlerts: () => parts().health.watch.stopped,
+    stoppedAlerts: () => parts().health.monitor.stopped,
     onHello: ({ id, incarnation, addresses, levels }) => {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});

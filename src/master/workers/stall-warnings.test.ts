@@ -23,7 +23,7 @@ function world() {
   };
   const toldAt = (second: number, stalls = [...cluster.state.alerts.values()]) => {
     send.mockClear();
-    warnings.look(cluster.state, second * 1_000, stalls);
+    warnings.poll(cluster.state, second * 1_000, stalls);
     return send.mock.calls.map(([worker]) => cluster.workerOf(worker).info.id);
   };
   return { send, join, stall, toldAt };

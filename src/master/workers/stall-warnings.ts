@@ -19,8 +19,8 @@ export class StallWarnings {
   }
 
   /** Call this once per second, with the stalls of this moment. An alert outlasts its stall, and keeps its first words. */
-  look(state: State, now: number, stalls: readonly Omit<RecordedAlert, "since">[]): void {
-    this.#schedule.beginLook();
+  poll(state: State, now: number, stalls: readonly Omit<RecordedAlert, "since">[]): void {
+    this.#schedule.beginPoll();
     for (const stall of stalls) {
       const since = state.alerts.get(alertKey(stall))?.since;
       if (since === undefined) continue;

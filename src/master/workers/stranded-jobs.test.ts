@@ -10,7 +10,7 @@ test("a hosted worker is warned once about a renamed task's jobs, after their la
   const stranded = new StrandedJobs(send);
   const warningsAt = (...seconds: number[]) => {
     send.mockClear();
-    for (const second of seconds) stranded.look(cluster.state, second * 1_000);
+    for (const second of seconds) stranded.poll(cluster.state, second * 1_000);
     return send.mock.calls;
   };
   const first = appWorker(cluster, "w1", manifestOf(["welcome", "idle"], "v1"), hosted);

@@ -25,8 +25,8 @@ export class StrandedJobs {
   }
 
   /** Call this with each health check. It visits the names that have jobs, and no job. */
-  look(state: State, now: number): void {
-    this.#schedule.beginLook();
+  poll(state: State, now: number): void {
+    this.#schedule.beginPoll();
     for (const task of state.kinds.byTask.keys()) {
       const definition = state.definitions.get(task);
       if (!definition || isLive(definition.version)) continue;

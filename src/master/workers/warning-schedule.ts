@@ -1,4 +1,4 @@
-// Decides when each incarnation of a worker is sent a warning about a condition that the leader finds at every look.
+// Decides when each incarnation of a worker is sent a warning about a condition that the leader finds at every poll.
 
 import type { Worker } from "../../core/state.ts";
 import type { MasterWarning } from "../../protocol/messages.ts";
@@ -15,7 +15,7 @@ export interface WarningTimes {
 
 export class WarningSchedule {
   readonly #send: SendWarning;
-  /** When each warning is due next, as of the last look and of this one. */
+  /** When each warning is due next, as of the last poll and of this one. */
   #before = new Map<string, number>();
   #due = new Map<string, number>();
 
@@ -28,8 +28,8 @@ export class WarningSchedule {
     return this.#due.values().every((dueAt) => dueAt === Infinity);
   }
 
-  /** Forgets the warnings that the last look did not offer. */
-  beginLook(): void {
+  /** Forgets the warnings that the last poll did not offer. */
+  beginPoll(): void {
     this.#before = this.#due;
     this.#due = new Map();
   }

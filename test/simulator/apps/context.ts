@@ -49,7 +49,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     blobs: { isBlob: () => false },
     usage: () => ({ share: 0 }),
     memory: { isCongested: () => false, masters: () => [] },
-    health: { progress: { advanced: ignore } },
+    health: { progress: { noteProgress: ignore } },
     metrics: { enqueued: ignore, published: ignore, lookedUpIds: ignore },
   };
   const poisoned = { check: ignore, note: ignore };

@@ -7,7 +7,7 @@ import {
   ProgressWatch,
   type WorkStall,
 } from "../../../src/master/health/progress/progress-watch.ts";
-import { ofProgress } from "../../../src/master/health/alerts/check-progress.ts";
+import { checkProgress } from "../../../src/master/health/alerts/check-progress.ts";
 import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
 import type { Alert } from "../../../src/protocol/alerts/alert.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
@@ -21,7 +21,7 @@ export const checkMs = 1_000;
 export function wireProgress(clock: Clock, sessions: WorkerSessions): ProgressWatch {
   return new ProgressWatch({
     clock,
-    renewClimbs: (job, task) => sessions.activity.renewClimbs(job, task),
+    resetProgressRepeats: (job, task) => sessions.activity.resetProgressRepeats(job, task),
     signsOf: (...attempt) => sessions.activity.signsOf(...attempt),
     isStarted: (...attempt) => sessions.isStarted(...attempt),
     // No simulated attempt waits through a producer.
@@ -66,5 +66,5 @@ function isTrue({ checker }: World, stall: WorkStall, time: number): boolean {
 
 /** The lines of the status that come from the rule, and from no diagnosis. */
 export function stallAlerts({ loop, progress }: Parts): Alert[] {
-  return loop.peek((state) => ofProgress(state, loop.time(), progress));
+  return loop.peek((state) => checkProgress(state, loop.time(), progress));
 }

@@ -1,7 +1,7 @@
 // Adds a fault that outlasts all the others. It is removed only when the work has finished in spite of it, or the leader
 // has reported it. The oracle reads only which attempts have returned, and the problems that the status would show.
 
-import { ofWorkers } from "../../../src/master/health/alerts/check-workers.ts";
+import { checkWorkers } from "../../../src/master/health/alerts/check-workers.ts";
 import {
   addDuration,
   quantileMs,
@@ -154,7 +154,7 @@ export class SimStalls {
 
   #isLossReported(): boolean {
     const loop = this.#world.leader?.life?.parts?.loop;
-    const problems = loop?.peek((state) => ofWorkers(state, loop.time())) ?? [];
+    const problems = loop?.peek((state) => checkWorkers(state, loop.time())) ?? [];
     // A worker that is only silent is not lost yet, and its tasks have not had to move.
     if (problems.some(({ text }) => text.includes("lost"))) return true;
     // A worker whose token was replaced is removed instead of lost. If it was the last one, its absence is reported.

@@ -96,7 +96,7 @@ function incidentsAt({ master }: ApiContext): Promise<IncidentList> {
     now: state.wall,
   }));
   const arrivals = (indexes: readonly number[]) => arrivalsOf(master, indexes);
-  const stoppedAt: StoppedAt = (alert) => master.health.watch.stoppedAt(alert);
+  const stoppedAt: StoppedAt = (alert) => master.health.monitor.stoppedAt(alert);
   return listIncidents({ ...present, archive: master.archive, arrivals, stoppedAt });
 }
 

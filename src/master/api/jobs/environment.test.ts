@@ -5,7 +5,7 @@ import { Cluster, plainSpec } from "../../../core/cluster.fixture.ts";
 import { endReasons, prepareLabel } from "../../../protocol/model.ts";
 import { demandOf, shapeOf } from "../../controllers/scaling/pool-demand.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { ofBuilds } from "../../health/alerts/check-tasks.ts";
+import { checkBuilds } from "../../health/alerts/check-tasks.ts";
 import { ApiWorld, commandSpec, workerInfo } from "../api-world.fixture.ts";
 import { hashLayers } from "./environment.ts";
 
@@ -113,8 +113,8 @@ test("a pool grows neither by the time of a build nor while its builds fail, whi
   cluster.wait(600_000);
   expect(demand(true)).toEqual(first);
   expect(demand(false)).not.toEqual(first);
-  expect(ofBuilds(cluster.state)).toEqual([]);
+  expect(checkBuilds(cluster.state)).toEqual([]);
   cluster.report(worker.number, job, [{ task: 0, code }]);
   expect(demand(false)).toEqual({ work: 1, blocked: 0 });
-  expect(ofBuilds(cluster.state)[0]?.text).toContain("could not be built on w.");
+  expect(checkBuilds(cluster.state)[0]?.text).toContain("could not be built on w.");
 });

@@ -576,7 +576,7 @@ function runningJob({ master }: ApiContext, id: string): number | undefined {
 function noteRoomFound({ master }: ApiContext, sender: number): void {
   master.loop.peek(({ jobs }) => {
     for (const { task, waits } of jobs.get(sender)?.flow?.families.values() ?? [])
-      if (waits.has(roomForCall)) master.health.progress.advanced(sender, task);
+      if (waits.has(roomForCall)) master.health.progress.noteProgress(sender, task);
   });
 }
 

@@ -12,7 +12,7 @@ import { shownKind } from "../../../protocol/model.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
-import { stopFinder, type RunClocks, type Stop } from "../../health/alerts/check-schedules.ts";
+import { stopFinder, type RunTimers, type Stop } from "../../health/alerts/check-schedules.ts";
 import { afterCursor, cursorOf } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
@@ -44,14 +44,14 @@ export function selectPage(
   { limit, cursor, prefix = "" }: Call<"schedules">["query"],
   wall: number,
   owner?: string,
-  clocks?: RunClocks,
+  timers?: RunTimers,
 ): ListPage<JudgedSchedule> {
   const after = afterCursor(cursor);
   const names = sortedNames(state, owner);
   const first = firstWhere(names, (name) => name >= prefix);
   const end = firstWhere(names, (name) => name >= prefix && !name.startsWith(prefix));
   const from = firstWhere(names, (name) => name >= prefix && name > after);
-  const stopOf = stopFinder(state, wall, clocks);
+  const stopOf = stopFinder(state, wall, timers);
   const items = names.slice(from, Math.min(from + limit, end)).map(({ name, stored }) => {
     const schedule = present(state.schedules.get(stored), `schedule ${stored}`);
     return { ...schedule, name, stop: stopOf(schedule) };
@@ -64,10 +64,10 @@ export function withStop(
   state: State,
   name: string,
   wall: number,
-  clocks?: RunClocks,
+  timers?: RunTimers,
 ): JudgedSchedule | undefined {
   const schedule = state.schedules.get(name);
-  return schedule && { ...schedule, stop: stopFinder(state, wall, clocks)(schedule) };
+  return schedule && { ...schedule, stop: stopFinder(state, wall, timers)(schedule) };
 }
 
 export async function schedulesPage(

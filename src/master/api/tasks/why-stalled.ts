@@ -1,7 +1,7 @@
 // Adds a stall to the explanation of a task. Run times say nothing about the end of a hang, so there is no forecast.
 
 import type { WhyView } from "../../../protocol/views.ts";
-import { remedyOf, silenceText } from "../../health/alerts/check-progress.ts";
+import { remedyOf, inactivityText } from "../../health/alerts/check-progress.ts";
 import type { WorkStall } from "../../health/progress/progress-watch.ts";
 
 export interface StallFacts {
@@ -15,7 +15,7 @@ export function withStall(view: WhyView, { stall, hasInheritedStall }: StallFact
   const forecast = { ms: null, text: "No estimate: work in its queue is stalled." };
   if (!stall) return hasInheritedStall && isForecast ? { ...view, forecast } : view;
   const { attempt, cause } = stall;
-  const text = `It is stalled: ${silenceText(stall)}.`;
+  const text = `It is stalled: ${inactivityText(stall)}.`;
   const workers = attempt ? [attempt.worker.info.id] : [];
   return {
     ...view,

@@ -5,7 +5,7 @@ import { mayPack } from "../../../core/packing/packable.ts";
 import type { State } from "../../../core/state.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { ofSubscriptions } from "../../health/alerts/check-topics.ts";
+import { checkSubscriptions } from "../../health/alerts/check-topics.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { deploy, jobsIn, publish, stopWorker, subscriber } from "./topics.fixture.ts";
 import { tasksIn, unsubscribe } from "./topics.fixture.ts";
@@ -58,7 +58,7 @@ describe("a subscription", () => {
     await publish(world);
     expect(jobsIn(world)).toMatchObject([{ spec: { queue: "new" } }]);
     expect(await listed()).toMatchObject([{ state: "undeclared" }]);
-    expect(world.master.loop.peek(ofSubscriptions)).toMatchObject([
+    expect(world.master.loop.peek(checkSubscriptions)).toMatchObject([
       { hint: "skein topic unsubscribe paid bill" },
     ]);
   });

@@ -7,7 +7,7 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
-import { ofOutbox } from "../../health/alerts/check-outbox.ts";
+import { checkOutbox } from "../../health/alerts/check-outbox.ts";
 import { OutboxDrain } from "./drain.ts";
 
 test("the SQL function has the limits of an enqueue", () => {
@@ -30,7 +30,7 @@ test("reads that stay slow get a tenth of the time, and one that fails is an ale
   const seen: [restMs: number, alerts: number][] = [];
   let now = 0;
   const after = (ms: number, fire: () => void) => {
-    if (now > 0) seen.push([ms, ofOutbox(drain.facts).length]);
+    if (now > 0) seen.push([ms, checkOutbox(drain.facts).length]);
     if (seen.length < reads.length) setImmediate(fire);
     return () => {};
   };

@@ -1,4 +1,4 @@
-// Tracks the running tasks whose calls are blocked on a problem that an operator can fix: a full disk, or an owner
+// Tracks the running tasks whose calls are blocked on an alert that an operator can fix: a full disk, or an owner
 // without a token (D12). Such calls wait instead of failing, because the task is not at fault, and a failed task
 // would lose its checkpoints.
 //
@@ -51,7 +51,7 @@ export class BlockedTasks {
     return `It is running, but its call to the cluster is blocked. ${blocked.why}`;
   }
 
-  problems(state: State): Alert[] {
+  alerts(state: State): Alert[] {
     for (const [key, blocked] of this.#blocked)
       if (!this.#waits(state, blocked)) this.#blocked.delete(key);
     const [first] = this.#blocked.values();

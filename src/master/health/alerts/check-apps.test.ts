@@ -25,18 +25,18 @@ function charge(jobs: number, end: "succeeds" | "fails") {
   return all;
 }
 
-/** Lets time pass without a look in each second. */
+/** Lets time pass without a poll in each second. */
 function skip(ms: number) {
   cluster.restart(ms);
 }
 
-const texts = () => cluster.problems().map(({ text }) => text);
+const texts = () => cluster.alerts().map(({ text }) => text);
 
 test("a task that has never worked is a warning after one burst, and stays one until it works", () => {
   deploy("v1");
   cluster.run(30);
   charge(30, "fails");
-  expect(cluster.problems()).toMatchObject([
+  expect(cluster.alerts()).toMatchObject([
     {
       level: "warn",
       text: "Task charge is failing. Its last 20 jobs failed.",

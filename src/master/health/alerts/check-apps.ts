@@ -49,7 +49,7 @@ function addedBy({ app, task }: Definition): string | null {
   return first > 0 ? (versions[first]?.name ?? null) : null;
 }
 
-export function namedTaskProblem(state: State, failing: FailingTask): Alert {
+export function namedTaskAlert(state: State, failing: FailingTask): Alert {
   const { task, deploy, firstJob, lastJob } = failing;
   const app = state.definitions.get(task)?.app.name ?? "";
   const workers = workersOf(state, app).filter((worker) => offers(state, worker, task));

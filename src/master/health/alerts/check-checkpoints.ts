@@ -3,7 +3,7 @@
 import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { raise } from "./raise.ts";
 
-export function ofCheckpoints(
+export function checkCheckpoints(
   failure: (Error & { readonly todo?: string; readonly hint?: string }) | undefined,
 ): Alert[] {
   if (!failure) return [];

@@ -10,28 +10,28 @@ import { raise, warn } from "./raise.ts";
 
 type BlobStatus = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 
-/** The problems that are no alerts. */
+/** The alerts that are no alerts. */
 export function checkBlobs({ blobs }: { readonly blobs: BlobStatus }, state: State): Alert[] {
   const summary = blobs.summary();
-  const problems = summary.missing > 0 && summary.isCurrent ? ofLost(blobs, summary, state) : [];
-  if (summary.isFull) problems.push(ofFull(blobs, state));
-  if (summary.single > 0) problems.push(ofSingle(blobs, summary));
+  const alerts = summary.missing > 0 && summary.isCurrent ? checkLost(blobs, summary, state) : [];
+  if (summary.isFull) alerts.push(fullDataAlert(blobs, state));
+  if (summary.single > 0) alerts.push(singleCopyAlert(blobs, summary));
   // A closed port matters only in a cluster that has blobs.
   const closed = summary.workers.filter(({ problem, awayMs }) => problem && awayMs === 0);
   if (closed[0] && summary.blobs > 0) {
     const who = listed(closed.map(({ id }) => id));
     const why = closed[0].problem?.replace(/\.$/, "");
     const text = `Large data for ${who} is relayed through the leader: ${why}. Open the port, or use --advertise or --data-max 0.`;
-    problems.push(warn(text, null, "/data"));
+    alerts.push(warn(text, null, "/data"));
   }
-  return problems;
+  return alerts;
 }
 
 function share(some: number, { blobs }: BlobSummary): string {
   return `${count(some)} of ${plural(blobs, "blob")} ${some === 1 ? "has" : "have"}`;
 }
 
-/** The watch for alerts calls this each second, so it visits no jobs. */
+/** The monitor for alerts calls this each second, so it visits no jobs. */
 export function unreadableBlobs({ blobs }: { readonly blobs: BlobStatus }): Alert[] {
   const summary = blobs.summary();
   const { missing, missingHashes } = summary;
@@ -49,7 +49,7 @@ export function unreadableBlobs({ blobs }: { readonly blobs: BlobStatus }): Aler
 }
 
 /** Skein speaks of `data rm` only if it knows of no worker that could bring any of the blobs back (B14). */
-function ofLost(blobs: BlobStatus, { missingHashes }: BlobSummary, state: State): Alert[] {
+function checkLost(blobs: BlobStatus, { missingHashes }: BlobSummary, state: State): Alert[] {
   if (missingHashes.some((hash) => blobs.whereabouts(hash).workers.length > 0)) return [];
   const lost = new Set(missingHashes);
   const name = [...state.names.values()].find((one) =>
@@ -63,7 +63,7 @@ function ofLost(blobs: BlobStatus, { missingHashes }: BlobSummary, state: State)
   return [warn(text, null, "/data")];
 }
 
-function ofFull(blobs: BlobStatus, state: State): Alert {
+function fullDataAlert(blobs: BlobStatus, state: State): Alert {
   const jobs = largestJobs(state, blobs.facts, 3);
   const named = jobs.map(({ id, bytes }) => `${shortId(id)} (${sizeText(bytes)})`).join(", ");
   const most = named === "" ? "" : ` Jobs using the most space: ${named}.`;
@@ -72,7 +72,7 @@ function ofFull(blobs: BlobStatus, state: State): Alert {
   return warn(`The workers are running out of space for data.${most}`, hint, "/data");
 }
 
-function ofSingle(blobs: BlobStatus, summary: BlobSummary): Alert {
+function singleCopyAlert(blobs: BlobStatus, summary: BlobSummary): Alert {
   const isRepaired =
     summary.copying > 0 || summary.singleHashes.some((one) => blobs.canImprove(one));
   const lack = summary.singleHashes.some((one) => isTooLargeForTaker(blobs, summary, one))

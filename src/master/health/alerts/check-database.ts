@@ -17,7 +17,7 @@ const eviction = `At ${limits.databaseEvictsAt * 100} %, the oldest finished job
 
 type Room = Pick<DatabaseQuota, "facts" | "isExhausted">;
 
-export function ofDatabase(room: Room | undefined): Alert[] {
+export function checkDatabase(room: Room | undefined): Alert[] {
   const facts = room?.facts;
   if (!facts) return [];
   const full = fullDatabase(room);

@@ -8,7 +8,7 @@ import { bad, warn } from "./raise.ts";
 
 const slowMs = 60_000;
 
-export function ofErasures(state: State, time: number, erasures: Erasures | undefined): Alert[] {
+export function checkErasures(state: State, time: number, erasures: Erasures | undefined): Alert[] {
   return [...state.erasures].flatMap(([key, { tenant, beganTime, ended }]) => {
     const obstacle = ended ? undefined : erasures?.obstacleOf(key);
     if (!obstacle || (!obstacle.error && time - beganTime < slowMs)) return [];

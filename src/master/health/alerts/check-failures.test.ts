@@ -111,7 +111,7 @@ describe("a worker that fails what others finish", () => {
 });
 
 describe("no worker is blamed after an outage", () => {
-  const blamed = () => cluster.problems().filter(({ hint }) => hint?.includes("cordon"));
+  const blamed = () => cluster.alerts().filter(({ hint }) => hint?.includes("cordon"));
 
   test("if a new worker does the remaining tasks", () => {
     const [first = 0] = cluster.workers(2, 2);

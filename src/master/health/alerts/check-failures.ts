@@ -15,22 +15,22 @@ import {
   type OutcomeCounts,
 } from "./failing-worker.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
-import { namedTaskProblem } from "./check-apps.ts";
+import { namedTaskAlert } from "./check-apps.ts";
 import { raise, workersLink } from "./raise.ts";
 import { tasksMin } from "./recent-attempts.ts";
 import type { Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
-import { failingTaskText, lonelyWorkerText } from "./sentences.ts";
+import { failingTaskText, uncomparedWorkerText } from "./sentences.ts";
 
 /** The failures that a task needs to be blamed. */
 const taskFailuresMin = 10;
 /** A worker that cannot be compared with another needs more. */
-const lonelyFailuresMin = 20;
+const uncomparedFailuresMin = 20;
 /** A task fails everywhere if it fails on this share of the workers that run it. */
 const everywhereShare = 0.8;
 /** A streak with this share of failures fails nearly always. */
 const alwaysShare = 0.9;
 
-/** Bounds the work of one look. The watch and the status each take the first few of these. */
+/** Bounds the work of one poll. The monitor and the status each take the first few of these. */
 const namedTasksMax = 50;
 
 /** The failures of one task on a worker that is to blame for them. */
@@ -40,20 +40,20 @@ interface Charge {
   readonly elsewhere: OutcomeCounts;
 }
 
-export function ofFailures(
+export function checkFailures(
   state: State,
   failing: readonly (readonly [name: string, record: TaskRecord])[],
   now: number,
   named: readonly FailingTask[],
 ): Alert[] {
-  const problems: Alert[] = [];
+  const alerts: Alert[] = [];
   const tasks = new Set<string>();
   const charges = new Map<Worker, Charge[]>();
   for (const [task, record] of failing) {
     const workers = failingEverywhere(state, record, now);
     if (workers && record.streak) {
       if (isTaskAlert(state, record, record.streak)) {
-        problems.push(taskProblem(state, task, record.streak, workers, now));
+        alerts.push(taskAlert(state, task, record.streak, workers, now));
         tasks.add(task);
       }
       if (workers.failing.length > 1 || record.streak.newCode) continue;
@@ -65,10 +65,10 @@ export function ofFailures(
   // If a worker is to blame, the task is not. But the first worker of a bad deploy is only its messenger.
   const charged = new Set([...charges.values()].flat().map(({ task }) => task));
   const blamed = named.filter(({ task, deploy }) => deploy !== null || !charged.has(task));
-  const ofApps = blamed.slice(0, namedTasksMax).map((one) => namedTaskProblem(state, one));
+  const appAlerts = blamed.slice(0, namedTasksMax).map((one) => namedTaskAlert(state, one));
   for (const { task } of blamed) tasks.add(task);
-  const ofWorkers = [...charges].map(([worker, own]) => workerProblem(worker, own, now));
-  return [...ofWorkers, ...ofManyTasks(state, tasks), ...problems, ...ofApps];
+  const workerAlerts = [...charges].map(([worker, own]) => workerAlert(worker, own, now));
+  return [...workerAlerts, ...checkManyTasks(state, tasks), ...alerts, ...appAlerts];
 }
 
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
@@ -92,7 +92,7 @@ function failingEverywhere(state: State, record: TaskRecord, now: number): Sprea
     const own = workers.get(number);
     const fails = own !== undefined && own.failed >= own.succeeded;
     if (fails) failing.push(info.id);
-    if (fails || streak.sound.has(number) || runs(state, active, streak)) all++;
+    if (fails || streak.healthyWorkers.has(number) || runs(state, active, streak)) all++;
   }
   return failing.length > 0 && failing.length >= all * everywhereShare
     ? { failing, all }
@@ -120,7 +120,7 @@ function isTaskAlert({ jobs }: State, { worked }: TaskRecord, streak: TaskStreak
   return worked !== undefined && !isOneJob && shareOf(streak) >= alwaysShare;
 }
 
-function taskProblem(
+function taskAlert(
   { jobs }: State,
   task: string,
   streak: TaskStreak,
@@ -138,7 +138,7 @@ function taskProblem(
 }
 
 /** Only a few tasks get an alert of their own, so without this one no hook would hear of the others. */
-function ofManyTasks({ alerts }: State, tasks: ReadonlySet<string>): Alert[] {
+function checkManyTasks({ alerts }: State, tasks: ReadonlySet<string>): Alert[] {
   if (tasks.size <= pastLimits.alertsEachMax) return [];
   const isOpen = (about: string) => alerts.has(alertKey({ name: "TaskFailing", about }));
   const names = [...tasks].toSorted((a, b) => Number(isOpen(a)) - Number(isOpen(b)));
@@ -164,7 +164,7 @@ function* chargesOf(state: State, task: string, record: TaskRecord): Generator<[
     const isToBlame =
       succeeded > 0
         ? failsMoreThanOthers(streak, elsewhere)
-        : isLonelyFault(state, record, worker, streak);
+        : isUncomparedFault(state, record, worker, streak);
     if (isToBlame) yield [worker, { task, streak, elsewhere }];
   }
 }
@@ -195,7 +195,7 @@ function isBroken(streak: Streak): boolean {
  * is idle, the tasks only happen to go to this one, and nothing speaks against it. Neither does a task that
  * has never worked, unless it keeps running on another worker.
  */
-function isLonelyFault(
+function isUncomparedFault(
   state: State,
   record: TaskRecord,
   worker: Worker,
@@ -203,7 +203,7 @@ function isLonelyFault(
 ): boolean {
   if (record.workers.size > 1 || record.succeeded > streak.before.succeeded) return false;
   const job: Job | undefined = state.jobs.get(streak.lastJob);
-  if (!job || streak.failed < lonelyFailuresMin) return false;
+  if (!job || streak.failed < uncomparedFailuresMin) return false;
   const others = [...state.workers.values()].filter(
     (other) => other !== worker && other.state === "active" && couldEverRun(state, job, other),
   );
@@ -214,7 +214,7 @@ function isLonelyFault(
   );
 }
 
-function workerProblem({ info: { id } }: Worker, all: readonly Charge[], now: number): Alert {
+function workerAlert({ info: { id } }: Worker, all: readonly Charge[], now: number): Alert {
   const compared = all.filter(({ elsewhere }) => elsewhere.succeeded > 0);
   const streaks = (compared.length > 0 ? compared : all).map(({ streak }) => streak);
   const own = sum(streaks.map(untilLastFailure));
@@ -223,7 +223,7 @@ function workerProblem({ info: { id } }: Worker, all: readonly Charge[], now: nu
   const text = facts.isCompared
     ? `Worker ${id} is failing tasks that succeed on other workers. It failed ${ratioText(own)} attempts. ` +
       `Other workers failed ${ratioText(sum(compared.map(({ elsewhere }) => elsewhere)))} of the same tasks.`
-    : lonelyWorkerText(id, facts);
+    : uncomparedWorkerText(id, facts);
   const [hint, ages] = [`skein worker cordon ${id}`, agesOf(streaks, now)];
   return raise("WorkerFailing", text, { about: id, hint, link: workersLink([id]), facts, ages });
 }
@@ -240,8 +240,8 @@ function agesOf(streaks: readonly Streak[], now: number): Ages {
   return { firstMs, lastMs: now - Math.max(...streaks.map(({ lastAt }) => lastAt)) };
 }
 
-function untilLastFailure({ succeeded, failed, calm }: Streak): OutcomeCounts {
-  return { succeeded: succeeded - calm, failed };
+function untilLastFailure({ succeeded, failed, successRun }: Streak): OutcomeCounts {
+  return { succeeded: succeeded - successRun, failed };
 }
 
 function sum(all: readonly OutcomeCounts[]): OutcomeCounts {

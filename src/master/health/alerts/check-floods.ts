@@ -17,9 +17,9 @@ const paceMs = 10_000;
 /** A queue that will be empty in this time is only busy. */
 const soonMs = 60_000;
 /** The most jobs of a queue that are examined. */
-const looksMax = 20_000;
+const visitsMax = 20_000;
 
-export function floodProblems(state: State, wall: number): Alert[] {
+export function checkFloods(state: State, wall: number): Alert[] {
   return [...state.queues.values()]
     .filter(({ jobs }) => jobs >= floodJobs)
     .flatMap((queue) => floodOf(state, queue, wall) ?? []);
@@ -38,29 +38,29 @@ function floodOf(state: State, queue: Queue, wall: number): Alert | undefined {
   // The ends of the first moment say nothing of a pace.
   if (ended > 0 && ((waiting.length + unseen) / ended) * Math.max(1_000, wall - firstEnd) < soonMs)
     return undefined;
-  const firstCame = waiting.reduce((first, job) => Math.min(first, job.createdWall), wall);
+  const firstCreatedWall = waiting.reduce((first, job) => Math.min(first, job.createdWall), wall);
   const [by, count] = busiest(waiting);
   const filter = `${isTerm("queue", name)} ${isTerm("by", by)}`;
   const who = count === waiting.length ? "all" : String(count);
-  const came = `${unseen > 0 ? "at least " : ""}${waiting.length} of its waiting jobs were submitted in the last ${lasting(Math.max(1_000, wall - firstCame))}`;
+  const arrivals = `${unseen > 0 ? "at least " : ""}${waiting.length} of its waiting jobs were submitted in the last ${lasting(Math.max(1_000, wall - firstCreatedWall))}`;
   return warn(
-    `Queue "${name}" is filling up quickly: ${came}, ${who} from ${whom(by)}. If that is a mistake, stop the client and run \`skein job cancel --filter ${shellWord(filter)}\`.`,
+    `Queue "${name}" is filling up quickly: ${arrivals}, ${who} from ${whom(by)}. If that is a mistake, stop the client and run \`skein job cancel --filter ${shellWord(filter)}\`.`,
     null,
     "/queues",
   );
 }
 
-/** The jobs that came lately, are ready and have never started. `unseen` counts those beyond `looksMax`. */
+/** The jobs that came lately, are ready and have never started. `unseen` counts those beyond `visitsMax`. */
 function newestReady(state: State, queue: Queue, wall: number) {
   const waiting: ScannedJob[] = [];
-  let [looks, unseen] = [looksMax, 0];
+  let [visits, unseen] = [visitsMax, 0];
   for (const own of state.classesOf.get(queue) ?? []) {
     // The children of a flow are one piece of work. A job with a delay is meant to wait, and is in no class yet.
     if (own.depth > 0) continue;
     let left = own.size;
     for (const job of newestFirst(own)) {
       if (wall - job.createdWall > floodMs) break;
-      if (looks-- <= 0) {
+      if (visits-- <= 0) {
         unseen += left;
         break;
       }

@@ -8,9 +8,9 @@ import type { IndexRange } from "../../storage/archive/archive.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import { bad, raise, warn } from "./raise.ts";
 
-const toldMs = 3_600_000;
+const reportedMs = 3_600_000;
 
-export function ofGaps(
+export function checkGaps(
   masters: readonly { readonly id: string; readonly gaps?: ArchiveGaps | undefined }[],
   leader: string | undefined,
 ): Alert[] {
@@ -23,11 +23,11 @@ export function ofGaps(
       return bad(text, null, "/masters");
     }
     const effect = id === leader ? lost : "It is not a spare until it is repaired.";
-    const problem = id === leader || gaps.error !== undefined ? bad : warn;
+    const alert = id === leader || gaps.error !== undefined ? bad : warn;
     const isStuck = id === leader && gaps.error !== undefined;
     const retry = isStuck ? " A leader cannot retry it, so fix the cause and restart it." : "";
     const text = `${what}. ${effect} ${repairText(gaps)}${retry}`;
-    return problem(text, "skein status --wait", "/masters");
+    return alert(text, "skein status --wait", "/masters");
   });
 }
 
@@ -37,13 +37,13 @@ function repairText({ repair, error }: ArchiveGaps): string {
   return "It is waiting for a master that has these batches.";
 }
 
-export function ofIds(
+export function checkIds(
   { leader, definitions }: Pick<State, "leader" | "definitions">,
   lacks: readonly IndexRange[],
   time: number,
 ): Alert[] {
   if (lacks.length === 0 || definitions.size === 0) return [];
-  if (!leader || time - leader.electedAt > toldMs) return [];
+  if (!leader || time - leader.electedAt > reportedMs) return [];
   const text =
     `The archive on leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
     "A job from that period will run again if its id is re-enqueued.";

@@ -10,13 +10,13 @@ import type { StatusView } from "../../../protocol/views.ts";
 import { warn } from "./raise.ts";
 
 /** Reports the oldest `max` jobs with held tasks, and counts the others. */
-export function heldProblems(state: State, max: number): Alert[] {
+export function checkHeldTasks(state: State, max: number): Alert[] {
   const jobs = jobsWithHeldTasks(state);
-  const problems = jobs.slice(0, max).map(problemOf);
+  const alerts = jobs.slice(0, max).map(alertOf);
   const more = jobs.length - max;
-  if (more <= 0) return problems;
+  if (more <= 0) return alerts;
   const text = `Tasks of ${more === 1 ? "1 more job" : `${more} more jobs`} are also held.`;
-  return [...problems, warn(text, "skein job list --filter asks:true", "/jobs")];
+  return [...alerts, warn(text, "skein job list --filter asks:true", "/jobs")];
 }
 
 const namedMax = 5;
@@ -32,7 +32,7 @@ function jobsWithHeldTasks(state: State): Job[] {
   return findUnderway(state, (job) => heldTasksOf(job) !== undefined);
 }
 
-function problemOf(job: Job): Alert {
+function alertOf(job: Job): Alert {
   const id = shortId(job.id);
   const tasks = heldTasksOf(job)?.tasks ?? 0;
   if (tasks > 1) {

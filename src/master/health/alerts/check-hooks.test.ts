@@ -3,7 +3,7 @@ import { appWorker, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { FlowCluster } from "../../../core/flows/flows.fixture.ts";
 import type { HookChange } from "../../../core/hooks/hook.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
-import { ofHooks } from "./check-hooks.ts";
+import { checkHooks } from "./check-hooks.ts";
 
 test("a hook that a restore has paused is a warning until somebody pauses it by name", () => {
   const cluster = new FlowCluster();
@@ -11,11 +11,11 @@ test("a hook that a restore has paused is a warning until somebody pauses it by 
   const by = "token";
   const alter = (change: HookChange) =>
     cluster.ask({ kind: "changeHook", name: "alert", change, by, anyOwner: false, key: null });
-  const problems = () => ofHooks(cluster.state, "secret", cluster.state.wall);
+  const alerts = () => checkHooks(cluster.state, "secret", cluster.state.wall);
   const target = { kind: "task", task: "page" } as const;
   alter({ kind: "set", settings: { on: ["job.failed"], tasks: [], target, by } });
   alter({ kind: "paused", reason: restoredReason });
-  expect(problems()).toMatchObject([{ level: "warn", hint: "skein hook resume --restored" }]);
+  expect(alerts()).toMatchObject([{ level: "warn", hint: "skein hook resume --restored" }]);
   alter({ kind: "paused", reason: "" });
-  expect(problems()).toEqual([]);
+  expect(alerts()).toEqual([]);
 });

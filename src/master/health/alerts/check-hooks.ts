@@ -11,8 +11,8 @@ import { raise } from "./raise.ts";
 import { restoredText } from "./sentences.ts";
 
 /** `token` is the cluster's own. */
-export function ofHooks(state: State, token: string, wall: number): Alert[] {
-  const problems = [...state.hooks.values()].flatMap((hook) => {
+export function checkHooks(state: State, token: string, wall: number): Alert[] {
+  const alerts = [...state.hooks.values()].flatMap((hook) => {
     const stopped = hook.paused === null && whyHookStopped(state, hook, token, wall);
     if (!stopped) return [];
     const hint = stopped.hint ?? `skein hook get ${hook.name}`;
@@ -21,10 +21,10 @@ export function ofHooks(state: State, token: string, wall: number): Alert[] {
       hint,
     });
   });
-  return [...problems.slice(0, pastLimits.alertsEachMax), ...ofRestored(state)];
+  return [...alerts.slice(0, pastLimits.alertsEachMax), ...checkRestored(state)];
 }
 
-function ofRestored({ hooks }: State): Alert[] {
+function checkRestored({ hooks }: State): Alert[] {
   const restored = [...hooks.values()].filter(({ paused }) => paused === restoredReason);
   const names = restored.map(({ name }) => name);
   const [about] = names;

@@ -9,7 +9,7 @@ import { undoneName } from "../../../protocol/apps/undos.ts";
 import { plural } from "../../../protocol/text.ts";
 import { warn } from "./raise.ts";
 
-export function ofKeys({ kinds, definitions }: State): Alert[] {
+export function checkKeys({ kinds, definitions }: State): Alert[] {
   const found = new Map<string, { readonly version: string; jobs: number }>();
   for (const { spec, phases } of kinds.byKey.values()) {
     const definition = spec.code.kind === "app" && definitions.get(spec.task);

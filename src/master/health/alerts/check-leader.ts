@@ -11,7 +11,7 @@ import { recordsOf } from "./raise.ts";
  * `found` is what the standby `own` has found itself. It also knows best how it is doing. `stopped` has the keys of
  * the alerts that the leader no longer finds.
  */
-export function ofLeader(
+export function recordedByLeader(
   { alerts }: State,
   own: string,
   found: readonly Alert[],

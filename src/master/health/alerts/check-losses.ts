@@ -8,7 +8,7 @@ import { lossHint } from "../../../protocol/past/loss-words.ts";
 import { listed } from "../../../protocol/text.ts";
 import { bad } from "./raise.ts";
 
-export function ofLosses(state: State): Alert[] {
+export function checkLosses(state: State): Alert[] {
   const open = [...state.alerts.values()].filter(({ name }) => name === lossAlert);
   const advice = `List the jobs with \`${lossHint}\`, reconcile that span, and then run \`skein journal acknowledge\`.`;
   return open.map(({ about, text }) => ({

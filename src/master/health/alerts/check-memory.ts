@@ -30,7 +30,7 @@ const wakesHeld = "Suspended tasks wake once those that are already awake have r
 const flowsHeld = "New jobs of a task with a backlog start once its suspended jobs have finished.";
 const delaysHeld = "Delayed jobs that are due start once the ready ones of their queue have run.";
 
-export function ofMemory(sized: Sized): Alert[] {
+export function checkMemory(sized: Sized): Alert[] {
   const use = memoryUse(sized.state, sized.memory);
   const share = shareOf(use);
   if (share < warnShare) return [];

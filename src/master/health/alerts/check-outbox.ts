@@ -5,7 +5,7 @@ import { age, count, plural } from "../../../protocol/text.ts";
 import type { OutboxFacts } from "../../controllers/outbox/drain.ts";
 import { raise } from "./raise.ts";
 
-export function ofOutbox({ schema, refused, failure }: OutboxFacts): Alert[] {
+export function checkOutbox({ schema, refused, failure }: OutboxFacts): Alert[] {
   if (failure !== undefined) {
     const text = `Rows in ${schema}.outbox are not being turned into jobs: ${failure}`;
     return [raise("OutboxWaits", text, { isHiddenWhilePending: true })];

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { ofOverdue } from "./check-overdue.ts";
+import { checkOverdue } from "./check-overdue.ts";
 
 test("the overdue attempts of a task are one warning, which pages when the oldest passes its queue's bound", () => {
   const cluster = new HostedCluster();
@@ -11,7 +11,7 @@ test("the overdue attempts of a task are one warning, which pages when the oldes
   const problemsAfter = (ms: number) => {
     const common = { worker, task: 0, attempt: 1, reason: endReasons.runTimeout.code };
     const all = jobs.map((job, i) => ({ ...common, job, ms: i === 0 ? 30_000 : ms }));
-    return ofOverdue(cluster.state, all);
+    return checkOverdue(cluster.state, all);
   };
   const alerts = [{ name: "AbortIgnored", about: "send" }];
   const text = expect.stringContaining("2 attempts");

@@ -1,4 +1,4 @@
-// Reports the attempts that have long ignored their abort on hosted workers (H8), with one problem per task name.
+// Reports the attempts that have long ignored their abort on hosted workers (H8), with one alert per task name.
 // Such an attempt may be only slow, so it is a warning at first. It pages like any other stall.
 
 import type { State } from "../../../core/state.ts";
@@ -9,7 +9,7 @@ import { count, duration, shortId } from "../../../protocol/text.ts";
 import type { Overdue } from "../../workers/overdue-attempts.ts";
 import { raise } from "./raise.ts";
 
-export function ofOverdue({ queues }: State, all: readonly Overdue[]): Alert[] {
+export function checkOverdue({ queues }: State, all: readonly Overdue[]): Alert[] {
   const byTask = new Map<string, { readonly oldest: Overdue; attempts: number }>();
   for (const one of all.toSorted((a, b) => b.ms - a.ms)) {
     const group = byTask.get(one.job.spec.task) ?? { oldest: one, attempts: 0 };

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ApiWorld, commandSpec } from "../../api/api-world.fixture.ts";
 import { endName, holder, replicaOf, type Holder } from "../../api/tokens/holders.fixture.ts";
-import { ofTokens } from "./check-owners.ts";
-import { ofSchedules } from "./check-schedules.ts";
+import { checkTokens } from "./check-owners.ts";
+import { checkSchedules } from "./check-schedules.ts";
 
 let world: ApiWorld;
 beforeEach(async () => void (world = await ApiWorld.open()));
@@ -20,7 +20,7 @@ const metrics = async () => (await world.get("/metrics")).text;
 function alertsIn(days: number): string[] {
   const wall = world.clock.wall() + days * day;
   return world.master.loop
-    .peek((state) => [...ofSchedules(state, wall), ...ofTokens(state, wall)])
+    .peek((state) => [...checkSchedules(state, wall), ...checkTokens(state, wall)])
 
     .map(({ level, name, about }) => `${level} ${name} ${about}`);
 }

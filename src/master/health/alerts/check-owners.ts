@@ -71,7 +71,7 @@ export function endingOwners(state: State, wall: number): EndingOwner[] {
   return [...owners.values()].toSorted((a, b) => a.untilWall - b.untilWall);
 }
 
-export function ofTokens(state: State, wall: number): Alert[] {
+export function checkTokens(state: State, wall: number): Alert[] {
   return endingOwners(state, wall)
     .filter(({ untilWall }) => untilWall - wall < pastLimits.tokenEndingMs)
     .slice(0, pastLimits.alertsEachMax)

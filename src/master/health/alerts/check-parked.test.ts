@@ -8,8 +8,8 @@ import { undoable, UndoCluster } from "../../../core/undos/undos.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { shortId } from "../../../protocol/text.ts";
-import { ofParked } from "./check-parked.ts";
-import { ofUndos } from "./check-undos.ts";
+import { checkParked } from "./check-parked.ts";
+import { checkUndos } from "./check-undos.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
 const parked = endReasons.parked.code;
@@ -20,10 +20,10 @@ test("a job is reported once every live version has refused it, and until anothe
   for (const name of ["v1", "v2"]) cluster.host({}, version(name));
   const job = enqueue(cluster, "order", ordered());
   cluster.end(job, parked);
-  expect(ofParked(cluster.state)).toEqual([]);
+  expect(checkParked(cluster.state)).toEqual([]);
   cluster.end(job, parked);
   for (const state of [cluster.state, decodeState(encodeState(cluster.state))]) {
-    expect(ofParked(state)).toMatchObject([
+    expect(checkParked(state)).toMatchObject([
       {
         level: "bad",
         text: expect.stringMatching(
@@ -36,7 +36,7 @@ test("a job is reported once every live version has refused it, and until anothe
     ]);
   }
   cluster.host({}, version("v3"));
-  expect(ofParked(cluster.state)).toEqual([]);
+  expect(checkParked(cluster.state)).toEqual([]);
 });
 
 test("a submitted function is reported at its first refusal, and no deploy is advised", () => {
@@ -44,7 +44,7 @@ test("a submitted function is reported at its first refusal, and no deploy is ad
   for (const id of ["w1", "w2"]) cluster.join(id, { cpu: 1_000 });
   cluster.end(cluster.submit(), parked);
   const text = expect.stringContaining("A deploy cannot change its code.");
-  expect(ofParked(cluster.state)).toMatchObject([{ text }]);
+  expect(checkParked(cluster.state)).toMatchObject([{ text }]);
 });
 
 test("the parked jobs of a task are one alert and no other, also across a restart", () => {
@@ -59,7 +59,7 @@ test("the parked jobs of a task are one alert and no other, also across a restar
   cluster.run(1_000);
   cluster.restart();
   cluster.run(1_000);
-  expect(cluster.problems()).toMatchObject([{ text: expect.stringContaining("30 jobs of order") }]);
+  expect(cluster.alerts()).toMatchObject([{ text: expect.stringContaining("30 jobs of order") }]);
   appWorker(cluster, "w2", version("v2"));
   cluster.run(200);
   expect(jobs.filter(({ ended }) => ended !== "succeeded")).toEqual([]);
@@ -81,6 +81,6 @@ test("an undo that failed before it was parked is not also reported as failing",
   cluster.wait(limits.undoFailingMs);
   cluster.report(worker, undo, [{ task: 0, code: parked }]);
   expect(phaseOf(undo)).toBe("parked");
-  expect(ofUndos(cluster.state, cluster.state.time)).toEqual([]);
-  expect(ofParked(cluster.state)).toHaveLength(1);
+  expect(checkUndos(cluster.state, cluster.state.time)).toEqual([]);
+  expect(checkParked(cluster.state)).toHaveLength(1);
 });

@@ -19,24 +19,24 @@ interface RefusedTask {
   readonly jobs: number;
 }
 
-/** The jobs of one task that a look visits. Any further ones count as parked. */
+/** The jobs of one task that a poll visits. Any further ones count as parked. */
 const visitsMax = 20_000;
 /** Each of these checks visits all workers. */
 const checksMax = 20;
 
-export function ofParked(state: State): Alert[] {
-  return refusedTasks(state, pastLimits.alertsEachMax).map(problemOf);
+export function checkParked(state: State): Alert[] {
+  return refusedTasks(state, pastLimits.alertsEachMax).map(alertOf);
 }
 
-/** Keeps the first few of `ofParked`'s problems, and sums up the other tasks in one. */
-export function firstParked(state: State, problems: readonly Alert[], most: number): Alert[] {
-  const [next, ...rest] = problems.slice(most);
-  if (!next || rest.length === 0) return [...problems];
+/** Keeps the first few of `checkParked`'s alerts, and sums up the other tasks in one. */
+export function firstParked(state: State, alerts: readonly Alert[], most: number): Alert[] {
+  const [next, ...rest] = alerts.slice(most);
+  if (!next || rest.length === 0) return [...alerts];
   const tasks = refusedTasks(state, Infinity).map(({ task }) => task);
   const others = tasks.slice(most);
   const hint = "skein job list --state parked --children";
   const text = `${count(others.length)} more tasks have parked jobs: ${listed(others)}. See \`${hint}\`.`;
-  return [...problems.slice(0, most), { ...next, text, hint, link: listLink() }];
+  return [...alerts.slice(0, most), { ...next, text, hint, link: listLink() }];
 }
 
 export function refusedTasks(state: State, max: number): RefusedTask[] {
@@ -60,7 +60,7 @@ function refusedAmong(state: State, all: ReadonlySet<Job>): Omit<RefusedTask, "t
 }
 
 /** The text has no message of the task, because the journal outlives a deleted job. */
-function problemOf({ task, job, jobs }: RefusedTask): Alert {
+function alertOf({ task, job, jobs }: RefusedTask): Alert {
   const id = shortId(job.id);
   const [[, refusals] = []] = parkedTasks(job);
   const refusers = { versions: refusals?.by.map(codeText) ?? [] };

@@ -1,4 +1,4 @@
-// Describes the stalls that the rule of progress has found (X29). A stalled line is a warning at first, and later an
+// Describes the stalls that the rule of progress has found (X29). A stalled wait queue is a warning at first, and later an
 // alert of the queue whose work waits. No rule can tell a hang from slow work, so no command here destroys anything.
 
 import { attemptOf, isTerminating, peekFirstReady } from "../../../core/columns.ts";
@@ -9,13 +9,13 @@ import type { RecordedAlert } from "../../../core/alerts/alert.ts";
 import type { Alert, NamedAlert } from "../../../protocol/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, listed, shortId } from "../../../protocol/text.ts";
-import type { CutOff } from "../progress/cut-offs.ts";
+import type { Interruption } from "../progress/interruptions.ts";
 import type { Deferring } from "../progress/deferrals.ts";
 import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";
-import { silentMsOf } from "../progress/silences.ts";
+import { inactiveMsOf } from "../progress/inactivity.ts";
 import { raise, recordsOf, tasksWait, warn } from "./raise.ts";
 
-export function ofProgress(state: State, time: number, watch: ProgressWatch): Alert[] {
+export function checkProgress(state: State, time: number, watch: ProgressWatch): Alert[] {
   const { alertsEachMax } = pastLimits;
   const blamed = new Set<string>();
   const byTask = new Map<string, { readonly oldest: WorkStall; all: number }>();
@@ -30,11 +30,11 @@ export function ofProgress(state: State, time: number, watch: ProgressWatch): Al
   }
   const first = <T>(all: Iterable<T>) => [...all].slice(0, alertsEachMax);
   return [
-    ...ofStalledQueues(state, time, watch, alertsEachMax),
+    ...checkStalledQueues(state, time, watch, alertsEachMax),
     ...first(byTask.values()).map(({ oldest, all }) => hanging(oldest, all)),
     ...first(watch.deferring).map(deferring),
-    ...first(new Map(watch.cutOffs.map((one) => [one.job.kind.spec.task, one])).values()).map(
-      cutOff,
+    ...first(new Map(watch.interruptions.map((one) => [one.job.kind.spec.task, one])).values()).map(
+      interruption,
     ),
   ];
 }
@@ -45,29 +45,34 @@ function isOfOverdue(state: State, { job, attempt }: WorkStall): boolean {
 }
 
 /** The limit does not apply to the stalls that an earlier leader has found. */
-function ofStalledQueues(state: State, time: number, watch: ProgressWatch, limit: number): Alert[] {
+function checkStalledQueues(
+  state: State,
+  time: number,
+  watch: ProgressWatch,
+  limit: number,
+): Alert[] {
   const byQueue = new Map<string, { readonly worst: WorkStall; waiting: number }>();
   for (const stall of watch.found) {
     if (!stall.blocked) continue;
     const { queue } = stall.blocked.spec;
-    const lines = byQueue.get(queue) ?? { worst: stall, waiting: 0 };
-    byQueue.set(queue, lines);
-    // Lines of different kinds may contain the same tasks.
-    if (stall.line === lines.worst.line && stall.cause === lines.worst.cause)
-      lines.waiting += stall.waiting;
+    const waitQueues = byQueue.get(queue) ?? { worst: stall, waiting: 0 };
+    byQueue.set(queue, waitQueues);
+    // Wait queues of different kinds may contain the same tasks.
+    if (stall.waitQueue === waitQueues.worst.waitQueue && stall.cause === waitQueues.worst.cause)
+      waitQueues.waiting += stall.waiting;
   }
   const isPaged = (queue: string) => byQueue.get(queue)?.worst.level === "bad";
   const inherited = [...inheritedStalls(state, watch)].filter(([queue]) => !isPaged(queue));
   for (const [queue] of inherited) byQueue.delete(queue);
   return [
-    ...inherited.map(([, problem]) => problem),
+    ...inherited.map(([, alert]) => alert),
     ...[...byQueue]
       .slice(0, limit)
       .map(([queue, { worst, waiting }]) => blocking(state, time, queue, { ...worst, waiting })),
   ];
 }
 
-/** Keeps the first few stalls, and adds one line that counts the others. */
+/** Keeps the first few stalls, and adds one alert that counts the others. */
 export function worstStalls(stalls: readonly Alert[], most: number): Alert[] {
   const [next, ...rest] = stalls.slice(most);
   if (!next || rest.length === 0) return [...stalls];
@@ -81,7 +86,7 @@ export function worstStalls(stalls: readonly Alert[], most: number): Alert[] {
 
 /** Every stall that pages now, including those beyond the limit on alerts. An alert stays open for a minute longer. */
 export function blockingStalls(state: State, time: number, watch: ProgressWatch): NamedAlert[] {
-  return recordsOf(ofStalledQueues(state, time, watch, Infinity));
+  return recordsOf(checkStalledQueues(state, time, watch, Infinity));
 }
 
 /** The name by which commands take the task that is to blame. */
@@ -90,24 +95,24 @@ function blamedName({ job, attempt }: WorkStall): string {
 }
 
 /** "job 4f2a (charge) has made no progress for 1m 10s on worker w1, and usually takes 5 ms" */
-export function silenceText(stall: WorkStall): string {
+export function inactivityText(stall: WorkStall): string {
   const { job, attempt, awaited, usualMs, cause } = stall;
   const what = attempt && job.tasks.count > 1 ? "task" : "job";
   const name = `${what} ${blamedName(stall)} (${job.spec.task})`;
   if (cause === "overtaken") return `work of a higher priority, such as ${name}, takes every place`;
-  if (cause === "backoff") return `${name} is in the way, and is waiting to be retried`;
+  if (cause === "backoff") return `${name} is in the blockers, and is waiting to be retried`;
   if (cause === "pause")
     return `the ${job.spec.concurrency ? "key or queue" : "queue"} of ${name} is paused by ctx.retryAfter`;
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
-  const silentMs = attempt ? silentMsOf(attempt.silence) : stall.stalledMs;
-  const silent = `${name} has made no progress for ${duration(silentMs)}${where}`;
+  const inactiveMs = attempt ? inactiveMsOf(attempt.inactivity) : stall.stalledMs;
+  const inactive = `${name} has made no progress for ${duration(inactiveMs)}${where}`;
   if (cause === "deadlock") {
     const other = awaited ? `job ${shortId(awaited.id)} (${awaited.spec.task})` : "work";
-    return `${silent}. It is in a deadlock: it is waiting for ${other}, which cannot finish before it does`;
+    return `${inactive}. It is in a deadlock: it is waiting for ${other}, which cannot finish before it does`;
   }
   return attempt && usualMs !== null
-    ? `${silent}, and usually takes ${duration(Math.max(1, usualMs))}`
-    : silent;
+    ? `${inactive}, and usually takes ${duration(Math.max(1, usualMs))}`
+    : inactive;
 }
 
 export interface Remedy {
@@ -146,7 +151,7 @@ function adviceFor(stall: WorkStall): string {
   return `Check what ${name} is waiting for, because it may only be slow. ${restart}${caution}`;
 }
 
-const waitsFor: Partial<Record<WorkStall["line"], string>> = {
+const waitsFor: Partial<Record<WorkStall["waitQueue"], string>> = {
   key: " for a key",
   parent: " for a child",
   dependent: " for another job",
@@ -158,18 +163,18 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
   const advice = cause === "unstarted" ? whyNotStarted(state, time, job) : adviceFor(stall);
   const command = `skein why ${cause === "overtaken" ? shortId(blocked.id) : blamedName(stall)}`;
   const waiting =
-    stall.line === "unique"
+    stall.waitQueue === "unique"
       ? "newer jobs with its unique name have replaced earlier ones"
-      : tasksWait(stall.waiting) + (waitsFor[stall.line] ?? "");
-  const fact = `has not advanced for ${duration(stall.stalledMs)}, and ${waiting}`;
+      : tasksWait(stall.waiting) + (waitsFor[stall.waitQueue] ?? "");
+  const fact = `has not recent for ${duration(stall.stalledMs)}, and ${waiting}`;
   if (level === "warn") {
-    const text = `Work in queue "${queue}" ${fact}: ${silenceText(stall)}. See "${command}". ${advice}`;
+    const text = `Work in queue "${queue}" ${fact}: ${inactivityText(stall)}. See "${command}". ${advice}`;
     return { ...warn(text, command, linkTo(stall)), isOfOneTask: true };
   }
   const ifNormal = stall.isWithinTimeout
     ? ` Its timeout has not passed. If such durations are normal, run "skein queue set ${queue} --stall-after TIME".`
     : "";
-  const text = `Work in queue "${queue}" is stalled: ${silenceText(stall)}. The work ${fact}. ${advice}${ifNormal}`;
+  const text = `Work in queue "${queue}" is stalled: ${inactivityText(stall)}. The work ${fact}. ${advice}${ifNormal}`;
   const facts = {
     app: appOf(state, job),
     waitingApp: appOf(state, stall.blocked),
@@ -184,7 +189,7 @@ function appOf(state: State, job: Job | undefined): string {
   return (job?.spec.code.kind === "app" && state.definitions.get(job.spec.task)?.app.name) || "";
 }
 
-/** The job may have changed since the look that found it. */
+/** The job may have changed since the poll that found it. */
 function whyNotStarted(state: State, time: number, { number }: Job): string {
   const job = state.jobs.get(number);
   if (!job) return "";
@@ -195,10 +200,10 @@ function whyNotStarted(state: State, time: number, { number }: Job): string {
 function hanging(oldest: WorkStall, all: number): Alert {
   const remedy = adviceFor(oldest);
   const command = `skein why ${blamedName(oldest)}`;
-  const silent = silenceText(oldest).replace(/^./, (first) => first.toUpperCase());
+  const inactive = inactivityText(oldest).replace(/^./, (first) => first.toUpperCase());
   const others = all > 1 ? ` In all, ${count(all)} attempts of this task are stalled.` : "";
   return {
-    ...warn(`${silent}.${others} See "${command}". ${remedy}`, command, linkTo(oldest)),
+    ...warn(`${inactive}.${others} See "${command}". ${remedy}`, command, linkTo(oldest)),
     isOfOneTask: true,
   };
 }
@@ -209,7 +214,7 @@ function deferring({ job, ms }: Deferring): Alert {
   return { ...warn(text, command, `/jobs/${job.id}`), isOfOneTask: true };
 }
 
-function cutOff({ job, jobs, ms }: CutOff): Alert {
+function interruption({ job, jobs, ms }: Interruption): Alert {
   const { task, overlap } = job.kind.spec;
   const command = `skein why ${shortId(job.id)}`;
   const follow =
@@ -220,7 +225,7 @@ function cutOff({ job, jobs, ms }: CutOff): Alert {
   return { ...warn(text, command, `/jobs/${job.id}`), isOfOneTask: true };
 }
 
-/** By queue. A new leader starts every clock at its election, which must not make a stalled line look healthy. */
+/** By queue. A new leader starts every timer at its election, which must not make a stalled wait queue look healthy. */
 export function inheritedStalls(state: State, watch: ProgressWatch): Map<string, Alert> {
   const open = [...state.alerts.values()].filter(({ name }) => name === "WorkStalled");
   return new Map(open.flatMap((alert) => continued(watch, alert).map((one) => [alert.about, one])));

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { ofRetention } from "./check-retention.ts";
+import { checkRetention } from "./check-retention.ts";
 
 const hour = 3_600_000;
 const now = 1_700_000_000_000;
@@ -9,7 +9,7 @@ const now = 1_700_000_000_000;
 test("a full archive is an alert only for the queues that it keeps for less than a day and less than they ask", () => {
   const cluster = new Cluster();
   const found = (hours: number, bytes = 1_000) =>
-    ofRetention(cluster.state, {
+    checkRetention(cluster.state, {
       extent: { bytes, prunedUntil: now - hours * hour },
       limit: { bytes: 1_000, by: "archive", endedBefore: 0 },
       bytesMax: 1_000,
@@ -29,7 +29,7 @@ test("a full archive is an alert only for the queues that it keeps for less than
 
 test("a chosen size that does not fit is a warning, and the default size is not", () => {
   const found = (bytesMax: number) =>
-    ofRetention(new Cluster().state, {
+    checkRetention(new Cluster().state, {
       extent: { bytes: 1_000, prunedUntil: now - 48 * hour },
       limit: { bytes: 1_000, by: "disk", endedBefore: 0 },
       bytesMax,
@@ -42,7 +42,7 @@ test("a chosen size that does not fit is a warning, and the default size is not"
 test("a chosen retention for which the database has no space is an alert, and the default one is not", () => {
   const cluster = new Cluster();
   const found = () =>
-    ofRetention(cluster.state, {
+    checkRetention(cluster.state, {
       extent: { bytes: 1_000, prunedUntil: now - 72 * hour },
       limit: { bytes: 1_000, by: "database", endedBefore: 0 },
       bytesMax: limits.archiveBytesMax,

@@ -24,13 +24,13 @@ export interface RetentionFacts {
   readonly wall: number;
 }
 
-export function ofRetention(state: State, facts: RetentionFacts): Alert[] {
+export function checkRetention(state: State, facts: RetentionFacts): Alert[] {
   // After the size was raised, the archive covers too little for a while, but its size no longer cuts it.
   if (!isAtLimit(facts.extent, facts.limit)) return [];
-  return [...ofReach(state, facts), ...ofUnmetSize(facts)];
+  return [...checkReach(state, facts), ...checkUnmetSize(facts)];
 }
 
-function ofReach({ queues }: State, { extent, limit, wall }: RetentionFacts): Alert[] {
+function checkReach({ queues }: State, { extent, limit, wall }: RetentionFacts): Alert[] {
   const reachMs = Math.max(0, wall - extent.prunedUntil);
   if (reachMs >= dayMs && limit.by === "archive") return [];
   const cut = [...queues.values()]
@@ -53,7 +53,7 @@ function ofReach({ queues }: State, { extent, limit, wall }: RetentionFacts): Al
 }
 
 /** The default size adapts to the space. A size that the operator has chosen must not shrink unnoticed. */
-function ofUnmetSize({ limit, bytesMax }: RetentionFacts): Alert[] {
+function checkUnmetSize({ limit, bytesMax }: RetentionFacts): Alert[] {
   if (bytesMax === limits.archiveBytesMax) return [];
   if (limit.by === "archive" || limit.bytes >= bytesMax) return [];
   const text =

@@ -12,7 +12,7 @@ import { shortId } from "../../../protocol/text.ts";
 import { calendar } from "../../controllers/schedules/calendar.ts";
 import { every, owner } from "../../controllers/schedules/leader.fixture.ts";
 import { ProgressCluster } from "../progress/progress.fixture.ts";
-import { ofSchedules } from "./check-schedules.ts";
+import { checkSchedules } from "./check-schedules.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
@@ -30,8 +30,8 @@ const sync = { name: "sync", ...owner, calendar };
 const newId = () => (++ids).toString(16).padStart(8, "a").padEnd(16, "0");
 const fire = () => cluster.ask({ kind: "fire", ...sync, id: newId() });
 const run = (seconds: number) => cluster.run(seconds, fire);
-const problems = (state = cluster.state) => ofSchedules(state, state.wall, cluster.progress);
-const texts = () => problems().map(({ text }) => text);
+const alerts = (state = cluster.state) => checkSchedules(state, state.wall, cluster.progress);
+const texts = () => alerts().map(({ text }) => text);
 const cancel = (job: number) => cluster.ask({ kind: "cancelJob", job, reason: "cancelled" });
 
 function settingsOf(more: Partial<ScheduleSettings>, spec: Partial<JobSpec>): ScheduleSettings {
@@ -61,7 +61,7 @@ test.for(["follow", "skip", "allow"] as const)(
     set({ overlap });
     run(45);
     const { id } = cluster.job(1);
-    expect(problems()).toMatchObject([
+    expect(alerts()).toMatchObject([
       { level: "bad", hint: `skein why ${shortId(id)}`, link: `/jobs/${id}` },
     ]);
     expect(texts()[0]).toMatch(/^Schedule sync was due 15 times in 42 s, .* is still running\.$/);
@@ -105,7 +105,7 @@ test("another job with the unique name of the runs is named while it blocks them
   const other = cluster.submit({ spec: { by: owner.by, unique: "sync" } });
   set({ overlap: "skip" });
   run(35);
-  expect(problems()).toMatchObject([{ link: `/jobs/${other.id}` }]);
+  expect(alerts()).toMatchObject([{ link: `/jobs/${other.id}` }]);
   cancel(other.number);
   expect(texts()).toEqual([]);
   run(5);
@@ -117,7 +117,7 @@ test("a failed run is named while its undo hangs", () => {
   cluster.behaviour = (_, { spec }) => (spec.undoOf ? "runs" : "fails");
   run(40);
   const text = expect.stringContaining("is still waiting for its undo");
-  expect(problems()).toMatchObject([{ text, link: `/jobs/${cluster.job(1).id}` }]);
+  expect(alerts()).toMatchObject([{ text, link: `/jobs/${cluster.job(1).id}` }]);
 });
 
 test("the holder of the key that the runs wait for is named", () => {
@@ -125,7 +125,7 @@ test("the holder of the key that the runs wait for is named", () => {
   const holder = cluster.submit({ spec: { concurrency } });
   set({}, { concurrency });
   run(35);
-  expect(problems()).toMatchObject([{ link: `/jobs/${holder.id}` }]);
+  expect(alerts()).toMatchObject([{ link: `/jobs/${holder.id}` }]);
 });
 
 test("neither a backfill, a cancelled successor nor a snapshot hides a hung run, but a pause does", () => {
@@ -135,7 +135,7 @@ test("neither a backfill, a cancelled successor nor a snapshot hides a hung run,
   cancel(cluster.state.nextJob - 1);
   cluster.ask({ kind: "runSchedule", ...sync, id: newId(), wall: 1_000 });
   run(2);
-  expect(problems(decodeState(encodeState(cluster.state)))).toHaveLength(1);
+  expect(alerts(decodeState(encodeState(cluster.state)))).toHaveLength(1);
   cluster.ask({ kind: "pauseSchedule", ...sync, paused: "" });
   expect(texts()).toEqual([]);
 });
@@ -202,7 +202,7 @@ test.for([
         flows.suspend(flows.job(number));
       }
     }
-    expect(ofSchedules(flows.state, flows.state.wall, flows.watch)).toHaveLength(expected);
+    expect(checkSchedules(flows.state, flows.state.wall, flows.watch)).toHaveLength(expected);
   },
 );
 
@@ -273,7 +273,7 @@ test.for([null, "a test copy"])(
   (paused) => {
     set();
     cluster.ask({ kind: "pauseSchedule", ...sync, paused: restoredReason });
-    expect(problems()).toMatchObject([{ level: "warn", hint: "skein schedule resume --restored" }]);
+    expect(alerts()).toMatchObject([{ level: "warn", hint: "skein schedule resume --restored" }]);
     cluster.ask({ kind: "pauseSchedule", ...sync, paused });
     expect(texts()).toEqual([]);
   },

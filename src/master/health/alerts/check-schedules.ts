@@ -21,7 +21,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { count, lasting, plural, shortId } from "../../../protocol/text.ts";
 import { lossHint } from "../../../protocol/past/loss-words.ts";
-import type { StallLevel } from "../progress/line-clocks.ts";
+import type { StallLevel } from "../progress/stall-timers.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./check-owners.ts";
 import { raise, warn } from "./raise.ts";
@@ -37,23 +37,23 @@ export interface Stop {
 }
 
 /** Absent for a past state. */
-export type RunClocks = Pick<ProgressWatch, "ofSchedule"> | undefined;
+export type RunTimers = Pick<ProgressWatch, "ofSchedule"> | undefined;
 
 /** Warnings come last. */
-export function ofSchedules(state: State, wall: number, clocks?: RunClocks): Alert[] {
+export function checkSchedules(state: State, wall: number, timers?: RunTimers): Alert[] {
   if (state.schedules.size === 0) return [];
-  const stopOf = stopFinder(state, wall, clocks);
+  const stopOf = stopFinder(state, wall, timers);
   const warnings: Alert[] = [];
-  const problems: Alert[] = [];
+  const alerts: Alert[] = [];
   const restored: string[] = [];
   for (const [about, schedule] of state.schedules) {
-    if (problems.length === pastLimits.alertsEachMax) break;
+    if (alerts.length === pastLimits.alertsEachMax) break;
     const stop = stopOf(schedule);
     // The loss has its own alert.
     if (stop?.kind === "loss") continue;
     if (stop?.kind === "restored") restored.push(about);
     else if (stop)
-      problems.push(
+      alerts.push(
         raise("ScheduleStopped", `Schedule ${about} ${stop.what}`, {
           about,
           hint: stop.hint,
@@ -61,7 +61,7 @@ export function ofSchedules(state: State, wall: number, clocks?: RunClocks): Ale
         }),
       );
     else if (warnings.length < pastLimits.alertsEachMax) {
-      const slow = whyStalled(state, schedule, clocks, "warn");
+      const slow = whyStalled(state, schedule, timers, "warn");
       if (slow)
         warnings.push({
           ...warn(`Schedule ${about} ${slow.what}`, slow.hint, linkTo(slow)),
@@ -69,11 +69,11 @@ export function ofSchedules(state: State, wall: number, clocks?: RunClocks): Ale
         });
     }
   }
-  problems.push(...warnings);
+  alerts.push(...warnings);
   const [about] = restored;
-  if (about === undefined) return problems;
+  if (about === undefined) return alerts;
   const fields = { about, level: "warn", hint: byRestore.hint, link: "/schedules" } as const;
-  return [...problems, raise("ScheduleStopped", restoredText("Schedule", restored), fields)];
+  return [...alerts, raise("ScheduleStopped", restoredText("Schedule", restored), fields)];
 }
 
 function linkTo({ job }: Stop): string {
@@ -96,7 +96,7 @@ const byLoss: Stop = {
 export function stopFinder(
   state: State,
   wall: number,
-  clocks?: RunClocks,
+  timers?: RunTimers,
 ): (schedule: Schedule) => Stop | undefined {
   const covers = coversOf(state, wall);
   return (schedule) => {
@@ -108,7 +108,7 @@ export function stopFinder(
     if (lossPausing(state, schedule)) return byLoss;
     return (
       whyRefused(schedule, covers.get(settings.spec.by)) ??
-      whyStalled(state, schedule, clocks, "bad")
+      whyStalled(state, schedule, timers, "bad")
     );
   };
 }
@@ -138,7 +138,7 @@ function levelOf(
   state: State,
   schedule: Schedule,
   waitedMs: number,
-  clocks: RunClocks,
+  timers: RunTimers,
 ): StallLevel | undefined {
   const { name, settings, outstanding } = schedule;
   const utmost = waitedMs >= stallAfterMs(state, settings.spec.queue) ? "bad" : "warn";
@@ -148,24 +148,24 @@ function levelOf(
   if (timeouts > 1 || settings.overlap === "replace") return utmost;
   const expires = run && run.startedWall === 0 && policyOf(state, run.spec).timeouts.queuedMs > 0;
   if (run ? expires && run.id !== outstanding?.job : timeouts === 0) return utmost;
-  const clock = clocks?.ofSchedule(name);
+  const timer = timers?.ofSchedule(name);
   // Only the leader sees progress, and only since its election.
   const isOpen = state.alerts.has(alertKey({ name: "ScheduleStopped", about: name }));
-  if (isOpen && (clock?.isInherited ?? true)) return utmost;
-  if (clock?.still.lacksBaseline && waitedMs < runAllowanceMs(schedule)) return undefined;
-  return clock?.still.level === "bad" ? utmost : clock?.still.level;
+  if (isOpen && (timer?.isInherited ?? true)) return utmost;
+  if (timer?.stall.lacksBaseline && waitedMs < runAllowanceMs(schedule)) return undefined;
+  return timer?.stall.level === "bad" ? utmost : timer?.stall.level;
 }
 
 function whyStalled(
   state: State,
   schedule: Schedule,
-  clocks: RunClocks,
+  timers: RunTimers,
   level: StallLevel,
 ): Stop | undefined {
   const stall = stallOf(state, schedule);
   if (!stall || schedule.paused !== null || hasEnded(schedule)) return undefined;
   const waitedMs = state.time - stall.sinceTime - schedule.settings.spec.delayMs;
-  const cause = levelOf(state, schedule, waitedMs, clocks) === level && causeOf(state, schedule);
+  const cause = levelOf(state, schedule, waitedMs, timers) === level && causeOf(state, schedule);
   if (!cause) return undefined;
   const { text, job } = cause;
   const waited = lasting(state.time - stall.sinceTime);
@@ -189,7 +189,7 @@ function causeOf(state: State, schedule: Schedule): { text: string; job?: string
     // `JobsParked` reports it.
     if (phase === "parked") return undefined;
     const doing = phase === "ready" ? "waiting to start" : phase;
-    const text = `Job ${shortId(job.id)} (${job.spec.task}) is still ${doing}.`;
+    const text = `Job ${shortId(job.id)} (${job.spec.task}) is stall ${doing}.`;
     const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";
     return { text: timedOut + replaces + text, job: job.id };
   }

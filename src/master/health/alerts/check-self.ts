@@ -1,4 +1,4 @@
-// Finds the problems that only a master's own process can see: those of its files, its journal and its speed. Each
+// Finds the alerts that only a master's own process can see: those of its files, its journal and its speed. Each
 // alert names the master, because a standby sends these to the leader.
 
 import type { Journal } from "../../../journal/journal.ts";
@@ -10,7 +10,7 @@ import { count, sizeText } from "../../../protocol/text.ts";
 import type { OwnCode } from "../../installation.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { archiveShare, shortageText, type Shortage } from "../../storage/disk/usage-watch.ts";
-import type { SlowSpell } from "../metrics/latency-watch.ts";
+import type { SlowPeriod } from "../metrics/latency-watch.ts";
 import type { Space } from "./disk-space.ts";
 import { raise } from "./raise.ts";
 
@@ -31,32 +31,32 @@ export interface SelfFacts {
   readonly share: number;
   readonly shortage?: Shortage | undefined;
   readonly space: Space | undefined;
-  readonly slowAppends: SlowSpell | undefined;
-  readonly lag: SlowSpell | undefined;
+  readonly slowAppends: SlowPeriod | undefined;
+  readonly lag: SlowPeriod | undefined;
 }
 
 const link = "/masters";
 
-export function ofSelf(facts: SelfFacts): Alert[] {
+export function checkOwnMaster(facts: SelfFacts): Alert[] {
   return [
-    ...ofFolder(facts),
-    ...ofCode(facts),
-    ...ofDisk(facts),
-    ...ofSnapshots(facts),
-    ...ofArchive(facts),
-    ...ofCommits(facts),
-    ...ofEngine(facts),
-    ...ofSpeed(facts),
+    ...checkFolder(facts),
+    ...checkCode(facts),
+    ...checkDisk(facts),
+    ...checkSnapshots(facts),
+    ...checkArchive(facts),
+    ...checkCommits(facts),
+    ...checkEngine(facts),
+    ...checkSpeed(facts),
   ];
 }
 
-function ofFolder({ id, folderFailure }: SelfFacts): Alert[] {
+function checkFolder({ id, folderFailure }: SelfFacts): Alert[] {
   if (folderFailure === undefined) return [];
   const recordAs = [{ text: `Master ${id} has lost its directory. ${folderFailure}` }];
   return [raise("FolderDeleted", folderFailure, { about: id, link, recordAs })];
 }
 
-function ofCode({ id, code }: SelfFacts): Alert[] {
+function checkCode({ id, code }: SelfFacts): Alert[] {
   if (!code?.hasChanged()) return [];
   const text = `The code of master ${id} in ${code.root} was deleted or changed, so snapshots and backups may fail.`;
   const untilReplaced =
@@ -72,14 +72,14 @@ function ofCode({ id, code }: SelfFacts): Alert[] {
   ];
 }
 
-function ofSnapshots({ id, snapshotFailure }: SelfFacts): Alert[] {
+function checkSnapshots({ id, snapshotFailure }: SelfFacts): Alert[] {
   if (snapshotFailure === undefined) return [];
   const text = `The snapshots of ${id} are failing, so the journal grows and a restart takes longer: ${snapshotFailure}.`;
   return [raise("SnapshotFailing", text, { about: id, link })];
 }
 
-function ofDisk({ id, leads, share, space, archive, shortage }: SelfFacts): Alert[] {
-  if (shortage && share <= limits.refuseSubmitsAt) return [ofShortage(id, shortage)];
+function checkDisk({ id, leads, share, space, archive, shortage }: SelfFacts): Alert[] {
+  if (shortage && share <= limits.refuseSubmitsAt) return [shortageAlert(id, shortage)];
   const hasNoReserve = space !== undefined && space.freeBytes < limits.diskReserveBytes;
   if (share <= pastLimits.diskFullShare && !hasNoReserve) return [];
   const diskShare = space ? space.usedBytes / (space.usedBytes + space.freeBytes) : 0;
@@ -104,7 +104,7 @@ function ofDisk({ id, leads, share, space, archive, shortage }: SelfFacts): Aler
   return [raise("DiskFull", shown, { about: id, level, link, facts, size: share, recordAs })];
 }
 
-function ofShortage(id: string, shortage: Shortage): Alert {
+function shortageAlert(id: string, shortage: Shortage): Alert {
   const text = `The disk of ${id} is too full for more jobs: ${shortageText(shortage)}.`;
   return raise("DiskFull", `${text} Submits are rejected. Free up space.`, {
     about: id,
@@ -131,7 +131,7 @@ function sizesText(space: Space | undefined): string {
   return ` Skein uses ${sizeText(space.ownBytes)}, and other files use ${sizeText(others)}.`;
 }
 
-function ofArchive({ id, archive, index }: SelfFacts): Alert[] {
+function checkArchive({ id, archive, index }: SelfFacts): Alert[] {
   const facts = { refusesSubmits: archive.failure !== undefined };
   if (archive.failure) {
     const { fault: kind, reason, message } = archive.failure;
@@ -157,7 +157,7 @@ function ofArchive({ id, archive, index }: SelfFacts): Alert[] {
   ];
 }
 
-function ofCommits({ id, unknownCommits }: SelfFacts): Alert[] {
+function checkCommits({ id, unknownCommits }: SelfFacts): Alert[] {
   if (unknownCommits === undefined) return [];
   const what = `The commits of ${id} repeatedly have an unknown outcome, and verifying each one delays all work.`;
   const todo = "Check the connection to the journal, including any proxy or instrumentation.";
@@ -166,7 +166,7 @@ function ofCommits({ id, unknownCommits }: SelfFacts): Alert[] {
 }
 
 /** All masters share the engine, so the leader speaks for them, except about their own credentials. */
-function ofEngine({ id, leads, warnings }: SelfFacts): Alert[] {
+function checkEngine({ id, leads, warnings }: SelfFacts): Alert[] {
   return warnings.map(({ text, todo, kind }) => {
     const level = leads && kind === "refused" ? "bad" : "warn";
     const isRecorded = leads || kind === "refused" || kind === "credentials";
@@ -178,10 +178,10 @@ function ofEngine({ id, leads, warnings }: SelfFacts): Alert[] {
 }
 
 /** A process that lags sees its appends end late, so the journal is then not blamed. */
-function ofSpeed({ id, now, lag, slowAppends }: SelfFacts): Alert[] {
-  const spell = lag ?? slowAppends;
-  if (!spell) return [];
-  const { count: times, totalMs, longestMs, firstAt, lastAt } = spell;
+function checkSpeed({ id, now, lag, slowAppends }: SelfFacts): Alert[] {
+  const period = lag ?? slowAppends;
+  if (!period) return [];
+  const { count: times, totalMs, longestMs, firstAt, lastAt } = period;
   const longest = `up to ${count(Math.round(longestMs))} ms`;
   const usualMs = Math.round(times === 0 ? longestMs : totalMs / times);
   const usual = times === 0 ? "" : `about ${count(usualMs)} ms, and `;

@@ -16,17 +16,17 @@ import { raise } from "./raise.ts";
 const shownMax = 3;
 
 /** The worst come first. */
-export function serviceProblems(master: Master, state: State, time: number): Alert[] {
+export function checkServices(master: Master, state: State, time: number): Alert[] {
   const services = servicesInUse(state);
-  const problems = worstOf(services, (service) => problemOf(master, state, service, time));
+  const alerts = worstOf(services, (service) => alertOf(master, state, service, time));
   const missing = services.length > 0 && missingGateway(master);
-  if (!missing) return problems;
+  if (!missing) return alerts;
   const { text, step } = missing;
-  return [raise("NoGateway", text, { hint: step.command, link: "/services" }), ...problems];
+  return [raise("NoGateway", text, { hint: step.command, link: "/services" }), ...alerts];
 }
 
-/** The problems that the state alone shows. */
-export function recordedServiceProblems(state: State, time: number): Alert[] {
+/** The alerts that the state alone shows. */
+export function checkServicesInState(state: State, time: number): Alert[] {
   return worstOf(servicesInUse(state), (service) =>
     shortage(state, service, new Map(), () => explainService(state, service, time).verdict),
   );
@@ -43,12 +43,7 @@ function worstOf(services: readonly Service[], find: (one: Service) => Alert | u
     .slice(0, shownMax);
 }
 
-function problemOf(
-  master: Master,
-  state: State,
-  service: Service,
-  time: number,
-): Alert | undefined {
+function alertOf(master: Master, state: State, service: Service, time: number): Alert | undefined {
   const { name } = service.record;
   const link = `/services/${name}`;
   const lost = lostSecrets(master, state, service);

@@ -17,7 +17,7 @@ const link = "/masters";
 /** Why a master may be away for minutes: somebody stopped it, as for an upgrade, or may have done so. */
 export type AbsenceReason = "stopped" | "maybeStopped";
 
-export function ofStandbys(
+export function checkStandbys(
   { masters, leader }: State,
   live: readonly Standby[],
   excuseOf: (id: string) => AbsenceReason | undefined,
@@ -50,11 +50,11 @@ export function ofStandbys(
       ...(excuse && { pendingMs: pastLimits.alertPlannedMs }),
     });
   });
-  return [...live.flatMap(sentBy), ...absences, ...ofClocks(leader?.id ?? "", live)];
+  return [...live.flatMap(sentBy), ...absences, ...checkClocks(leader?.id ?? "", live)];
 }
 
 /** Where workers use the private addresses, a network that separates the masters may cut workers off too. */
-export function ofUnreachable(
+export function checkUnreachable(
   announced: readonly Pick<AnnouncedStandby, "id" | "apartMs">[],
 ): Alert[] {
   return announced
@@ -82,7 +82,7 @@ function sentBy({ id: about, troubles = [] }: Standby): Alert[] {
 }
 
 /** If two or more standbys agree with each other and all differ from the leader, the leader's clock is off. */
-function ofClocks(leader: string, live: readonly Standby[]): Alert[] {
+function checkClocks(leader: string, live: readonly Standby[]): Alert[] {
   const off = live.filter(({ clockMs }) => clockLevel(clockMs) !== "ok");
   const offsets = off.map(({ clockMs }) => clockMs);
   const spreadMs = Math.max(...offsets) - Math.min(...offsets);

@@ -1,4 +1,4 @@
-// Finds the problems of the store: a place that fails (O9), and a bucket that another cluster uses too (O7).
+// Finds the alerts of the store: a place that fails (O9), and a bucket that another cluster uses too (O7).
 
 import { iso } from "../../../lib/clock.ts";
 import type { Alert } from "../../../protocol/alerts/alert.ts";
@@ -7,19 +7,19 @@ import { raise } from "./raise.ts";
 
 const does = { away: "is not responding", refused: "is rejecting requests", full: "is full" };
 
-export function ofStore({ places, sharedUntil }: StoreFacts): Alert[] {
-  const problems: Alert[] = [];
+export function checkStore({ places, sharedUntil }: StoreFacts): Alert[] {
+  const alerts: Alert[] = [];
   const failures = places.flatMap(({ place, failure }) => {
     if (!failure) return [];
     const why = failure.message.endsWith(".") ? failure.message : `${failure.message}.`;
     return `The ${place} ${does[failure.kind]}, so large values cannot be stored yet. ${why} ${failure.todo}`;
   });
-  if (failures.length > 0) problems.push(raise("StoreFailing", failures.join(" "), {}));
+  if (failures.length > 0) alerts.push(raise("StoreFailing", failures.join(" "), {}));
   if (sharedUntil !== undefined) {
     const text =
       `A copy of this cluster's journal has used the same bucket, so nothing in it will be deleted before ${iso(sharedUntil)}. ` +
       "Stop the copy. This is expected after a database restore.";
-    problems.push(raise("BucketShared", text, {}));
+    alerts.push(raise("BucketShared", text, {}));
   }
-  return problems;
+  return alerts;
 }

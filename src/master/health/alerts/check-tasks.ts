@@ -22,8 +22,8 @@ import { raise, tasksWait, warn } from "./raise.ts";
 import { pausedQueueText } from "./sentences.ts";
 import { workInQueue } from "../../../core/jobs/phases.ts";
 
-/** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `ofWorkers`. */
-export function ofStuck(
+/** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `checkWorkers`. */
+export function checkStuck(
   state: State,
   time: number,
   ailing: ReadonlyMap<number, string>,
@@ -33,7 +33,7 @@ export function ofStuck(
   // A cluster without active workers has already been reported.
   if (!workers.some((worker) => worker.state === "active")) return [];
   const resting = workers.filter(({ state: is }) => is === "draining" || is === "drained");
-  // Omit why the workers are ailing: an earlier problem in the list gives that reason.
+  // Omit why the workers are ailing: an earlier alert in the list gives that reason.
   const said = new Map([...ailing.keys()].map((number) => [number, ""]));
   return stuckTasks(state, ailing)
     .slice(0, pastLimits.alertsEachMax)
@@ -43,12 +43,12 @@ export function ofStuck(
       const { verdict } = explain(state, job, first, time, { ailing: said });
       const hint = `skein why ${shortId(job.id)}`;
       // One job with wrong needs must not fail a health check of the whole cluster.
-      const problem = warn(`${waitsText(stuck)}: ${verdict}`, hint, `/jobs/${job.id}`);
+      const alert = warn(`${waitsText(stuck)}: ${verdict}`, hint, `/jobs/${job.id}`);
       // If an ailing worker would fit, that worker is the alert.
-      if (ailing.size > 0 && !isStuck(state, job, new Map())) return problem;
+      if (ailing.size > 0 && !isStuck(state, job, new Map())) return alert;
       const isPlanned = isScaled || resting.some((worker) => couldEverRun(state, job, worker));
-      return raise("NothingFits", problem.text, {
-        ...problem,
+      return raise("NothingFits", alert.text, {
+        ...alert,
         about: job.spec.task,
         recordAs: [{ level: alertTable.NothingFits.level }],
         ...(isPlanned && { pendingMs: pastLimits.alertPlannedMs }),
@@ -57,7 +57,7 @@ export function ofStuck(
 }
 
 /** Reports workers that are paused for an environment while tasks with it wait (S13). */
-export function ofBuilds(state: State): Alert[] {
+export function checkBuilds(state: State): Alert[] {
   const failing = regularWorkers(state).filter(
     (one) => one.state === "active" && one.failedBuilds?.some(({ isPaused }) => isPaused),
   );
@@ -80,7 +80,7 @@ function waitsText({ job, jobs, tasks }: StuckTasks): string {
 }
 
 /** A full queue that is draining is healthy, because a large map is meant to keep it at its limit. */
-export function ofFullQueues(state: State): Alert[] {
+export function checkFullQueues(state: State): Alert[] {
   const stalled = [...state.queues.values()].filter(isQueueFull).filter(({ name }) => {
     const { ready, running } = workInQueue(state, name).tasks;
     return ready + running === 0;
@@ -97,7 +97,7 @@ export interface Pause {
   readonly by: string;
 }
 
-export function ofQueues(state: State, pauses?: ReadonlyMap<string, Pause>): Alert[] {
+export function checkQueues(state: State, pauses?: ReadonlyMap<string, Pause>): Alert[] {
   // A pause does not hold back the tasks that are delayed or suspended anyway.
   const readyIn = (queue: string) => workInQueue(state, queue).tasks.ready;
   return [...state.queues.values()]
@@ -106,8 +106,8 @@ export function ofQueues(state: State, pauses?: ReadonlyMap<string, Pause>): Ale
       const { name } = queue;
       const waiting = readyIn(name);
       const line = `Queue "${name}" is paused, and ${tasksWait(waiting)} in it.`;
-      const { told, facts } = pauseOf(state, queue, pauses?.get(name));
-      const recordAs = [{ text: `${told} ${tasksWait(waiting)}.` }];
+      const { summary, facts } = pauseOf(state, queue, pauses?.get(name));
+      const recordAs = [{ text: `${summary} ${tasksWait(waiting)}.` }];
       const alert = warn(line, `skein queue resume ${name}`, "/queues");
       // Not `raise`, because a pause that an older version recorded has no facts.
       return { ...alert, name: "QueuePaused", about: name, ...(facts && { facts }), recordAs };
@@ -119,10 +119,10 @@ function pauseOf(
   { alerts }: State,
   { name, pausedReason: reason }: Queue,
   pause?: Pause,
-): { readonly told: string; readonly facts?: Facts } {
+): { readonly summary: string; readonly facts?: Facts } {
   // If this master has started since the pause, an earlier leader may have recorded who asked for it.
   const open = pause ? undefined : alerts.get(alertKey({ name: "QueuePaused", about: name }));
-  if (open && !open.facts) return { told: retellOldAlert(open.text, false) };
+  if (open && !open.facts) return { summary: retellOldAlert(open.text, false) };
   const facts = { reason, ...open?.facts, ...pause };
-  return { told: pausedQueueText(name, facts), facts };
+  return { summary: pausedQueueText(name, facts), facts };
 }

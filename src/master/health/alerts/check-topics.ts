@@ -5,7 +5,7 @@ import { stateOfSubscription } from "../../../core/topics/status.ts";
 import type { Alert } from "../../../protocol/alerts/alert.ts";
 import { warn } from "./raise.ts";
 
-export function ofSubscriptions(state: State): Alert[] {
+export function checkSubscriptions(state: State): Alert[] {
   return [...state.topics].flatMap(([topic, { subscriptions }]) =>
     [...subscriptions.keys()]
       .filter((task) => stateOfSubscription(state, topic, task) === "undeclared")

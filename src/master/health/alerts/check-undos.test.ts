@@ -5,13 +5,13 @@ import type { Job, State } from "../../../core/state.ts";
 import { undoable, UndoCluster } from "../../../core/undos/undos.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { ofStuck } from "./check-tasks.ts";
-import { ofUndos } from "./check-undos.ts";
+import { checkStuck } from "./check-tasks.ts";
+import { checkUndos } from "./check-undos.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts";
 import { shortId } from "../../../protocol/text.ts";
 
-const problems = (state: State) => ofUndos(state, state.time);
+const alerts = (state: State) => checkUndos(state, state.time);
 
 function open() {
   const cluster = new UndoCluster();
@@ -33,7 +33,7 @@ test("failed undos are reported, also from a snapshot, until each has succeeded 
     return job;
   };
   const [first, second] = [withFailedUndo(), withFailedUndo()];
-  expect(problems(decodeState(encodeState(cluster.state)))).toMatchObject([
+  expect(alerts(decodeState(encodeState(cluster.state)))).toMatchObject([
     {
       text: expect.stringContaining("2 undos of trip"),
       link: `/jobs/${cluster.undoOf(first).id}`,
@@ -46,18 +46,18 @@ test("failed undos are reported, also from a snapshot, until each has succeeded 
   expect(cluster.state.failedUndos.size).toBe(2);
   cluster.tryRetry(cluster.undoOf(first));
   for (const state of [cluster.state, decodeState(encodeState(cluster.state))])
-    expect(problems(state)).toMatchObject([{ text: expect.stringContaining("2 undos of trip") }]);
+    expect(alerts(state)).toMatchObject([{ text: expect.stringContaining("2 undos of trip") }]);
   end(cluster.undoOf(first), 0);
-  expect(problems(cluster.state)).toMatchObject([{ link: `/jobs/${cluster.undoOf(second).id}` }]);
+  expect(alerts(cluster.state)).toMatchObject([{ link: `/jobs/${cluster.undoOf(second).id}` }]);
   cluster.delete("remove", second, cluster.undoOf(second));
-  expect(problems(cluster.state)).toEqual([]);
+  expect(alerts(cluster.state)).toEqual([]);
 });
 
 test("the advice for several failed undos is a recovery", () => {
   const { cluster, end, failedTrip } = open();
   for (let i = 0; i < 2; i++) end(cluster.undoOf(failedTrip()), endReasons.error.code);
   const text = expect.stringContaining("skein job recover --filter task:trip,trip/undo --dry-run");
-  expect(problems(cluster.state)).toMatchObject([{ text }]);
+  expect(alerts(cluster.state)).toMatchObject([{ text }]);
 });
 
 test("the advice for several cancelled undos is a retry, because a recovery skips them", () => {
@@ -68,17 +68,15 @@ test("the advice for several cancelled undos is a retry, because a recovery skip
     end(undo, endReasons.cancelled.code);
   }
   const text = expect.stringMatching(/2 undos of trip.*skein job retry/);
-  expect(problems(cluster.state)).toMatchObject([{ text }]);
+  expect(alerts(cluster.state)).toMatchObject([{ text }]);
 });
 
 test("an undo is no problem while it runs, but it is one once it is cancelled", () => {
   const { cluster, failedTrip } = open();
   const undo = cluster.undoOf(failedTrip());
-  expect(problems(cluster.state)).toEqual([]);
+  expect(alerts(cluster.state)).toEqual([]);
   cluster.ask({ kind: "cancelJob", job: undo.number, reason: "cancelled" });
-  expect(problems(cluster.state)).toMatchObject([
-    { text: expect.stringContaining("was cancelled") },
-  ]);
+  expect(alerts(cluster.state)).toMatchObject([{ text: expect.stringContaining("was cancelled") }]);
 });
 
 test("a failed undo is bad and names both remedies, until it is retried", () => {
@@ -88,12 +86,12 @@ test("a failed undo is bad and names both remedies, until it is retried", () => 
   const second = failedTrip();
   end(cluster.undoOf(second), endReasons.error.code);
   cluster.tryRetry(cluster.undoOf(first));
-  const [problem] = problems(cluster.state);
-  expect(problem?.level).toBe("bad");
-  expect(problem?.text).toContain(`skein job retry ${shortId(cluster.undoOf(second).id)}`);
-  expect(problem?.text).toContain(`skein job delete ${shortId(second.id)}`);
+  const [alert] = alerts(cluster.state);
+  expect(alert?.level).toBe("bad");
+  expect(alert?.text).toContain(`skein job retry ${shortId(cluster.undoOf(second).id)}`);
+  expect(alert?.text).toContain(`skein job delete ${shortId(second.id)}`);
   cluster.tryRetry(cluster.undoOf(second));
-  expect(problems(cluster.state)).toMatchObject([{ level: "warn" }]);
+  expect(alerts(cluster.state)).toMatchObject([{ level: "warn" }]);
 });
 
 test("an undo that keeps failing is one alert from its 15th minute to its success, across restarts", () => {
@@ -147,7 +145,7 @@ test.each(["deploys", "app remove"])(
     cluster.end(later, endReasons.error.code);
     expect(cluster.undosOf(later)).toEqual([]);
     cluster.cancel(job);
-    expect(ofStuck(cluster.state, cluster.state.time, new Map())).toMatchObject([
+    expect(checkStuck(cluster.state, cluster.state.time, new Map())).toMatchObject([
       {
         text: expect.stringContaining("Deploy a version with an undo"),
         name: "NothingFits",

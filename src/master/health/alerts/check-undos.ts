@@ -22,13 +22,13 @@ interface FailedUndos {
   recoverable: number;
 }
 
-/** At most two problems per task, each of which names one undo. Those that fail `skein doctor` come first. */
-export function ofUndos(state: State, time: number): Alert[] {
-  const failed = failedByTask(state).map((one) => ofFailed(state, one));
+/** At most two alerts per task, each of which names one undo. Those that fail `skein doctor` come first. */
+export function checkUndos(state: State, time: number): Alert[] {
+  const failed = failedByTask(state).map((one) => failedUndoAlert(state, one));
   const failing = overdueUndos(state, time)
     .toSorted((a, b) => b.forMs - a.forMs)
     .slice(0, pastLimits.alertsEachMax)
-    .map(ofFailing);
+    .map(failingUndoAlert);
   return [...failed, ...failing].toSorted((a, b) => +(b.level === "bad") - +(a.level === "bad"));
 }
 
@@ -51,7 +51,7 @@ function byUrgency(a: Job, b: Job): number {
   return +(a.ended === "") - +(b.ended === "") || a.number - b.number;
 }
 
-function ofFailed(state: State, { first: undo, undos, recoverable }: FailedUndos): Alert {
+function failedUndoAlert(state: State, { first: undo, undos, recoverable }: FailedUndos): Alert {
   const { task, original, subject, hint, link } = namesOf(undo);
   const all = undos > 1 ? ` In all, ${count(undos)} undos of ${task} are still owed.` : "";
   const end = undo.ended === "cancelled" ? "was cancelled" : "failed";
@@ -83,7 +83,7 @@ function remedies(state: State, undo: Job): string {
   return `Retry it with \`skein job retry ${shortId(undo.id)}\`${check}, or reverse the work manually and dismiss it with \`${dismiss}\`.`;
 }
 
-function ofFailing({ oldest, forMs, failing }: OverdueUndo): Alert {
+function failingUndoAlert({ oldest, forMs, failing }: OverdueUndo): Alert {
   const { task, subject, hint, link } = namesOf(oldest);
   const { concurrency } = oldest.spec;
   const key = concurrency?.hold ? ` Later jobs with its ordered key wait for it.` : "";

@@ -1,4 +1,4 @@
-// Finds the problems of workers: none takes work, or some are silent, lost or unable to start anything. The
+// Finds the alerts of workers: none takes work, or some are silent, lost or unable to start anything. The
 // workers of a drill are killed on purpose, so they do not count.
 
 import { hasHosted } from "../../../core/apps/app.ts";
@@ -23,18 +23,18 @@ import { bad, raise, tasksWait, warn, workersLink } from "./raise.ts";
 const crashLoopMin = 3;
 
 /** `isScaled` says that an autoscaler may be starting machines. */
-export function ofWorkers(state: State, time: number, isScaled = false): Alert[] {
-  const problems: Alert[] = [];
+export function checkWorkers(state: State, time: number, isScaled = false): Alert[] {
+  const alerts: Alert[] = [];
   const braked = brakeText(state, time);
-  if (braked !== undefined) problems.push(bad(braked, null, "/workers"));
+  if (braked !== undefined) alerts.push(bad(braked, null, "/workers"));
   const workers = regularWorkers(state);
   const idsOf = (...names: Worker["state"][]) =>
     workers.filter((worker) => names.includes(worker.state)).map(({ info }) => info.id);
   if (idsOf("active").length === 0) {
-    problems.push(...ofNone(state, workers.filter(isDraining), isScaled));
+    alerts.push(...checkNoWorker(state, workers.filter(isDraining), isScaled));
   }
   const silent = idsOf("suspect");
-  if (silent.length > 0) problems.push(ofSilent(state, silent, braked !== undefined));
+  if (silent.length > 0) alerts.push(silenceAlert(state, silent, braked !== undefined));
   const missed = workers.filter((one) => one.state === "lost" && !isRestarted(one, workers));
   if (missed.length > 0) {
     const lost = missed.map(({ info }) => info.id);
@@ -44,13 +44,13 @@ export function ofWorkers(state: State, time: number, isScaled = false): Alert[]
     const choice = ids.length === 0 ? "" : " Remove a worker only if you will not restart it.";
     const text = `${beingWorkers(lost)} lost: unfinished tasks will restart elsewhere.${choice}`;
     const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
-    problems.push(warn(text, hint, workersLink(lost)));
+    alerts.push(warn(text, hint, workersLink(lost)));
   }
-  return [...problems, ...ofCrashLoops(workers)];
+  return [...alerts, ...checkCrashLoops(workers)];
 }
 
 /** Reports apps whose process keeps being lost and restarted. The state forgets each loss after a minute. */
-function ofCrashLoops(workers: readonly Worker[]): Alert[] {
+function checkCrashLoops(workers: readonly Worker[]): Alert[] {
   const lost = workers.filter((one) => one.hosted && one.state === "lost");
   const byVersion = new Map<string, { app: string; crashes: number; lostTime: number }>();
   for (const { info, registeredTime, lostTime } of lost.toSorted(
@@ -84,7 +84,7 @@ function isRestarted({ hosted, info, lostTime }: Worker, workers: readonly Worke
 const idOf = ({ info }: Worker): string => info.id;
 
 /** Warns that no worker is active, which becomes `TaskDown` if it lasts. `resting` lists those that were cordoned or drained. */
-function ofNone(state: State, resting: readonly Worker[], isScaled: boolean): Alert[] {
+function checkNoWorker(state: State, resting: readonly Worker[], isScaled: boolean): Alert[] {
   const { waiting } = inQueues(state);
   const { ready } = clusterWork(state).tasks;
   const later = waiting > 0 ? `, and ${plural(waiting, "task")} will need a worker` : "";
@@ -95,25 +95,25 @@ function ofNone(state: State, resting: readonly Worker[], isScaled: boolean): Al
       ? [`Start the process of app ${listed(apps)}.`, "skein app list"]
       : ['Start one: "skein worker".', "skein worker"];
   const text = `No worker is active${wait}. ${todo}`;
-  let problem = warn(text, command, "/workers");
+  let alert = warn(text, command, "/workers");
   if (resting.length > 0) {
     const ids = resting.map(idOf);
     const states = [...Map.groupBy(resting, shownState)].map(
       ([word, some]) => `${listed(some.map(idOf))} ${some.length === 1 ? "is" : "are"} ${word}`,
     );
     const hint = `skein worker uncordon ${ids.slice(0, 5).join(" ")}`;
-    problem = warn(
+    alert = warn(
       `No worker is accepting work: ${states.join(", ")}${wait}.`,
       hint,
       workersLink(ids),
     );
   }
   // A cluster that has neither workers nor work is only idle.
-  if (waiting === 0) return resting.length > 0 ? [problem] : [];
-  if (!needsWorker(state)) return [problem];
+  if (waiting === 0) return resting.length > 0 ? [alert] : [];
+  if (!needsWorker(state)) return [alert];
   const isPlanned = resting.length > 0 || isScaled;
   const pending = isPlanned && { pendingMs: pastLimits.alertPlannedMs };
-  return [raise("NoWorker", problem.text, { ...problem, ...pending })];
+  return [raise("NoWorker", alert.text, { ...alert, ...pending })];
 }
 
 /** The apps whose hosted workers would run the ready tasks, or all such apps if no task is ready. */
@@ -133,7 +133,7 @@ function needsWorker({ classes, queues }: State): boolean {
 }
 
 /** Many silent workers have one cause, so they are one alert. */
-function ofSilent(state: State, silent: readonly string[], isBraked: boolean): Alert {
+function silenceAlert(state: State, silent: readonly string[], isBraked: boolean): Alert {
   const shown = `${beingWorkers(silent)} not responding${isBraked ? "" : " for a few seconds"}.`;
   const [hint, link] = ["skein worker list", workersLink(silent)];
   if (!isBraked && silent.length < limits.brakeWorkersMin) {
@@ -149,7 +149,7 @@ function ofSilent(state: State, silent: readonly string[], isBraked: boolean): A
 }
 
 /** Reports workers that cannot start anything, grouped by cause. */
-export function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Alert[] {
+export function checkAiling(state: State, ailing: ReadonlyMap<number, string>): Alert[] {
   const alike = new Map<string, string[]>();
   for (const [number, why] of ailing) {
     const id = state.workers.get(number)?.info.id;

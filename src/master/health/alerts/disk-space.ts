@@ -24,15 +24,15 @@ export interface Folders {
   readonly ownDir: string;
 }
 
-const addUpMs = 60_000;
+const scanMs = 60_000;
 
 export class DiskSpace {
   readonly #dir: string;
   readonly #ownDir: string;
   readonly #clock: Clock;
   #space: Space | undefined;
-  #isLooking = false;
-  #addedUpAt = -Infinity;
+  #isPolling = false;
+  #scannedAt = -Infinity;
 
   constructor({ dataDir, ownDir }: Folders, clock: Clock) {
     this.#dir = dataDir;
@@ -46,13 +46,13 @@ export class DiskSpace {
   }
 
   /** Measures the disk, unless that is under way. The result is immediate if there are no files to add up. */
-  look(isAlert: boolean): void {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+  poll(isAlert: boolean): void {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
     void this.#measure(isAlert)
       // A folder that is gone is an alert of its own, so the last numbers simply stay.
       .catch(() => {})
-      .finally(() => (this.#isLooking = false));
+      .finally(() => (this.#isPolling = false));
   }
 
   async #measure(isAlert: boolean): Promise<void> {
@@ -66,9 +66,9 @@ export class DiskSpace {
     const temporaryBytes = Math.max(before, after);
     const disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize, temporaryBytes };
     this.#space = { ...disk, ownBytes: this.#space?.ownBytes };
-    if (!isAlert || this.#clock.now() - this.#addedUpAt < addUpMs) return;
+    if (!isAlert || this.#clock.now() - this.#scannedAt < scanMs) return;
     this.#space = { ...disk, ownBytes: await bytesUnder(this.#dir) };
-    this.#addedUpAt = this.#clock.now();
+    this.#scannedAt = this.#clock.now();
   }
 }
 

@@ -21,7 +21,7 @@ export class Evidence {
   readonly pauses = new Map<string, Pause>();
   readonly #clock: Clock;
   /** The masters that resigned or said goodbye: when each was last missed, and when its excuse ends. */
-  readonly #farewells = new Map<string, { awayAt: number; endsAt: number }>();
+  readonly #shutdowns = new Map<string, { awayAt: number; endsAt: number }>();
   /** The masters that have not been seen since a leader resigned, and whether none has been elected since. */
   readonly #unseen = new Set<string>();
   #isVacant = false;
@@ -35,7 +35,7 @@ export class Evidence {
 
   /** Whether nothing here changes as time passes. */
   get isIdle(): boolean {
-    return this.#farewells.size === 0 && this.attempts.isIdle && this.outages.isIdle;
+    return this.#shutdowns.size === 0 && this.attempts.isIdle && this.outages.isIdle;
   }
 
   performed(state: State, effects: readonly Effect[]): void {
@@ -47,25 +47,25 @@ export class Evidence {
   }
 
   saidGoodbye(id: string): void {
-    this.#farewells.set(id, { awayAt: this.#clock.now(), endsAt: Infinity });
+    this.#shutdowns.set(id, { awayAt: this.#clock.now(), endsAt: Infinity });
   }
 
   excuseOf(id: string): AbsenceReason | undefined {
-    if (this.#farewells.has(id)) return "stopped";
+    if (this.#shutdowns.has(id)) return "stopped";
     return this.#unseen.has(id) ? "maybeStopped" : undefined;
   }
 
   /**
-   * A master that stays for a while after its farewell has only handed over, or is back. A short visit proves nothing:
+   * A master that stays for a while after its shutdown has only handed over, or is back. A short visit proves nothing:
    * a master lingers before it ends, and on a busy machine it falls silent again just after its start.
    */
   standBy(live: readonly Standby[]): void {
     const now = this.#clock.now();
     for (const { id } of live) this.#unseen.delete(id);
-    for (const [id, farewell] of this.#farewells) {
-      if (!live.some((one) => one.id === id)) farewell.awayAt = now;
-      const hasStayed = now - farewell.awayAt >= pastLimits.alertAfterMs;
-      if (hasStayed || now >= farewell.endsAt) this.#farewells.delete(id);
+    for (const [id, shutdown] of this.#shutdowns) {
+      if (!live.some((one) => one.id === id)) shutdown.awayAt = now;
+      const hasStayed = now - shutdown.awayAt >= pastLimits.alertAfterMs;
+      if (hasStayed || now >= shutdown.endsAt) this.#shutdowns.delete(id);
     }
   }
 
@@ -108,11 +108,11 @@ export class Evidence {
       this.#vacated(state);
     } else if (note.about === "master.joined") {
       // A standby does not see who stays, and a master that keeps dying at its start never does.
-      const farewell = this.#farewells.get(note.master);
+      const shutdown = this.#shutdowns.get(note.master);
       const endsAt = this.#clock.now() + pastLimits.alertResolveMs;
-      if (farewell) farewell.endsAt = Math.min(farewell.endsAt, endsAt);
+      if (shutdown) shutdown.endsAt = Math.min(shutdown.endsAt, endsAt);
     } else if (note.about === "master.left" || note.about === "master.elected") {
-      this.#farewells.delete(note.master);
+      this.#shutdowns.delete(note.master);
       this.#unseen.delete(note.master);
       if (note.about === "master.left") return;
       if (!this.#isVacant) this.#unseen.clear();

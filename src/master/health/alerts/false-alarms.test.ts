@@ -6,8 +6,8 @@ import { command, ServiceCluster } from "../../../core/services/services.fixture
 import { drillAmount, drillWorkers, drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import { LatencyWatch } from "../metrics/latency-watch.ts";
-import { ofQueues, ofStuck } from "./check-tasks.ts";
-import { ofWorkers } from "./check-workers.ts";
+import { checkQueues, checkStuck } from "./check-tasks.ts";
+import { checkWorkers } from "./check-workers.ts";
 import { recordsOf } from "./raise.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
@@ -51,7 +51,7 @@ test.each([
     cluster.run(12);
     for (const worker of workers) cluster.lose(worker);
     cluster.run(5);
-    expect(recordsOf(cluster.problems())).toHaveLength(2);
+    expect(recordsOf(cluster.alerts())).toHaveLength(2);
     for (const id of ["w1", "w2"]) cluster.worker(id, { cpu: 1_000 }, { incarnation: "2" });
     cluster.live = [standby];
     cluster.run(60);
@@ -64,15 +64,15 @@ test("neither the lag on waking nor a short burst of load is slowness, but half 
   const seconds = (count: number, lagMs: number) =>
     Array.from({ length: count }, () => {
       for (const ms of [1, 2, lagMs]) slowness.waited(ms);
-      slowness.look((now += Math.max(1_000, lagMs)));
-      return slowness.spell !== undefined;
+      slowness.poll((now += Math.max(1_000, lagMs)));
+      return slowness.period !== undefined;
     }).includes(true);
   expect([seconds(4, 500), seconds(1, night), seconds(60, 1)]).toEqual([false, false, false]);
   expect([seconds(15, 900), seconds(60, 1)]).toEqual([false, false]);
   for (let i = 0; i < 50; i++) expect([seconds(1, 900), seconds(3, 1)]).toEqual([false, false]);
   expect(seconds(25, 900)).toBe(true);
   seconds(11, 1);
-  expect(slowness.spell).toBeUndefined();
+  expect(slowness.period).toBeUndefined();
 });
 
 test("a lone master is restarted, and its workers take a while to find it", () => {
@@ -176,8 +176,8 @@ test("appends that are often a little slow count after minutes, and always or ve
     const slowness = new LatencyWatch(50);
     for (let second = 0; ; second++) {
       for (const ms of waits) slowness.waited(ms);
-      slowness.look(second * 1_000);
-      if (slowness.spell) return second;
+      slowness.poll(second * 1_000);
+      if (slowness.period) return second;
     }
   };
   expect(secondsUntilSlow(20, 60, 87, 120)).toBe(300);
@@ -190,7 +190,7 @@ test("the only worker, and the only one that fits, is drained for minutes", () =
   cluster.run(200);
   cluster.worker("small");
   cluster.run(200);
-  expect(cluster.problems()).toMatchObject([{ name: "NothingFits" }]);
+  expect(cluster.alerts()).toMatchObject([{ name: "NothingFits" }]);
 });
 
 test("an autoscaler takes minutes to start the first machine", () => {
@@ -209,9 +209,9 @@ test("the queue of services has ready tasks and no worker", () => {
   services.set({ code: command("v1") });
   const { state, time } = services;
   expect(state.queues.get(servicesQueue)?.waiting).toBeGreaterThan(0);
-  expect([...ofWorkers(state, time), ...ofQueues(state)]).toEqual([]);
+  expect([...checkWorkers(state, time), ...checkQueues(state)]).toEqual([]);
   services.worker("tiny", { cpu: 1 });
-  expect(ofStuck(state, time, new Map())).toEqual([]);
+  expect(checkStuck(state, time, new Map())).toEqual([]);
 });
 
 test("a drill's tasks fail and wait, and its workers are silent, ailing and lost", () => {
@@ -238,5 +238,5 @@ test("a drill's tasks fail and wait, and its workers are silent, ailing and lost
   cluster.run(40);
   cluster.worker("tiny", { cpu: 1 });
   cluster.run(40);
-  expect(cluster.problems()).toEqual([]);
+  expect(cluster.alerts()).toEqual([]);
 });

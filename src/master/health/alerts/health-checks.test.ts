@@ -77,9 +77,9 @@ test("a worker that can start nothing is given nothing, and says why wherever it
 
 test("a sound worker gets what an ailing one cannot start", async () => {
   says(await world.register("w1"), { ailing: "its disk is full" });
-  const sound = await world.register("w2");
+  const healthyWorkers = await world.register("w2");
   const job = await world.submit([1, 2]);
-  await expect.poll(() => world.assigned(sound, job).length).toBe(2);
+  await expect.poll(() => world.assigned(healthyWorkers, job).length).toBe(2);
 });
 
 test("what an earlier life of a worker said is not held against the next one", async () => {

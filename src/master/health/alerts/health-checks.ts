@@ -1,7 +1,7 @@
-// Lists the problems that keep work from running, or soon will. `skein status`, `skein doctor` and the
+// Lists the alerts that keep work from running, or soon will. `skein status`, `skein doctor` and the
 // dashboard's overview show them, and the leader journals those that last (X11). A cluster is healthy only if there
 // are none. The files `of-….ts` in this folder find them, and nothing else judges health. Most of them diagnose a
-// known cause. `ofProgress` judges by the outcome, so a new kind of stall needs no finder of its own.
+// known cause. `checkProgress` judges by the outcome, so a new kind of stall needs no check of its own.
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
@@ -14,42 +14,42 @@ import { archiveLimit } from "../../storage/disk/archive-limit.ts";
 import { overdueOn } from "../../workers/overdue-attempts.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { stillFailing } from "./check-apps.ts";
-import { ofCheckpoints } from "./check-checkpoints.ts";
-import { ofDatabase } from "./check-database.ts";
-import { ofFailures } from "./check-failures.ts";
-import { ofKeys } from "./check-keys.ts";
-import { ofLeader } from "./check-leader.ts";
-import { ofLosses } from "./check-losses.ts";
-import { ofMemory } from "./check-memory.ts";
-import { ofOverdue } from "./check-overdue.ts";
-import { ofTokens } from "./check-owners.ts";
-import { firstParked, ofParked } from "./check-parked.ts";
-import { ofProgress, worstStalls } from "./check-progress.ts";
-import { ofSchedules } from "./check-schedules.ts";
-import { ofSelf } from "./check-self.ts";
-import { ofStandbys, ofUnreachable } from "./check-standbys.ts";
-import { ofStore } from "./check-store.ts";
-import { ofFullQueues, ofQueues, ofStuck, ofBuilds } from "./check-tasks.ts";
-import { ofUndos } from "./check-undos.ts";
-import { ofAiling, ofWorkers } from "./check-workers.ts";
+import { checkCheckpoints } from "./check-checkpoints.ts";
+import { checkDatabase } from "./check-database.ts";
+import { checkFailures } from "./check-failures.ts";
+import { checkKeys } from "./check-keys.ts";
+import { recordedByLeader } from "./check-leader.ts";
+import { checkLosses } from "./check-losses.ts";
+import { checkMemory } from "./check-memory.ts";
+import { checkOverdue } from "./check-overdue.ts";
+import { checkTokens } from "./check-owners.ts";
+import { firstParked, checkParked } from "./check-parked.ts";
+import { checkProgress, worstStalls } from "./check-progress.ts";
+import { checkSchedules } from "./check-schedules.ts";
+import { checkOwnMaster } from "./check-self.ts";
+import { checkStandbys, checkUnreachable } from "./check-standbys.ts";
+import { checkStore } from "./check-store.ts";
+import { checkFullQueues, checkQueues, checkStuck, checkBuilds } from "./check-tasks.ts";
+import { checkUndos } from "./check-undos.ts";
+import { checkAiling, checkWorkers } from "./check-workers.ts";
 import { checkBlobs, unreadableBlobs } from "./check-data.ts";
-import { recordedServiceProblems, serviceProblems } from "./check-services.ts";
-import { heldProblems } from "./check-held-tasks.ts";
-import { floodProblems } from "./check-floods.ts";
-import { ofRetention } from "./check-retention.ts";
-import { ofHooks } from "./check-hooks.ts";
-import { ofSubscriptions } from "./check-topics.ts";
-import { ofErasures } from "./check-erasures.ts";
-import { ofOutbox } from "./check-outbox.ts";
-import { ofGaps, ofIds } from "./check-gaps.ts";
+import { checkServicesInState, checkServices } from "./check-services.ts";
+import { checkHeldTasks } from "./check-held-tasks.ts";
+import { checkFloods } from "./check-floods.ts";
+import { checkRetention } from "./check-retention.ts";
+import { checkHooks } from "./check-hooks.ts";
+import { checkSubscriptions } from "./check-topics.ts";
+import { checkErasures } from "./check-erasures.ts";
+import { checkOutbox } from "./check-outbox.ts";
+import { checkGaps, checkIds } from "./check-gaps.ts";
 import { bad, raise, recordsOf, warn } from "./raise.ts";
 
 type Attention = OverviewView["attention"];
 
-/** The most problems that are reported of each kind. */
+/** The most alerts that are reported of each kind. */
 const eachMax = 3;
 
-/** Lists the cluster's problems, roughly worst first. */
+/** Lists the cluster's alerts, roughly worst first. */
 export function attentionOf(master: Master, state: State, time: number): Attention {
   const shown = shownAlerts(master, state, time);
   return shown.map(({ level, text, hint, link = null, failures, loss }) => {
@@ -61,28 +61,28 @@ export function attentionOf(master: Master, state: State, time: number): Attenti
   });
 }
 
-/** The same problems, with the alerts that they stand for. */
+/** The same alerts, with the alerts that they stand for. */
 export function shownAlerts(master: Master, state: State, time: number): Alert[] {
-  const found = findWatched(master, state, time);
-  const { watch } = master.health;
+  const found = runChecks(master, state, time);
+  const { monitor } = master.health;
   const isShown = (alert: Alert) =>
-    !alert.isHiddenWhilePending || recordsOf([alert]).some((one) => watch.hasLasted(one));
-  // The compiler demands a row for each finder of `findWatched`. The rows are shown in this order.
+    !alert.isHiddenWhilePending || recordsOf([alert]).some((one) => monitor.hasLasted(one));
+  // The compiler demands a row for each check of `runChecks`. The rows are shown in this order.
   const all: Record<keyof typeof found, Alert[]> & Record<string, Alert[]> = {
-    leader: master.loop.leads ? ofJournal(master) : [warn(standsBy(master), null, "/masters")],
-    losses: ofLosses(state).slice(0, eachMax),
+    leader: master.loop.leads ? checkJournal(master) : [warn(standsBy(master), null, "/masters")],
+    losses: checkLosses(state).slice(0, eachMax),
     self: found.self,
-    ofLeader: freshLeader(master)
-      ? ofLeader(state, master.identity.id, Object.values(found).flat(), watch.stopped)
+    recordedByLeader: freshLeader(master)
+      ? recordedByLeader(state, master.identity.id, Object.values(found).flat(), monitor.stopped)
       : [],
     database: found.database,
     memory: found.memory,
-    gaps: ofArchives(master),
+    gaps: checkArchives(master),
     store: found.store,
     ids: found.ids,
     checkpoints: found.checkpoints,
     standbys: found.standbys,
-    unreachable: master.settings.publicUrl ? [] : ofUnreachable(master.presence?.standbys ?? []),
+    unreachable: master.settings.publicUrl ? [] : checkUnreachable(master.presence?.standbys ?? []),
     workers: found.workers,
     ailing: worstFew(found.ailing),
     services: found.services,
@@ -100,53 +100,53 @@ export function shownAlerts(master: Master, state: State, time: number): Alert[]
     stalled: worstStalls(found.stalled, eachMax),
     failures: worstFew(found.failures),
     undos: worstFew(found.undos),
-    erasures: worstFew(ofErasures(state, time, master.erasures)),
-    keys: ofKeys(state).slice(0, eachMax),
-    lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
+    erasures: worstFew(checkErasures(state, time, master.erasures)),
+    keys: checkKeys(state).slice(0, eachMax),
+    lastHour: checkLastHour(master, state, found.failures).slice(0, eachMax),
     queues: worstFew(found.queues),
-    fullQueues: ofFullQueues(state).slice(0, eachMax),
-    floods: floodProblems(state, master.clock.wall()).slice(0, eachMax),
+    fullQueues: checkFullQueues(state).slice(0, eachMax),
+    floods: checkFloods(state, master.clock.wall()).slice(0, eachMax),
     retention: found.retention,
     tokens: worstFew(found.tokens),
-    subscriptions: ofSubscriptions(state).slice(0, eachMax),
-    held: heldProblems(state, eachMax),
+    subscriptions: checkSubscriptions(state).slice(0, eachMax),
+    held: checkHeldTasks(state, eachMax),
   };
   return Object.values(all).flat().filter(isShown);
 }
 
-/** Warnings must not displace a bad problem, because the status and `skein doctor` take their level from this list. */
-function worstFew(problems: readonly Alert[]): Alert[] {
-  return problems
+/** Warnings must not displace a bad alert, because the status and `skein doctor` take their level from this list. */
+function worstFew(alerts: readonly Alert[]): Alert[] {
+  return alerts
     .toSorted((a, b) => Number(b.level === "bad") - Number(a.level === "bad"))
     .slice(0, eachMax);
 }
 
-/** The problems that the state alone shows, in the same order. */
+/** The alerts that the state alone shows, in the same order. */
 export function stateAlerts(state: State, time: number): Alert[] {
   return [
-    ...ofLosses(state).slice(0, eachMax),
-    ...ofWorkers(state, time),
-    ...recordedServiceProblems(state, time),
-    ...ofSchedules(state, state.wall).slice(0, eachMax),
-    ...ofStuck(state, time, new Map()).slice(0, eachMax),
-    ...firstParked(state, ofParked(state), eachMax),
-    ...ofUndos(state, time).slice(0, eachMax),
-    ...ofKeys(state).slice(0, eachMax),
-    ...ofQueues(state).slice(0, eachMax),
-    ...ofFullQueues(state).slice(0, eachMax),
-    ...ofSubscriptions(state).slice(0, eachMax),
-    ...heldProblems(state, eachMax),
+    ...checkLosses(state).slice(0, eachMax),
+    ...checkWorkers(state, time),
+    ...checkServicesInState(state, time),
+    ...checkSchedules(state, state.wall).slice(0, eachMax),
+    ...checkStuck(state, time, new Map()).slice(0, eachMax),
+    ...firstParked(state, checkParked(state), eachMax),
+    ...checkUndos(state, time).slice(0, eachMax),
+    ...checkKeys(state).slice(0, eachMax),
+    ...checkQueues(state).slice(0, eachMax),
+    ...checkFullQueues(state).slice(0, eachMax),
+    ...checkSubscriptions(state).slice(0, eachMax),
+    ...checkHeldTasks(state, eachMax),
   ];
 }
 
-/** The problems that may be alerts. A standby watches only itself. */
+/** The alerts that may be alerts. A standby watches only itself. */
 export function monitoredAlerts(master: Master, state: State, time: number): Alert[] {
-  if (!master.loop.leads) return ofOwnProcess(master, state);
-  return Object.values(findWatched(master, state, time)).flat();
+  if (!master.loop.leads) return checkOwnProcess(master, state);
+  return Object.values(runChecks(master, state, time)).flat();
 }
 
 /** This runs once a second, so nothing in it may visit all jobs or all tasks. */
-function findWatched(master: Master, state: State, time: number) {
+function runChecks(master: Master, state: State, time: number) {
   const { evidence } = master.health;
   const ailing = master.sessions.conditions.ailing(state);
   const isScaled = master.pools.isAnyHeard(state);
@@ -156,46 +156,46 @@ function findWatched(master: Master, state: State, time: number) {
   const { loads } = master.sessions.conditions;
   const overdue = [...state.workers.values()].flatMap((one) => overdueOn(state, loads, one));
   return {
-    self: ofOwnProcess(master, state),
-    database: master.loop.leads ? ofDatabase(master.database?.room) : [],
-    memory: master.loop.leads ? ofMemory({ state, memory: master.memory.masters() }) : [],
+    self: checkOwnProcess(master, state),
+    database: master.loop.leads ? checkDatabase(master.database?.room) : [],
+    memory: master.loop.leads ? checkMemory({ state, memory: master.memory.masters() }) : [],
     standbys: master.loop.leads
-      ? ofStandbys(state, standbysOf(master), excuseOf, { areReplaceable })
+      ? checkStandbys(state, standbysOf(master), excuseOf, { areReplaceable })
       : [],
-    workers: ofWorkers(state, time, isScaled),
-    ailing: ofAiling(state, ailing),
-    services: serviceProblems(master, state, time),
-    schedules: ofSchedules(state, master.clock.wall(), master.health.progress),
-    outbox: master.outbox ? ofOutbox(master.outbox.facts) : [],
-    hooks: ofHooks(state, master.token, master.clock.wall()),
-    tokens: ofTokens(state, master.clock.wall()),
-    retention: ofRetention(state, {
+    workers: checkWorkers(state, time, isScaled),
+    ailing: checkAiling(state, ailing),
+    services: checkServices(master, state, time),
+    schedules: checkSchedules(state, master.clock.wall(), master.health.progress),
+    outbox: master.outbox ? checkOutbox(master.outbox.facts) : [],
+    hooks: checkHooks(state, master.token, master.clock.wall()),
+    tokens: checkTokens(state, master.clock.wall()),
+    retention: checkRetention(state, {
       extent: master.archive.extent,
       limit: archiveLimit(master),
       bytesMax: master.archiveBytesMax,
       wall: master.retentionClock.wall(),
     }),
-    ids: master.loop.leads ? ofIds(state, master.archive.lacks, time) : [],
-    store: master.store ? ofStore(master.store.facts()) : [],
-    checkpoints: ofCheckpoints(master.checkpoints?.facts.failure),
-    results: ofResults(master, state),
+    ids: master.loop.leads ? checkIds(state, master.archive.lacks, time) : [],
+    store: master.store ? checkStore(master.store.facts()) : [],
+    checkpoints: checkCheckpoints(master.checkpoints?.facts.failure),
+    results: checkResults(master, state),
     data: unreadableBlobs(master),
-    blocked: master.health.blocked.problems(state),
-    down: evidence.outages.problems(),
-    stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
-    parked: ofParked(state),
-    overdue: ofOverdue(state, overdue),
-    stalled: ofProgress(state, time, master.health.progress),
-    failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
-    undos: ofUndos(state, time),
-    queues: ofQueues(state, evidence.pauses),
+    blocked: master.health.blocked.alerts(state),
+    down: evidence.outages.alerts(),
+    stuck: [...checkStuck(state, time, ailing, isScaled), ...checkBuilds(state)],
+    parked: checkParked(state),
+    overdue: checkOverdue(state, overdue),
+    stalled: checkProgress(state, time, master.health.progress),
+    failures: checkFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
+    undos: checkUndos(state, time),
+    queues: checkQueues(state, evidence.pauses),
   };
 }
 
-function ofOwnProcess(master: Master, { index }: State): Alert[] {
+function checkOwnProcess(master: Master, { index }: State): Alert[] {
   const { identity, loop, folder, archive, journal, metrics, health } = master;
   const { share, ownShare, shortage } = master.usage();
-  return ofSelf({
+  return checkOwnMaster({
     id: identity.id,
     leads: loop.leads,
     now: master.clock.now(),
@@ -209,8 +209,8 @@ function ofOwnProcess(master: Master, { index }: State): Alert[] {
     share: ownShare ?? share,
     shortage,
     space: health.disk.space,
-    slowAppends: metrics.slowAppends.spell,
-    lag: metrics.slowLoop.spell,
+    slowAppends: metrics.slowAppends.period,
+    lag: metrics.slowLoop.period,
   });
 }
 
@@ -224,7 +224,7 @@ function standsBy(master: Master): string {
 }
 
 /** An idle leader has no append that would stall. */
-function ofJournal(master: Master): Alert[] {
+function checkJournal(master: Master): Alert[] {
   const failure = journalFailure(master);
   if (!failure || isAmongWarnings(master)) return [];
   return [bad(`${failure.text} ${failure.todo}`, null, "/masters")];
@@ -235,14 +235,14 @@ function isAmongWarnings({ journal: { failure, warnings = [] } }: Master): boole
 }
 
 /** These are not alerts: a repair is routine, and a gap that cannot be repaired would be one without an end. */
-function ofArchives({ identity: { id }, repair, peers, loop }: Master): Alert[] {
-  return ofGaps([{ id, gaps: repair.gaps }, ...peers.live()], loop.leads ? id : undefined);
+function checkArchives({ identity: { id }, repair, peers, loop }: Master): Alert[] {
+  return checkGaps([{ id, gaps: repair.gaps }, ...peers.live()], loop.leads ? id : undefined);
 }
 
 /** Reports values that the masters cannot store. */
-function ofResults({ sessions, copies }: Master, state: State): Alert[] {
+function checkResults({ sessions, copies }: Master, state: State): Alert[] {
   const waiting = sessions.conditions.unstored(state).filter(({ isRunning }) => !isRunning);
-  const problems = waiting.slice(0, eachMax).flatMap(({ job: number, task, why }) => {
+  const alerts = waiting.slice(0, eachMax).flatMap(({ job: number, task, why }) => {
     const job = state.jobs.get(number);
     if (!job) return [];
     const name = `${shortId(job.id)}/${task}`;
@@ -256,13 +256,13 @@ function ofResults({ sessions, copies }: Master, state: State): Alert[] {
   if (alone > 0) {
     const what = alone === 1 ? "1 large value is waiting" : `${alone} large values are waiting`;
     const text = `${what} to be replicated, but no standby is accepting copies. Check their disks.`;
-    problems.unshift(raise("ResultsWait", text, { hint: "skein master list", link: "/masters" }));
+    alerts.unshift(raise("ResultsWait", text, { hint: "skein master list", link: "/masters" }));
   }
-  return problems;
+  return alerts;
 }
 
 /** Reports workers whose failures are too rare, or too long ago, for an alert. */
-function ofLastHour(
+function checkLastHour(
   { workerEnds, sessions }: Master,
   state: State,
   failures: readonly Alert[],

@@ -16,7 +16,7 @@ import { Stalls } from "./stalls.ts";
 import { AlertMonitor, type MonitorPorts } from "./monitor.ts";
 
 export interface Health {
-  readonly watch: AlertMonitor;
+  readonly monitor: AlertMonitor;
   readonly evidence: Evidence;
   readonly disk: DiskSpace;
   readonly stalls: Stalls;
@@ -28,7 +28,7 @@ export interface Health {
 export interface HealthOptions
   extends Folders, Pick<MonitorPorts, "loop" | "log" | "own" | "sample"> {
   readonly clock: Clock;
-  readonly metrics: Pick<Metrics, "lookAtSpeed" | "slowAppends" | "slowLoop">;
+  readonly metrics: Pick<Metrics, "pollLatency" | "slowAppends" | "slowLoop">;
   readonly progress: ProgressWatch;
   /** Is called before the checks run, and sleeps with them. */
   readonly track: (state: State) => void;
@@ -36,46 +36,46 @@ export interface HealthOptions
   readonly isIdle: () => boolean;
   readonly failingTasks: () => readonly FailingTask[];
   readonly live: () => readonly Standby[];
-  /** The problems that may be alerts. `skein status` shows the same ones. */
-  readonly problems: (state: State) => readonly Alert[];
+  /** The alerts that may be alerts. `skein status` shows the same ones. */
+  readonly alerts: (state: State) => readonly Alert[];
 }
 
 export function watchHealth(options: HealthOptions): Health {
-  const { clock, loop, log, own, metrics, progress, live, problems } = options;
+  const { clock, loop, log, own, metrics, progress, live, alerts } = options;
   const evidence = loop.peek((state) => new Evidence(clock, state));
   const stalls = new Stalls({ clock, loop, own, countsSleep: !isLinux });
   const continued = () => stalls.continued();
   process.on("SIGCONT", continued);
   const disk = new DiskSpace(options, clock);
   const sample = (state: State) => {
-    metrics.lookAtSpeed();
+    metrics.pollLatency();
     options.sample(state);
   };
   const isIdle = (state: State) =>
     options.isIdle() &&
     evidence.isIdle &&
     stalls.isIdle &&
-    !(metrics.slowAppends.spell ?? metrics.slowLoop.spell) &&
+    !(metrics.slowAppends.period ?? metrics.slowLoop.period) &&
     (!loop.leads || areStandbysQuiet(state, live()));
   let isDiskFull = false;
   const find = (state: State) => {
-    disk.look(isDiskFull);
+    disk.poll(isDiskFull);
     options.track(state);
     evidence.standBy(live());
-    evidence.outages.look(state, options.failingTasks());
-    const found = recordsOf(problems(state));
+    evidence.outages.poll(state, options.failingTasks());
+    const found = recordsOf(alerts(state));
     isDiskFull = found.some(({ name, about }) => name === "DiskFull" && about === own);
     return [...found, ...stalls.found(state)];
   };
   const isUndecided: MonitorPorts["isUndecided"] = (state, alert) =>
     evidence.isUndecided(state, alert, live());
-  const watch = new AlertMonitor({ clock, loop, log, own, sample, isIdle, find, isUndecided });
+  const monitor = new AlertMonitor({ clock, loop, log, own, sample, isIdle, find, isUndecided });
   const stop = () => {
     process.off("SIGCONT", continued);
     stalls.stop();
-    watch.stop();
+    monitor.stop();
   };
-  return { watch, evidence, disk, stalls, blocked: new BlockedTasks(clock), progress, stop };
+  return { monitor, evidence, disk, stalls, blocked: new BlockedTasks(clock), progress, stop };
 }
 
 /** Whether every other master is connected, and reports nothing. */

@@ -34,7 +34,7 @@ export interface LossPorts {
   readonly live: () => readonly Standby[];
 }
 
-interface Testimony {
+interface LossReport {
   readonly witness: string;
   readonly evidence: LossEvidence;
 }
@@ -49,9 +49,9 @@ export class LossWatch {
   offered: number | undefined;
   readonly #ports: LossPorts;
   /** Each has the function that discards its stored copy. */
-  readonly #pending = new Map<Testimony, (() => Promise<void>) | undefined>();
+  readonly #pending = new Map<LossReport, (() => Promise<void>) | undefined>();
   readonly #memoPrefix: string;
-  #askAt = 0;
+  #retryAt = 0;
   #memosTerm = 0;
 
   constructor(ports: LossPorts) {
@@ -61,7 +61,7 @@ export class LossWatch {
     const discard = async () => {
       if (!stored.some((one) => this.#pending.has(one))) await removeLossEvidence(ports.dir);
     };
-    for (const testimony of stored) this.#pending.set(testimony, discard);
+    for (const lossReport of stored) this.#pending.set(lossReport, discard);
   }
 
   /** Calls `done` once a new loss is durable, and immediately if there is none. Call it only on a leader. */
@@ -73,13 +73,13 @@ export class LossWatch {
   }
 
   /** Is called once per second. */
-  look(state: State): void {
+  poll(state: State): void {
     const { clock, loop } = this.#ports;
     // On a leader, the batch that records a loss must be durable before its evidence is discarded.
     if (loop.durableIndex >= state.index) this.#discardSettled(state);
     if (!loop.leads) return this.#offer(state);
-    if (clock.now() < this.#askAt) return;
-    for (const { witness, evidence } of this.#testimonies()) this.report(witness, evidence);
+    if (clock.now() < this.#retryAt) return;
+    for (const { witness, evidence } of this.#reports()) this.report(witness, evidence);
     // In a stored journal, a leader of 0.9.0 may have ended these.
     for (const fork of state.elections) {
       if (!fork.loss || fork.loss.isAcknowledged) continue;
@@ -90,7 +90,7 @@ export class LossWatch {
 
   /**
    * Records the losses that this leader has evidence of. Await this before a `once` step or an undo may
-   * begin, because workers get their orders before the first call of `look`.
+   * begin, because workers get their orders before the first call of `poll`.
    */
   async catchUp(): Promise<void> {
     const { database, loop } = this.#ports;
@@ -103,13 +103,13 @@ export class LossWatch {
       this.readMemos(memos);
       this.#memosTerm = term;
     }
-    for (const { witness, evidence } of loop.leads ? this.#testimonies() : []) {
+    for (const { witness, evidence } of loop.leads ? this.#reports() : []) {
       const answer = await new Promise<Answer>((done) => this.report(witness, evidence, done));
       if (!answer.ok) throw toError(answer);
     }
   }
 
-  *#testimonies(): Iterable<Testimony> {
+  *#reports(): Iterable<LossReport> {
     yield* this.#pending.keys();
     for (const { id, lost } of this.#ports.live())
       if (lost !== undefined)
@@ -123,14 +123,14 @@ export class LossWatch {
     for (const [name, text] of memos) {
       // The cast is safe, because only `#writeMemo` writes these rows.
       if (name.startsWith(this.#memoPrefix))
-        this.#pending.set(JSON.parse(text) as Testimony, () => deleteMemo(database, name));
+        this.#pending.set(JSON.parse(text) as LossReport, () => deleteMemo(database, name));
     }
   }
 
   /** Call this before the state is rebuilt, because the journal may have been replaced meanwhile. */
   rememberPosition(): void {
-    const testimony = this.#position();
-    if (testimony) this.#pending.set(testimony, undefined);
+    const lossReport = this.#position();
+    if (lossReport) this.#pending.set(lossReport, undefined);
   }
 
   /** Calls `halt` once the next leader can learn how far this master had come. */
@@ -138,10 +138,10 @@ export class LossWatch {
     const { clock, database, loop } = this.#ports;
     const isRewound =
       why instanceof JournalHalt && (why.kind === "head_went_back" || why.kind === "broken_chain");
-    const testimony = database && (isRewound || loop.halted) && this.#position();
-    if (!testimony) return halt();
+    const lossReport = database && (isRewound || loop.halted) && this.#position();
+    if (!lossReport) return halt();
     const late = new Promise<void>((resolve) => clock.after(memoMs, resolve));
-    void Promise.race([this.#writeMemo(testimony), late]).then(halt);
+    void Promise.race([this.#writeMemo(lossReport), late]).then(halt);
   }
 
   #begin(
@@ -152,48 +152,48 @@ export class LossWatch {
     const { clock, loop } = this.#ports;
     const alert = loop.peek((state) => alertOfLoss(state, fork, facts, Math.floor(clock.wall())));
     loop.request({ kind: "setAlert", alert, until: null }, 1_024, (answer) => {
-      if (!answer.ok) this.#askAt = clock.now() + retryMs;
+      if (!answer.ok) this.#retryAt = clock.now() + retryMs;
       done?.(answer);
     });
   }
 
   #discardSettled(state: State): void {
-    for (const [testimony, discard] of this.#pending) {
-      const fork = forkOf(state, testimony.evidence);
+    for (const [lossReport, discard] of this.#pending) {
+      const fork = forkOf(state, lossReport.evidence);
       // A journal that is still shorter has yet to get its fork, or to get the batches back.
-      if (fork ? !fork.loss : state.index < testimony.evidence.index) continue;
-      this.#pending.delete(testimony);
+      if (fork ? !fork.loss : state.index < lossReport.evidence.index) continue;
+      this.#pending.delete(lossReport);
       discard?.().catch(() => {}); // Evidence that remains is judged again, with the same result.
     }
   }
 
   #offer(state: State): void {
-    for (const testimony of this.#pending.keys()) {
-      const fork = forkOf(state, testimony.evidence);
+    for (const lossReport of this.#pending.keys()) {
+      const fork = forkOf(state, lossReport.evidence);
       if (!fork) continue;
-      if (fork.index !== this.offered) void this.#writeMemo(testimony);
+      if (fork.index !== this.offered) void this.#writeMemo(lossReport);
       this.offered = fork.index;
       return;
     }
     this.offered = undefined;
   }
 
-  async #writeMemo(testimony: Testimony): Promise<void> {
+  async #writeMemo(lossReport: LossReport): Promise<void> {
     const { database, log } = this.#ports;
     if (!database) return;
-    const name = this.#memoPrefix + testimony.evidence.index;
-    await writeMemo(database, name, JSON.stringify(testimony)).catch((error: unknown) =>
+    const name = this.#memoPrefix + lossReport.evidence.index;
+    await writeMemo(database, name, JSON.stringify(lossReport)).catch((error: unknown) =>
       log.warn("failed to store this master's last position for the leader", { error }),
     );
   }
 
-  #position(): Testimony | undefined {
+  #position(): LossReport | undefined {
     const { loop } = this.#ports;
     const position = loop.peek(positionOf);
     return position ? this.#own({ ...position, index: loop.durableIndex }) : undefined;
   }
 
-  #own(evidence: LossEvidence): Testimony {
+  #own(evidence: LossEvidence): LossReport {
     return { witness: `master ${this.#ports.own}`, evidence };
   }
 }

@@ -6,8 +6,8 @@ import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { ofLeader } from "./check-leader.ts";
-import { ofStandbys } from "./check-standbys.ts";
+import { recordedByLeader } from "./check-leader.ts";
+import { checkStandbys } from "./check-standbys.ts";
 import { raise } from "./raise.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 
@@ -104,7 +104,7 @@ describe("an alert", () => {
   });
 
   test("is not shown by a standby once the leader has stopped finding it, unless it returns", () => {
-    const shown = () => ofLeader(cluster.state, "m2", [], cluster.watch.stopped).length;
+    const shown = () => recordedByLeader(cluster.state, "m2", [], cluster.watch.stopped).length;
     fullFor(30);
     expect(shown()).toBe(1);
     cluster.run(4);
@@ -371,7 +371,7 @@ describe("within half a minute the leader records", () => {
 test("where masters are replaced under new ids, the warning about a dead one says that it clears", () => {
   const cluster = new WatchedCluster();
   cluster.standby("m2");
-  const [problem] = ofStandbys(cluster.state, [], () => undefined, { areReplaceable: true });
-  expect(problem?.text).toContain("One master is running. If m2 was replaced, no action is needed");
-  expect(problem?.recordAs?.[0]?.text).toMatch(/No other master stands by\.$/);
+  const [alert] = checkStandbys(cluster.state, [], () => undefined, { areReplaceable: true });
+  expect(alert?.text).toContain("One master is running. If m2 was replaced, no action is needed");
+  expect(alert?.recordAs?.[0]?.text).toMatch(/No other master stands by\.$/);
 });

@@ -3,9 +3,9 @@
 // Owns: since when each alert has been seen, and the requests that begin and end it.
 // Does not own: what an alert is (the of-*.ts files), or which alerts are open (the state).
 //
-// - Each look compares what has been seen with the state. So a request that was refused or lost is simply made
+// - Each poll compares what has been seen with the state. So a request that was refused or lost is simply made
 //   again, with the same times (X12), and a new leader continues the open alerts.
-// - After an election or a sleep, workers and standbys need time to come back. Nothing that a look finds begins in
+// - After an election or a sleep, workers and standbys need time to come back. Nothing that a poll finds begins in
 //   that time, and nothing ends for a minute.
 // - A standby watches only itself. It offers its alerts to the leader until the journal has them. The leader
 //   tells it which open alerts have stopped, because the journal learns that only a minute later.
@@ -45,7 +45,7 @@ interface TrackedAlert {
   alert: RecordedAlert;
   size: number;
   readonly firstAt: number;
-  /** When its last evidence came, and when a look last found it. The latter is null for an earlier leader's. */
+  /** When its last evidence came, and when a poll last found it. The latter is null for an earlier leader's. */
   lastAt: number;
   lastWall: number;
   foundAt: number | null;
@@ -55,15 +55,15 @@ interface TrackedAlert {
   /** Its end has been requested. */
   isEnding: boolean;
   /** No request is made before this time. */
-  askAt: number;
+  retryAt: number;
 }
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** The most consecutive checks that are skipped, so that an idle master polls every 5 s. */
 const skipsMax = 4;
 /** An alert that has not lasted yet survives a pause of this length. */
-const flickerMs = 3_000;
-/** A look that is this late follows a sleep, a stall, or a step of the clock. */
+const debounceMs = 3_000;
+/** A poll that is this late follows a sleep, a stall, or a step of the clock. */
 const gapMs = 5_000;
 /** A batch that the journal refuses makes the master rebuild its state, so retries are rare. */
 const retryMs = 15_000;
@@ -71,8 +71,8 @@ const none: readonly string[] = [];
 
 export class AlertMonitor {
   readonly #ports: MonitorPorts;
-  readonly #seen = new Map<string, TrackedAlert>();
-  #looked: { readonly at: number; readonly wall: number };
+  readonly #tracked = new Map<string, TrackedAlert>();
+  #polled: { readonly at: number; readonly wall: number };
   /** The term in which this master leads, or 0. */
   #term = 0;
   /** When this master was elected, or woke up. */
@@ -87,8 +87,8 @@ export class AlertMonitor {
 
   constructor(ports: MonitorPorts) {
     this.#ports = ports;
-    this.#looked = { at: ports.clock.now(), wall: ports.clock.wall() };
-    this.#cancel = onEveryTick(ports.clock, lookMs, () => this.#tick());
+    this.#polled = { at: ports.clock.now(), wall: ports.clock.wall() };
+    this.#cancel = onEveryTick(ports.clock, pollMs, () => this.#tick());
   }
 
   stop(): void {
@@ -97,24 +97,24 @@ export class AlertMonitor {
 
   /** Whether the alert has lasted long enough for the journal, even if the journal cannot take it. */
   hasLasted(alert: Pick<RecordedAlert, "name" | "about">): boolean {
-    return this.#seen.get(alertKey(alert))?.hasLasted ?? false;
+    return this.#tracked.get(alertKey(alert))?.hasLasted ?? false;
   }
 
   /** When an open alert was last seen, if this leader does not find it. The journal learns that a minute later. */
   stoppedAt(alert: Pick<RecordedAlert, "name" | "about">): number | undefined {
     const { loop, isUndecided } = this.#ports;
-    const seen = this.#seen.get(alertKey(alert));
-    if (!seen || !loop.leads || loop.rebuilding || this.#isFailing) return undefined;
-    if (this.#looked.at - (seen.foundAt ?? seen.firstAt) < flickerMs) return undefined;
-    const isInherited = seen.foundAt === null;
-    if (isInherited && loop.peek((state) => isUndecided(state, seen.alert))) return undefined;
-    return seen.lastWall;
+    const tracked = this.#tracked.get(alertKey(alert));
+    if (!tracked || !loop.leads || loop.rebuilding || this.#isFailing) return undefined;
+    if (this.#polled.at - (tracked.foundAt ?? tracked.firstAt) < debounceMs) return undefined;
+    const isInherited = tracked.foundAt === null;
+    if (isInherited && loop.peek((state) => isUndecided(state, tracked.alert))) return undefined;
+    return tracked.lastWall;
   }
 
   /** The keys of the alerts with a `stoppedAt` on the leader. Old news is void, because they may have returned. */
   get stopped(): readonly string[] {
     const { keys, at } = this.#stopped;
-    return keys.length > 0 && this.#ports.clock.now() - at < flickerMs ? keys : none;
+    return keys.length > 0 && this.#ports.clock.now() - at < debounceMs ? keys : none;
   }
 
   /** Takes the leader's `stopped`. */
@@ -125,8 +125,8 @@ export class AlertMonitor {
   /** What this master sends to the leader while it stands by. */
   offered(): PeerAlert[] {
     const now = this.#ports.clock.now();
-    return [...this.#seen.values()]
-      .filter((seen) => seen.hasLasted && this.#isOwn(seen.alert))
+    return [...this.#tracked.values()]
+      .filter((tracked) => tracked.hasLasted && this.#isOwn(tracked.alert))
       .map(({ alert: { name, level, text, hint, facts }, firstAt, lastAt }) => {
         const ages = { firstMs: Math.round(now - firstAt), lastMs: Math.round(now - lastAt) };
         return { name, level, text, hint, ...(facts && { facts }), ...ages };
@@ -137,23 +137,23 @@ export class AlertMonitor {
     const { clock, loop, log } = this.#ports;
     const [now, wall] = [clock.now(), Math.floor(clock.wall())];
     // Some systems stop the monotonic clock while they sleep, so both clocks are read.
-    const passed = [now - this.#looked.at, wall - this.#looked.wall];
-    this.#looked = { at: now, wall };
-    if (passed.some((ms) => Math.abs(ms - lookMs) > gapMs)) {
+    const passed = [now - this.#polled.at, wall - this.#polled.wall];
+    this.#polled = { at: now, wall };
+    if (passed.some((ms) => Math.abs(ms - pollMs) > gapMs)) {
       this.#wokeAt = now;
       this.#skips = 0;
-      for (const [key, { hasLasted }] of this.#seen) if (!hasLasted) this.#seen.delete(key);
+      for (const [key, { hasLasted }] of this.#tracked) if (!hasLasted) this.#tracked.delete(key);
     }
     if (loop.rebuilding) return;
     try {
       loop.peek((state) => {
         this.#ports.sample(state);
         if (this.#maySleep(state, now)) this.#skips++;
-        else this.#look(state, now);
+        else this.#poll(state, now);
       });
       this.#isFailing = false;
     } catch (error) {
-      // A look only reads. If a state made it end this master, that state would end each next leader too.
+      // A poll only reads. If a state made it end this master, that state would end each next leader too.
       if (!this.#isFailing) log.error("health check failed", { error });
       this.#isFailing = true;
     }
@@ -161,37 +161,33 @@ export class AlertMonitor {
 
   #maySleep(state: State, now: number): boolean {
     const { loop, isIdle } = this.#ports;
-    if (this.#skips === skipsMax || this.#seen.size > 0 || this.#isFailing) return false;
+    if (this.#skips === skipsMax || this.#tracked.size > 0 || this.#isFailing) return false;
     const hasChanged =
       state.index !== this.#checkedIndex || (loop.leads ? state.term : 0) !== this.#term;
     return !hasChanged && now - this.#wokeAt >= pastLimits.alertGraceMs && isIdle(state);
   }
 
-  #look(state: State, now: number): void {
+  #poll(state: State, now: number): void {
     const { loop, find } = this.#ports;
-    const [sleptMs, hasChanged] = [this.#skips * lookMs, state.index !== this.#checkedIndex];
+    const [sleptMs, hasChanged] = [this.#skips * pollMs, state.index !== this.#checkedIndex];
     [this.#skips, this.#checkedIndex] = [0, state.index];
     const term = loop.leads ? state.term : 0;
     if (term !== this.#term && term !== 0) this.#wokeAt = now;
     this.#term = term;
     if (loop.leads) this.#inherit(state, now);
     const counts = new Map<string, number>();
-    for (const { alert } of this.#seen.values()) addOne(counts, alert.name);
-    for (const sighting of find(state)) {
-      const isNew = !this.#seen.has(alertKey(sighting));
+    for (const { alert } of this.#tracked.values()) addOne(counts, alert.name);
+    for (const found of find(state)) {
+      const isNew = !this.#tracked.has(alertKey(found));
       // A thousand workers with a full disk must leave room for other alerts.
-      if (isNew && addOne(counts, sighting.name) > pastLimits.alertsEachMax) continue;
-      this.#found(
-        sighting,
-        now,
-        hasChanged && definitionOf(sighting.name)?.isOfState ? 0 : sleptMs,
-      );
+      if (isNew && addOne(counts, found.name) > pastLimits.alertsEachMax) continue;
+      this.#update(found, now, hasChanged && definitionOf(found.name)?.isOfState ? 0 : sleptMs);
     }
-    for (const [key, seen] of this.#seen) {
-      if (!seen.hasLasted) {
-        if (now - (seen.foundAt ?? now) >= flickerMs) this.#seen.delete(key);
-      } else if (loop.leads) this.#record(state, key, seen, now);
-      else this.#keepOffering(state, key, seen, now);
+    for (const [key, tracked] of this.#tracked) {
+      if (!tracked.hasLasted) {
+        if (now - (tracked.foundAt ?? now) >= debounceMs) this.#tracked.delete(key);
+      } else if (loop.leads) this.#record(state, key, tracked, now);
+      else this.#keepOffering(state, key, tracked, now);
     }
     if (!loop.leads) return;
     const stopped = [...state.alerts.values()].filter((one) => this.stoppedAt(one) !== undefined);
@@ -201,78 +197,80 @@ export class AlertMonitor {
   #inherit({ alerts, leader }: State, now: number): void {
     for (const [key, alert] of alerts) {
       if (alert.name === lossAlert) continue; // Only an acknowledgement ends it.
-      const seen = this.#seen.get(key);
-      if (seen) seen.hasLasted = true;
+      const tracked = this.#tracked.get(key);
+      if (tracked) tracked.hasLasted = true;
       else {
-        const first = newSeen(alert, now);
-        const lastWall = leader?.electedWall ?? this.#looked.wall;
-        this.#seen.set(key, { ...first, lastWall, hasLasted: true });
+        const first = newTracked(alert, now);
+        const lastWall = leader?.electedWall ?? this.#polled.wall;
+        this.#tracked.set(key, { ...first, lastWall, hasLasted: true });
       }
     }
   }
 
   /** `unseenMs` is how long the condition may have held before this check. */
-  #found(sighting: NamedAlert, now: number, unseenMs: number): void {
-    const { name, about, level, facts, ages, size = 0 } = sighting;
+  #update(found: NamedAlert, now: number, unseenMs: number): void {
+    const { name, about, level, facts, ages, size = 0 } = found;
     const { firstMs = unseenMs, lastMs = 0 } = ages ?? {};
-    const { wall } = this.#looked;
-    const text = truncateText(sighting.text, pastLimits.alertTextMax);
-    const hint = sighting.hint && truncateText(sighting.hint, pastLimits.alertTextMax);
+    const { wall } = this.#polled;
+    const text = truncateText(found.text, pastLimits.alertTextMax);
+    const hint = found.hint && truncateText(found.hint, pastLimits.alertTextMax);
     const since = Math.round(wall - firstMs);
     const alert = { name, about, level, text, hint, ...(facts && { facts }), since };
     const key = alertKey(alert);
-    const seen = this.#seen.get(key) ?? newSeen(alert, now - firstMs);
-    this.#seen.set(key, seen);
+    const tracked = this.#tracked.get(key) ?? newTracked(alert, now - firstMs);
+    this.#tracked.set(key, tracked);
     // Two findings may be the same alert, and the first is the worse.
-    if (seen.foundAt === now) return;
-    if (size >= seen.size)
-      Object.assign(seen, { size, alert: { ...alert, since: seen.alert.since } });
-    Object.assign(seen, {
+    if (tracked.foundAt === now) return;
+    if (size >= tracked.size)
+      Object.assign(tracked, { size, alert: { ...alert, since: tracked.alert.since } });
+    Object.assign(tracked, {
       foundAt: now,
       lastAt: now - lastMs,
       lastWall: Math.round(wall - lastMs),
     });
     const isSettled = now - this.#wokeAt >= pastLimits.alertGraceMs;
     const { alertAfterMs, alertGraceMs } = pastLimits;
-    const { pendingMs = definitionOf(name)?.hasGrace ? alertGraceMs : alertAfterMs } = sighting;
-    if (ages || (isSettled && now - seen.firstAt >= pendingMs)) seen.hasLasted = true;
+    const { pendingMs = definitionOf(name)?.hasGrace ? alertGraceMs : alertAfterMs } = found;
+    if (ages || (isSettled && now - tracked.firstAt >= pendingMs)) tracked.hasLasted = true;
   }
 
-  #record(state: State, key: string, seen: TrackedAlert, now: number): void {
-    if (now < seen.askAt) return;
+  #record(state: State, key: string, tracked: TrackedAlert, now: number): void {
+    if (now < tracked.retryAt) return;
     const open = state.alerts.get(key);
     if (open) {
-      if (this.#isOver(state, seen, now)) this.#ask(key, seen, seen.lastWall);
-    } else if (seen.isEnding) this.#seen.delete(key);
-    else if (hasRoomForAlert(state)) this.#ask(key, seen, null);
+      if (this.#isOver(state, tracked, now)) this.#request(key, tracked, tracked.lastWall);
+    } else if (tracked.isEnding) this.#tracked.delete(key);
+    else if (hasRoomForAlert(state)) this.#request(key, tracked, null);
   }
 
-  #isOver(state: State, seen: TrackedAlert, now: number): boolean {
-    if (isStall(seen.alert.name)) return seen.foundAt !== now;
-    const goneMs = now - Math.max(seen.lastAt, this.#wokeAt);
-    if (seen.foundAt === now || goneMs < pastLimits.alertResolveMs) return false;
-    if (seen.foundAt !== null || goneMs >= pastLimits.alertUndecidedMs) return true;
-    if (!this.#ports.isUndecided(state, seen.alert)) return true;
-    seen.lastWall = this.#looked.wall;
+  #isOver(state: State, tracked: TrackedAlert, now: number): boolean {
+    if (isStall(tracked.alert.name)) return tracked.foundAt !== now;
+    const goneMs = now - Math.max(tracked.lastAt, this.#wokeAt);
+    if (tracked.foundAt === now || goneMs < pastLimits.alertResolveMs) return false;
+    if (tracked.foundAt !== null || goneMs >= pastLimits.alertUndecidedMs) return true;
+    if (!this.#ports.isUndecided(state, tracked.alert)) return true;
+    tracked.lastWall = this.#polled.wall;
     return false;
   }
 
-  #ask(key: string, seen: TrackedAlert, until: number | null): void {
+  #request(key: string, tracked: TrackedAlert, until: number | null): void {
     const { clock, loop } = this.#ports;
-    const { alert } = seen;
-    seen.askAt = Infinity;
-    seen.isEnding = until !== null;
+    const { alert } = tracked;
+    tracked.retryAt = Infinity;
+    tracked.isEnding = until !== null;
     loop.request({ kind: "setAlert", alert, until }, 256 + alert.text.length, (answer) => {
-      seen.askAt = answer.ok ? 0 : clock.now() + retryMs;
-      if (answer.ok && until !== null && this.#seen.get(key) === seen) this.#seen.delete(key);
+      tracked.retryAt = answer.ok ? 0 : clock.now() + retryMs;
+      if (answer.ok && until !== null && this.#tracked.get(key) === tracked)
+        this.#tracked.delete(key);
     });
   }
 
   /** The leader sees for itself what is not about this master. */
-  #keepOffering(state: State, key: string, seen: TrackedAlert, now: number): void {
-    seen.isRecorded ||= state.alerts.has(key);
-    const isDone = seen.isRecorded || seen.isEnding;
-    if (seen.foundAt !== now && (isDone || !this.#isOwn(seen.alert))) this.#seen.delete(key);
+  #keepOffering(state: State, key: string, tracked: TrackedAlert, now: number): void {
+    tracked.isRecorded ||= state.alerts.has(key);
+    const isDone = tracked.isRecorded || tracked.isEnding;
+    if (tracked.foundAt !== now && (isDone || !this.#isOwn(tracked.alert)))
+      this.#tracked.delete(key);
   }
 
   #isOwn({ name, about }: RecordedAlert): boolean {
@@ -280,8 +278,8 @@ export class AlertMonitor {
   }
 }
 
-function newSeen(alert: RecordedAlert, firstAt: number): TrackedAlert {
-  const times = { firstAt, lastAt: firstAt, lastWall: alert.since, foundAt: null, askAt: 0 };
+function newTracked(alert: RecordedAlert, firstAt: number): TrackedAlert {
+  const times = { firstAt, lastAt: firstAt, lastWall: alert.since, foundAt: null, retryAt: 0 };
   return { alert, size: 0, ...times, hasLasted: false, isRecorded: false, isEnding: false };
 }
 

@@ -16,13 +16,13 @@ import { drillQueue } from "../../../protocol/model/drills.ts";
 import { countEnds, decodeOutcomes, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { OutcomeCounts } from "./failing-worker.ts";
-import { tellsOfWorker } from "./worker-ends.ts";
+import { reflectsOnWorker } from "./worker-ends.ts";
 
 export interface Streak extends OutcomeCounts {
   readonly firstAt: number;
   lastAt: number;
   /** The successes since the last failure. */
-  calm: number;
+  successRun: number;
   /** The streak is over if no failure comes for this long. It grows with the run time of the failed attempts. */
   quietMs: number;
   /** The jobs of the first and the last failure. */
@@ -43,7 +43,7 @@ export interface TaskStreak extends Streak {
   /** The first failing job whose code differs from the code that worked. */
   newCode?: { readonly number: JobNumber; readonly id: string } | undefined;
   /** The workers on which the task has succeeded during this streak. */
-  readonly sound: Set<WorkerNumber>;
+  readonly healthyWorkers: Set<WorkerNumber>;
 }
 
 /** What is known about the tasks of one name. */
@@ -64,7 +64,7 @@ interface Failure {
 /** A streak needs failures of this many different tasks to count. */
 export const tasksMin = 3;
 /** This many successes in a row end a worker's streak. Half as many end a task's. */
-const calmMax = 20;
+const successRunMax = 20;
 
 export class RecentAttempts {
   readonly #clock: Clock;
@@ -91,7 +91,7 @@ export class RecentAttempts {
     if (effect.kind === "jobEnded") {
       if (job.ended === "succeeded") this.#worked(job);
     } else if (effect.kind === "attempt") {
-      if (isFailure(effect) && tellsOfWorker(effect.reason))
+      if (isFailure(effect) && reflectsOnWorker(effect.reason))
         this.#failed(state, { ...effect, job });
     } else if (effect.worker !== 0) this.#outcomes(state, job, effect.worker, effect.block);
   }
@@ -126,7 +126,7 @@ export class RecentAttempts {
     let [at, succeeded] = [0, 0];
     countEnds(block, (code, micros, times) => {
       if (code === 0 || code === storedBit) succeeded += times;
-      else if (endReason(code & ~storedBit).charged && tellsOfWorker(code)) {
+      else if (endReason(code & ~storedBit).charged && reflectsOnWorker(code)) {
         this.#succeeded(job, worker, succeeded);
         succeeded = 0;
         tasks ??= decodeOutcomes(block).tasks;
@@ -146,11 +146,11 @@ export class RecentAttempts {
     if (streak?.newCode && job.number < streak.newCode.number) return;
     record.succeeded += count;
     const own = record.workers.get(worker);
-    if (own && calmAfter(own, count) >= calmMax) record.workers.delete(worker);
+    if (own && extendSuccessRun(own, count) >= successRunMax) record.workers.delete(worker);
     if (!streak) return;
-    streak.sound.add(worker);
-    const isCalm = calmAfter(streak, count) >= calmMax / 2;
-    if (isCalm || streak.succeeded > streak.failed) record.streak = undefined;
+    streak.healthyWorkers.add(worker);
+    const hasRecovered = extendSuccessRun(streak, count) >= successRunMax / 2;
+    if (hasRecovered || streak.succeeded > streak.failed) record.streak = undefined;
   }
 
   #failed(state: State, failure: Failure): void {
@@ -165,7 +165,7 @@ export class RecentAttempts {
       record.workers.set(worker, (own = { ...newStreak(job, now), before, after: before }));
     }
     if (!record.streak || isOver(record.streak, now)) {
-      record.streak = { ...newStreak(job, now), sound: new Set() };
+      record.streak = { ...newStreak(job, now), healthyWorkers: new Set() };
     }
     const { streak, worked } = record;
     // The code of a named job says nothing about the version that runs it.
@@ -217,12 +217,12 @@ function lastWorked({ finished, jobs }: State, task: string): Code | undefined {
 function newStreak(job: Job, now: number): Streak {
   const times = { firstAt: now, lastAt: now, quietMs: pastLimits.failuresQuietMs };
   const jobs = { firstJob: job.id, lastJob: 0 };
-  return { succeeded: 0, failed: 0, calm: 0, tasks: new Set(), ...times, ...jobs };
+  return { succeeded: 0, failed: 0, successRun: 0, tasks: new Set(), ...times, ...jobs };
 }
 
 function addFailure(streak: Streak, { job, task, micros }: Failure, now: number): void {
   streak.failed++;
-  streak.calm = 0;
+  streak.successRun = 0;
   streak.lastAt = now;
   streak.lastJob = job.number;
   streak.quietMs = Math.max(streak.quietMs, (2 * micros) / 1_000);
@@ -230,9 +230,9 @@ function addFailure(streak: Streak, { job, task, micros }: Failure, now: number)
 }
 
 /** Counts successes, and returns how many have come in a row. */
-function calmAfter(streak: Streak, count: number): number {
+function extendSuccessRun(streak: Streak, count: number): number {
   streak.succeeded += count;
-  return (streak.calm += count);
+  return (streak.successRun += count);
 }
 
 function isOver({ lastAt, quietMs }: Streak, now: number): boolean {

@@ -1,4 +1,4 @@
-// The sentences that several finders need, or a finder and an incident's report. The latter are written from the
+// The sentences that several checks need, or a check and an incident's report. The latter are written from the
 // facts of their alert, and in the past tense if the alert is over.
 
 import { timeOfDay } from "../../../core/explain/silence.ts";
@@ -27,7 +27,7 @@ export function failingTaskText(
 }
 
 /** For a failing worker that cannot be compared with another. */
-export function lonelyWorkerText(
+export function uncomparedWorkerText(
   worker: string,
   facts: FactsOf["WorkerFailing"],
   isOver = false,

@@ -1,9 +1,9 @@
 // Measures the times in which the leader could not append, because the journal did not take its batch or because
-// its own process stood still. Nothing can be journaled then, so a stall becomes an alert when it is over (X12).
+// its own process was frozen. Nothing can be journaled then, so a stall becomes an alert when it is over (X12).
 //
 // - A stall counts only once this master has appended again in the same term. Otherwise another master may have led
 //   meanwhile, and its election tells how long nobody did.
-// - A sleeping machine is no stall (X13). A process that stood still must have a sign that its machine was awake.
+// - A sleeping machine is no stall (X13). A process that was frozen must have a sign that its machine was awake.
 
 import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
@@ -29,8 +29,8 @@ interface Wait {
   readonly since: number;
   triedAt: number;
   refusedAt?: number;
-  /** How much of it this process stood still, and whether that may have been a sleep. */
-  stillMs: number;
+  /** How much of it this process was frozen, and whether that may have been a sleep. */
+  frozenMs: number;
   maybeSlept: boolean;
 }
 
@@ -38,11 +38,11 @@ interface Stall extends Wait {
   readonly until: number;
   readonly term: number;
   isSure: boolean;
-  isTold: boolean;
+  isReported: boolean;
 }
 
 const tickMs = 1_000;
-/** A longer time without a tick is a sleep or a standstill, and one without a retry is idleness. */
+/** A longer time without a tick is a sleep or a freeze, and one without a retry is idleness. */
 const gapMs = 5_000;
 
 export class Stalls {
@@ -82,7 +82,7 @@ export class Stalls {
     const refusedAt = this.#wait?.refusedAt ?? now;
     if (now - refusedAt > pastLimits.alertGraceMs) this.#endWait(refusedAt);
     if (this.#wait?.index === index) this.#wait.triedAt = now;
-    else this.#wait = { index, since: now, triedAt: now, stillMs: 0, maybeSlept: false };
+    else this.#wait = { index, since: now, triedAt: now, frozenMs: 0, maybeSlept: false };
   }
 
   refused(): void {
@@ -119,34 +119,34 @@ export class Stalls {
     const [stall] = this.#stalls;
     // The signal may be handled after the timers that were due.
     if (!stall?.isSure || now - stall.until < tickMs / 2) return [];
-    const sighting = sightingOf(stall, this.#ports.own, now);
-    const isOpen = state.alerts.has(alertKey(sighting));
+    const alert = alertOf(stall, this.#ports.own, now);
+    const isOpen = state.alerts.has(alertKey(alert));
     const hasSlept = stall.maybeSlept && this.#continuedAt < stall.since;
-    if (hasSlept || (isOpen && stall.isTold)) this.#stalls.shift();
+    if (hasSlept || (isOpen && stall.isReported)) this.#stalls.shift();
     if (hasSlept || isOpen) return [];
-    stall.isTold = true;
-    return [sighting];
+    stall.isReported = true;
+    return [alert];
   }
 
   /** Reads the clock, and notices if this process has not run for a while. */
   #now(): number {
     const { clock, loop, countsSleep } = this.#ports;
     const [since, now, wall] = [this.#ranAt, clock.now(), clock.wall()];
-    const stillMs = now - since;
-    const hasSlept = wall - this.#ranWall - stillMs > gapMs;
+    const frozenMs = now - since;
+    const hasSlept = wall - this.#ranWall - frozenMs > gapMs;
     [this.#ranAt, this.#ranWall] = [now, wall];
-    if (stillMs <= gapMs) return now;
+    if (frozenMs <= gapMs) return now;
     // The clock of a virtual machine may count the sleep of its host.
-    const maybeSlept = countsSleep || hasSlept || stillMs > pastLimits.alertPlannedMs;
+    const maybeSlept = countsSleep || hasSlept || frozenMs > pastLimits.alertPlannedMs;
     const wait = this.#wait;
     if (wait && wait.refusedAt === undefined) {
-      wait.stillMs += stillMs;
+      wait.frozenMs += frozenMs;
       wait.maybeSlept ||= maybeSlept;
     } else if (loop.leads) {
       if (wait?.refusedAt !== undefined) this.#endWait(wait.refusedAt);
       // The state may hold a batch that was made just now, and that one proves the term.
       const index = loop.peek((state) => state.index - 1);
-      this.#add({ index, since, triedAt: since, stillMs, maybeSlept }, now);
+      this.#add({ index, since, triedAt: since, frozenMs, maybeSlept }, now);
     }
     return now;
   }
@@ -160,14 +160,14 @@ export class Stalls {
     const isLong = until - wait.since > pastLimits.alertAfterMs;
     if (!isLong || this.#stalls.length >= pastLimits.alertsEachMax) return;
     const { term, masters } = this.#ports.loop.peek((state) => state);
-    this.#stalls.push({ ...wait, until, term, isSure: masters.size <= 1, isTold: false });
+    this.#stalls.push({ ...wait, until, term, isSure: masters.size <= 1, isReported: false });
   }
 }
 
-function sightingOf({ since, until, stillMs }: Stall, about: string, now: number): NamedAlert {
-  const stoodStill = stillMs > (until - since) / 2;
-  const what = stoodStill ? "stalled" : "could not write to the journal";
+function alertOf({ since, until, frozenMs }: Stall, about: string, now: number): NamedAlert {
+  const wasFrozen = frozenMs > (until - since) / 2;
+  const what = wasFrozen ? "stalled" : "could not write to the journal";
   const text = `Leader ${about} ${what} for ${lasting(until - since)}. No work was accepted or started.`;
   const ages = { firstMs: now - since, lastMs: now - until };
-  return raise(stoodStill ? "MasterStalled" : "JournalStalled", text, { about, ages });
+  return raise(wasFrozen ? "MasterStalled" : "JournalStalled", text, { about, ages });
 }

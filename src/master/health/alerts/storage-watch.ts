@@ -28,10 +28,10 @@ export class StorageWatch {
   }
 
   /** Is called once per second on a leader. */
-  look(): void {
+  poll(): void {
     if (this.#isReading) return;
     this.#isReading = true;
-    // The journal's other calls report its outages, and the next look tries again.
+    // The journal's other calls report its outages, and the next poll tries again.
     void this.#vouch()
       .catch(() => {})
       .finally(() => (this.#isReading = false));

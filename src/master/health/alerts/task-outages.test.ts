@@ -22,7 +22,7 @@ const pages = () => cluster.written.filter(({ name }) => name === "TaskDown");
 
 function levelAfter(seconds: number) {
   cluster.run(seconds);
-  const levels = cluster.problems().map(({ level }) => level);
+  const levels = cluster.alerts().map(({ level }) => level);
   return levels.includes("bad") ? "bad" : (levels[0] ?? "ok");
 }
 

@@ -37,9 +37,9 @@ interface Failures {
   isDown: boolean;
 }
 
-/** Bounds the classes and workers that one look visits. */
+/** Bounds the classes and workers that one poll visits. */
 const visitsMax = 100_000;
-/** A look that is later than this follows a sleep or a standstill of this master, which does not count (L7). */
+/** A poll that is later than this follows a sleep or a freeze of this master, which does not count (L7). */
 const gapMs = 5_000;
 
 export class TaskOutages {
@@ -51,18 +51,18 @@ export class TaskOutages {
   /** The wall-clock time from which this master has seen every attempt end. */
   readonly #startWall: number;
   #term = -1;
-  #lookedAt: number;
+  #polledAt: number;
   /** No outage begins before this time, because workers need time to find a master that has just started. */
   readonly #settledAt: number;
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#startWall = clock.wall();
-    this.#lookedAt = clock.now();
+    this.#polledAt = clock.now();
     this.#settledAt = clock.now() + pastLimits.alertGraceMs;
   }
 
-  /** The names of the tasks that were down at the last look. */
+  /** The names of the tasks that were down at the last poll. */
   get tasks(): string[] {
     return this.#down.map(({ task }) => task);
   }
@@ -72,7 +72,7 @@ export class TaskOutages {
     return this.#failures.size + this.#unserved.size === 0;
   }
 
-  problems(): Alert[] {
+  alerts(): Alert[] {
     return this.#down.map(({ task, firstAt, ...facts }) => {
       const firstMs = this.#clock.now() - firstAt;
       const cause = facts.hasWorker ? "only failures" : "no worker";
@@ -96,10 +96,10 @@ export class TaskOutages {
   }
 
   /** Call this after each change of the state, and once per second unless `isIdle`. `failing` is the archive's verdict. */
-  look(state: State, failing: readonly FailingTask[]): void {
+  poll(state: State, failing: readonly FailingTask[]): void {
     const now = this.#clock.now();
-    if (now - this.#lookedAt > gapMs) this.#postpone(now - this.#lookedAt);
-    this.#lookedAt = now;
+    if (now - this.#polledAt > gapMs) this.#postpone(now - this.#polledAt);
+    this.#polledAt = now;
     const isNewTerm = state.term !== this.#term;
     this.#term = state.term;
     if (isNewTerm) this.#inheritFailures(state, failing);

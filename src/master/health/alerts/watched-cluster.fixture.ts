@@ -17,13 +17,13 @@ import { MemoryTasks } from "../../storage/archive/named/memory-tasks.fixture.ts
 import { ProgressWatch } from "../progress/progress-watch.ts";
 import { stillFailing } from "./check-apps.ts";
 import { Evidence } from "./evidence.ts";
-import { ofFailures } from "./check-failures.ts";
-import { ofParked } from "./check-parked.ts";
-import { ofSchedules } from "./check-schedules.ts";
-import { ofStandbys } from "./check-standbys.ts";
-import { ofQueues, ofStuck } from "./check-tasks.ts";
-import { ofUndos } from "./check-undos.ts";
-import { ofAiling, ofWorkers } from "./check-workers.ts";
+import { checkFailures } from "./check-failures.ts";
+import { checkParked } from "./check-parked.ts";
+import { checkSchedules } from "./check-schedules.ts";
+import { checkStandbys } from "./check-standbys.ts";
+import { checkQueues, checkStuck } from "./check-tasks.ts";
+import { checkUndos } from "./check-undos.ts";
+import { checkAiling, checkWorkers } from "./check-workers.ts";
 import { recordsOf } from "./raise.ts";
 import { Stalls } from "./stalls.ts";
 import { AlertMonitor, type MonitorPorts } from "./monitor.ts";
@@ -37,7 +37,7 @@ export type Behaviour = (worker: string, job: Job, task: number) => "succeeds" |
 export class WatchedCluster extends Cluster {
   readonly clock = new HandClock(startWall);
   readonly written: AlertSet[] = [];
-  /** A look that fails must fail the test, or it would pass for a look that found nothing. */
+  /** A poll that fails must fail the test, or it would pass for a poll that found nothing. */
   onLog = (line: string): void => {
     throw new Error(line);
   };
@@ -48,7 +48,7 @@ export class WatchedCluster extends Cluster {
   stalls!: Stalls; // made with each watch
   readonly progress = new ProgressWatch({
     clock: this.clock,
-    renewClimbs: () => {},
+    resetProgressRepeats: () => {},
     signsOf: () => ({}),
     isStarted: () => true,
     awaitedBy: () => [],
@@ -58,7 +58,7 @@ export class WatchedCluster extends Cluster {
   countsSleep = true;
   watch: AlertMonitor;
   live: Standby[] = [];
-  /** The problems of the master's own process. */
+  /** The alerts of the master's own process. */
   own: Alert[] = [];
   isScaled = false;
   leads = true;
@@ -152,22 +152,22 @@ export class WatchedCluster extends Cluster {
     return { ...master, version: "0.12.0", ...progress, ...more };
   }
 
-  problems(state: State = this.state): Alert[] {
+  alerts(state: State = this.state): Alert[] {
     const { evidence, ailing, isScaled, time } = this;
     if (!this.leads) return this.own;
     const named = stillFailing(state, this.named.failingTasks, this.clock.wall());
     return [
       ...this.own,
-      ...ofStandbys(state, this.live, (id) => evidence.excuseOf(id)),
-      ...ofWorkers(state, time, isScaled),
-      ...ofAiling(state, ailing),
-      ...ofSchedules(state, this.clock.wall(), this.progress),
-      ...ofParked(state),
-      ...ofUndos(state, time),
-      ...evidence.outages.problems(),
-      ...ofStuck(state, time, ailing, isScaled),
-      ...ofFailures(state, evidence.attempts.failing(state), this.clock.now(), named),
-      ...ofQueues(state, evidence.pauses),
+      ...checkStandbys(state, this.live, (id) => evidence.excuseOf(id)),
+      ...checkWorkers(state, time, isScaled),
+      ...checkAiling(state, ailing),
+      ...checkSchedules(state, this.clock.wall(), this.progress),
+      ...checkParked(state),
+      ...checkUndos(state, time),
+      ...evidence.outages.alerts(),
+      ...checkStuck(state, time, ailing, isScaled),
+      ...checkFailures(state, evidence.attempts.failing(state), this.clock.now(), named),
+      ...checkQueues(state, evidence.pauses),
     ];
   }
 
@@ -224,8 +224,8 @@ export class WatchedCluster extends Cluster {
       find: (state) => {
         this.checks++;
         this.evidence.standBy(this.live);
-        this.evidence.outages.look(state, this.named.failingTasks);
-        const found = recordsOf(this.problems(state));
+        this.evidence.outages.poll(state, this.named.failingTasks);
+        const found = recordsOf(this.alerts(state));
         return [...found, ...this.stalls.found(state)];
       },
       isUndecided: (state, alert) => this.evidence.isUndecided(state, alert, this.live),

@@ -74,7 +74,7 @@ export class WorkerEnds {
   /** Counts the attempts that a durable batch ended, except canceled and returned ones. */
   performed(state: State, effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (effect.kind === "attempt" && isFailure(effect) && tellsOfWorker(effect.reason)) {
+      if (effect.kind === "attempt" && isFailure(effect) && reflectsOnWorker(effect.reason)) {
         const task = this.#endsOf(state, effect.job, effect.worker);
         countEnd(task.total, countsOf(task, effect.worker), 1, true);
       } else if (effect.kind === "outcomes" && effect.worker !== 0) {
@@ -82,7 +82,7 @@ export class WorkerEnds {
         const own = countsOf(task, effect.worker);
         countEnds(effect.block, (code, _micros, times) => {
           const reason = endReason(code & ~storedBit);
-          if (reason.state === "cancelled" || !tellsOfWorker(code)) return;
+          if (reason.state === "cancelled" || !reflectsOnWorker(code)) return;
           countEnd(task.total, own, times, reason.charged);
         });
       }
@@ -223,6 +223,6 @@ function split({ ended, failed }: FailureCounts) {
 }
 
 /** `environment_failed` falls on the worker that happened to fail last, and no task has run. */
-export function tellsOfWorker(code: number): boolean {
+export function reflectsOnWorker(code: number): boolean {
   return code !== endReasons.environmentFailed.code;
 }

@@ -44,7 +44,7 @@ export function say(text: string, command: string | null = null): Advice {
   return { text, command };
 }
 
-export function lookAtMachine(ids: readonly string[]): string {
+export function checkMachineText(ids: readonly string[]): string {
   return `Check the system log on ${listed(ids)} for swapping, sleep, overload or a network failure. One of these probably caused the outage.`;
 }
 
@@ -93,7 +93,7 @@ export function aboutLeader(finding: Finding, now: Now): Advice[] {
         about.filter((id) => now.down.has(id)),
         now,
       ),
-      say(lookAtMachine(about)),
+      say(checkMachineText(about)),
     ];
   }
   if (fate === "journal") {
@@ -154,7 +154,7 @@ export function removal(ids: readonly string[], now: Now): Advice[] {
 
 export function lossText({ about, fate }: Finding): string {
   const who = listed(about);
-  if (fate === "silent") return lookAtMachine(about);
+  if (fate === "silent") return checkMachineText(about);
   if (fate !== "died")
     return `Check whether the machine running ${who} is reachable. It is probably powered off, hung or disconnected.`;
   return `Check ${who}'s log. If the log ends without an error, the process was killed, possibly because it ran out of memory.`;

@@ -9,7 +9,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
-import { failingTaskText, lonelyWorkerText, pausedQueueText } from "../alerts/sentences.ts";
+import { failingTaskText, uncomparedWorkerText, pausedQueueText } from "../alerts/sentences.ts";
 import { absorb, factsOf, isUncomparable, named, type Finding } from "./finding.ts";
 import { fillIn } from "./kinds.ts";
 
@@ -33,7 +33,7 @@ export function alertsIn(rows: readonly TimelineRow[], stoppedAt: StoppedAt): Fi
     const noted = alert.until === null ? `At ${sentenceTime(row.wall)}` : "During the incident,";
     const recorded = {
       kind: alert.name,
-      said: alert.text,
+      alertText: alert.text,
       hint: alert.hint,
       facts: alert.facts,
     };
@@ -87,7 +87,7 @@ export function inWords(finding: Finding): Finding {
 }
 
 function sentenceOf(finding: Finding): string {
-  const { kind, about, said = "", since, fate } = finding;
+  const { kind, about, alertText = "", since, fate } = finding;
   const until = finding.until ?? finding.stopped ?? null;
   if (fate === "gone")
     return `${named("Master", about)} was down for so long that the cluster stopped waiting for it.`;
@@ -100,7 +100,7 @@ function sentenceOf(finding: Finding): string {
   if (kind === "QueuePaused" && lasted) return `${retold(finding, true)} Tasks waited${lasted}.`;
   const hasSpecificText = until === null && !isMany && kind !== "WorkerFailing";
   const summary = definitionOf(kind)?.summary;
-  if (!summary || hasSpecificText) return said;
+  if (!summary || hasSpecificText) return alertText;
   const [present, past] = isMany ? ["are", "were"] : ["is", "was"];
   const { reason } = factsOf(finding, "WorkerAiling");
   const reported = reason === undefined || isMany ? "" : `. It reported: ${reason}`;
@@ -109,13 +109,13 @@ function sentenceOf(finding: Finding): string {
 
 /** An alert's own sentence, without the counts of its moment. */
 function retold(finding: Finding, isOver: boolean): string {
-  const { kind, said = "" } = finding;
+  const { kind, alertText = "" } = finding;
   const [who = ""] = finding.about;
-  if (kind === "WorkersSilent") return said;
+  if (kind === "WorkersSilent") return alertText;
   if (hasFacts(finding, "TaskFailing")) return failingTaskText(who, finding.facts, isOver);
-  if (hasFacts(finding, "WorkerFailing")) return lonelyWorkerText(who, finding.facts, isOver);
+  if (hasFacts(finding, "WorkerFailing")) return uncomparedWorkerText(who, finding.facts, isOver);
   if (hasFacts(finding, "QueuePaused")) return pausedQueueText(who, finding.facts, isOver);
-  return retellOldAlert(said, isOver);
+  return retellOldAlert(alertText, isOver);
 }
 
 function hasFacts<Name extends keyof FactsOf>(

@@ -67,13 +67,13 @@ export function changesOf(
   const newCode = facts?.newCode.filter((one) => !one.isCommand || tasks.includes(one.task)) ?? [];
   const versions = facts?.newVersions ?? [];
   // A new version of an app has one row of its own, besides those of the workers that take it up.
-  const isTold = ({ kind, worker, wall }: TimelineRow) =>
+  const isReported = ({ kind, worker, wall }: TimelineRow) =>
     (kind === "app.changed" && worker !== "") ||
     (kind === "worker.joined" &&
       versions.some((one) => one.worker === worker && one.wall === wall));
   // The first job of a queue creates it. That changes nothing, unless the queue came with settings.
   return [
-    ...ofRows(rows.filter((row) => !isTold(row) && !row.facts?.isOnlyCreated)),
+    ...ofRows(rows.filter((row) => !isReported(row) && !row.facts?.isOnlyCreated)),
     ...newCode.map(ofCode),
     ...versions.map(ofVersion),
   ].toSorted((a, b) => a.wall - b.wall);
@@ -111,10 +111,10 @@ function ofCode({ wall, task, job, by, isCommand }: NewCode): Change {
 }
 
 function ofVersion({ wall, worker, version, was, others }: NewVersion): Change {
-  const came =
+  const arrival =
     was === null
       ? `joined with version ${version}`
       : `rejoined with version ${version} instead of ${was}`;
   const rest = others.length === 0 ? "" : ` Other workers have ${listed(others)}.`;
-  return { wall, about: [worker], text: `Worker ${worker} ${came}.${rest}` };
+  return { wall, about: [worker], text: `Worker ${worker} ${arrival}.${rest}` };
 }

@@ -24,7 +24,7 @@ export interface Finding {
   readonly recorded: number;
   readonly proof: readonly string[];
   /** The words of an alert, and the command that `skein status` suggested for it. */
-  readonly said?: string;
+  readonly alertText?: string;
   readonly hint?: string | null;
   /** What the journal has of an alert's facts. Read them with `factsOf`. */
   readonly facts?: Facts | undefined;
@@ -50,11 +50,16 @@ export type LeaderEnd = "died" | "silent" | "gone" | "all" | "journal";
 
 /** The facts of an alert with this name. An old alert has only some of them, and another finding has none. */
 export function factsOf<Name extends keyof FactsOf>(
-  { kind, facts, said = "", hint = null }: Pick<Finding, "kind" | "facts" | "said" | "hint">,
+  {
+    kind,
+    facts,
+    alertText = "",
+    hint = null,
+  }: Pick<Finding, "kind" | "facts" | "alertText" | "hint">,
   name: Name,
 ): Partial<FactsOf[Name]> {
   // The finder of this name wrote the facts.
-  return (kind === name ? (facts ?? oldAlertFacts(name, said, hint)) : {}) as Partial<
+  return (kind === name ? (facts ?? oldAlertFacts(name, alertText, hint)) : {}) as Partial<
     FactsOf[Name]
   >;
 }

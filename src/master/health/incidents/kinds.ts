@@ -18,7 +18,7 @@ import {
   aboutSlowJournal,
   aboutSpace,
   aboutTask,
-  lookAtMachine,
+  checkMachineText,
   lossText,
   removal,
   say,
@@ -91,7 +91,7 @@ const table: Readonly<Partial<Record<KindName, Kind>>> = {
   },
   WorkerSilent: {
     unexplained: (who) => `${who} stopped responding`,
-    advice: ({ about }) => [say(lookAtMachine(about))],
+    advice: ({ about }) => [say(checkMachineText(about))],
     remedy: stillSilent,
   },
   WorkerFailing: {

@@ -136,8 +136,8 @@ function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined
     waitingMax === 0 ? "" : ` Up to ${plural(waitingMax, "task")} waited at the same time.`;
   if (submitted + succeeded + failed === 0)
     return `${quiet} No job was submitted, and no task finished.${waited}`;
-  const came = `${plural(submitted, "job")} submitted, ${plural(succeeded, "task")} succeeded`;
-  return `${quiet} ${came}, and ${failed === 0 ? "none" : count(failed)} failed.${waited}`;
+  const activity = `${plural(submitted, "job")} submitted, ${plural(succeeded, "task")} succeeded`;
+  return `${quiet} ${activity}, and ${failed === 0 ? "none" : count(failed)} failed.${waited}`;
 }
 
 /** The counts of the whole span replace the numbers that an alert had when it was recorded. */
@@ -145,8 +145,8 @@ function proofOf(findings: readonly Finding[], counts: readonly string[]): strin
   const isCounted = ({ kind }: Finding) => counts.length > 0 && kind.endsWith("Failing");
   const own = findings
     .filter((one) => !isCounted(one))
-    .flatMap(({ proof, text, said }) =>
-      proof.slice(said && text.startsWith(said) ? 1 : 0, proofsEach),
+    .flatMap(({ proof, text, alertText }) =>
+      proof.slice(alertText && text.startsWith(alertText) ? 1 : 0, proofsEach),
     );
   return [...counts, ...own];
 }
@@ -173,22 +173,22 @@ function shown(changes: readonly Change[], findings: readonly Finding[]): Report
 
 function missing({ since, facts, findings }: ReportSources): string[] {
   const more = findings.length - findingsMax;
-  const said =
+  const sentences =
     more > 0 ? [`${plural(more, "more finding")} omitted. Specify a shorter time range.`] : [];
   if (typeof facts === "string") {
-    return [...said, `Impact, errors, code changes and versions were not analyzed. ${facts}`];
+    return [...sentences, `Impact, errors, code changes and versions were not analyzed. ${facts}`];
   }
   if (facts.since > since) {
-    said.push(
+    sentences.push(
       `The history begins at ${sentenceTime(facts.since)}, so nothing before that is counted.`,
     );
   }
   if (facts.cut) {
     const why =
       facts.cut === "gap" ? "the history has a gap at that point" : "counting took too long";
-    said.push(
+    sentences.push(
       `Nothing after ${sentenceTime(facts.until)} is counted, because ${why}. Retry with a later start time.`,
     );
   }
-  return said;
+  return sentences;
 }

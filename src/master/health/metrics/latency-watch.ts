@@ -5,11 +5,11 @@
 import { pastLimits } from "../../../protocol/limits/past.ts";
 
 /** A time in which most seconds were slow. */
-export interface SlowSpell {
+export interface SlowPeriod {
   readonly firstAt: number;
   lastAt: number;
-  slowLooks: number;
-  fastLooks: number;
+  slowPolls: number;
+  fastPolls: number;
   /** The waits that were over the limit. */
   count: number;
   totalMs: number;
@@ -19,17 +19,17 @@ export interface SlowSpell {
   hasLasted: boolean;
 }
 
-const slowLooksMin = 5;
+const slowPollsMin = 5;
 /** Slowness is plain if the slow waits take this many times the limit, or if at most this share of all is fast. */
 const plainFactor = 3;
 const plainFastShare = 0.1;
 
 export class LatencyWatch {
   readonly #limitMs: number;
-  /** The waits since the last look. */
+  /** The waits since the last poll. */
   #fast = { count: 0, totalMs: 0 };
   #slow = { count: 0, totalMs: 0, longestMs: 0 };
-  #spell: SlowSpell | undefined;
+  #period: SlowPeriod | undefined;
 
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
@@ -46,41 +46,41 @@ export class LatencyWatch {
    * Call this once a second. The second was slow if most of its waiting was in waits over the limit. `waitingMs` is
    * the age of a wait that has not ended, and perhaps never will.
    */
-  look(now: number, waitingMs = 0): void {
+  poll(now: number, waitingMs = 0): void {
     const [slow, { count: fastCount, totalMs: fastMs }] = [this.#slow, this.#fast];
     this.#slow = { count: 0, totalMs: 0, longestMs: 0 };
     this.#fast = { count: 0, totalMs: 0 };
-    // The second in which a spell begins is not counted, because a part of it came before.
-    if (this.#spell) this.#spell.fastCount += fastCount;
-    if (now - (this.#spell?.lastAt ?? now) > pastLimits.alertAfterMs) this.#spell = undefined;
+    // The second in which a slow period begins is not counted, because a part of it came before.
+    if (this.#period) this.#period.fastCount += fastCount;
+    if (now - (this.#period?.lastAt ?? now) > pastLimits.alertAfterMs) this.#period = undefined;
     const hangsMs = waitingMs > this.#limitMs ? waitingMs : 0;
     if (slow.totalMs + hangsMs > fastMs) {
-      const nothing = { slowLooks: 0, fastLooks: 0, count: 0, totalMs: 0, longestMs: 0 };
-      const spell = (this.#spell ??= {
+      const nothing = { slowPolls: 0, fastPolls: 0, count: 0, totalMs: 0, longestMs: 0 };
+      const period = (this.#period ??= {
         firstAt: now,
         lastAt: now,
         fastCount: 0,
         hasLasted: false,
         ...nothing,
       });
-      spell.lastAt = now;
-      spell.slowLooks++;
-      spell.count += slow.count;
-      spell.totalMs += slow.totalMs;
-      spell.longestMs = Math.max(spell.longestMs, slow.longestMs, hangsMs);
-      spell.hasLasted ||=
-        spell.slowLooks >= slowLooksMin && now - spell.firstAt >= this.#pendingMs(spell);
-    } else if (this.#spell && fastMs > 0 && ++this.#spell.fastLooks >= this.#spell.slowLooks) {
-      this.#spell = undefined;
+      period.lastAt = now;
+      period.slowPolls++;
+      period.count += slow.count;
+      period.totalMs += slow.totalMs;
+      period.longestMs = Math.max(period.longestMs, slow.longestMs, hangsMs);
+      period.hasLasted ||=
+        period.slowPolls >= slowPollsMin && now - period.firstAt >= this.#pendingMs(period);
+    } else if (this.#period && fastMs > 0 && ++this.#period.fastPolls >= this.#period.slowPolls) {
+      this.#period = undefined;
     }
   }
 
-  /** The spell that is in progress, once it has lasted long enough to matter. */
-  get spell(): Readonly<SlowSpell> | undefined {
-    return this.#spell?.hasLasted ? this.#spell : undefined;
+  /** The slow period that is in progress, once it has lasted long enough to matter. */
+  get period(): Readonly<SlowPeriod> | undefined {
+    return this.#period?.hasLasted ? this.#period : undefined;
   }
 
-  #pendingMs({ count, totalMs, fastCount }: SlowSpell): number {
+  #pendingMs({ count, totalMs, fastCount }: SlowPeriod): number {
     const isFarOver = totalMs >= count * this.#limitMs * plainFactor;
     const isAlways = fastCount <= (count + fastCount) * plainFastShare;
     return isFarOver || isAlways ? pastLimits.alertGraceMs : pastLimits.alertPlannedMs;

@@ -182,10 +182,10 @@ export class Metrics {
   }
 
   /** Call this once a second. */
-  lookAtSpeed(): void {
+  pollLatency(): void {
     const now = this.#clock.now();
-    this.slowAppends.look(now, this.#isAppending ? now - this.#appendAt : 0);
-    this.slowLoop.look(now);
+    this.slowAppends.poll(now, this.#isAppending ? now - this.#appendAt : 0);
+    this.slowLoop.poll(now);
   }
 
   /** Counts a batch after it has been performed. */

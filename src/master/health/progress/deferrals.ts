@@ -1,10 +1,10 @@
-// Finds the tasks whose jobs keep deferring with `ctx.retryAfter` while none finishes. Work in a backoff is in no line,
-// so no clock sees this. It may also be deliberate polling, so it is only a warning, and a few jobs are not enough.
+// Finds the tasks whose jobs keep deferring with `ctx.retryAfter` while none finishes. Work in a backoff is in no wait queue,
+// so no timer sees this. It may also be deliberate polling, so it is only a warning, and a few jobs are not enough.
 
 import { isEnded } from "../../../core/columns.ts";
 import { pauseOf } from "../../../core/rates/key-pauses.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
-import type { Look } from "./line-clocks.ts";
+import type { Poll } from "./stall-timers.ts";
 import type { UsualDurations } from "./usual-durations.ts";
 
 export interface Deferring {
@@ -50,13 +50,13 @@ export class Deferrals {
     if (this.#byName.size > 0) this.#byName.delete(spec.task);
   }
 
-  look({ waits: { state }, advanced, passedMs }: Look, usual: UsualDurations): void {
+  poll({ waits: { state }, recent, passedMs }: Poll, usual: UsualDurations): void {
     this.found = [...this.#byName].flatMap(([name, all]) => {
       const repeating: Deferring[] = [];
       for (const [key, one] of all) {
         const job = state.jobs.get(one.number);
         one.ms += passedMs;
-        if (!job || advanced.jobs.has(job.number) || !isPending(state, job, one.task))
+        if (!job || recent.jobs.has(job.number) || !isPending(state, job, one.task))
           all.delete(key);
         else if (one.times > 1) repeating.push({ job, ms: one.ms });
       }

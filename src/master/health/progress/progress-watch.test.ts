@@ -43,7 +43,7 @@ function giveBack(cluster: ProgressCluster, worker: number, job: Job): void {
 }
 
 function blamed(cluster: ProgressCluster) {
-  return cluster.problems().map(({ level, facts }) => [level, facts?.["job"]]);
+  return cluster.alerts().map(({ level, facts }) => [level, facts?.["job"]]);
 }
 
 describe("work that waits for a hung attempt is an alert that names it", () => {
@@ -54,7 +54,7 @@ describe("work that waits for a hung attempt is an alert that names it", () => {
     const [second, waiting] = [one("send"), one("digest")];
     expect(cluster.run(57)).toEqual([]);
     cluster.run(6);
-    expect(cluster.problems()).toMatchObject([
+    expect(cluster.alerts()).toMatchObject([
       {
         level: "bad",
         text: expect.stringMatching(/^Work in queue "mail" is stalled: .* usually takes 5 ms/),
@@ -164,14 +164,14 @@ describe("work that waits for a hung attempt is an alert that names it", () => {
     cluster.submit({ spec: ordered() });
     cluster.run(1);
     expect(blamed(cluster)).toEqual([["bad", undo?.id]]);
-    expect(cluster.problems()[0]?.hint).not.toContain("cancel");
+    expect(cluster.alerts()[0]?.hint).not.toContain("cancel");
   });
 
   test("as the rest of a map, whose command names the task", () => {
     const { cluster } = farm();
     const map = cluster.submit({ tasks: 10, spec: command });
     cluster.run(910);
-    expect(cluster.problems()).toMatchObject([
+    expect(cluster.alerts()).toMatchObject([
       { level: "bad", hint: `skein why ${map.id.slice(0, 8)}/0` },
     ]);
   });
@@ -182,7 +182,7 @@ describe("work that waits for a hung attempt is an alert that names it", () => {
     cluster.cancel(hung);
     cluster.submit();
     cluster.run(910);
-    expect(cluster.problems()).toMatchObject([
+    expect(cluster.alerts()).toMatchObject([
       { level: "bad", text: expect.stringContaining("Restart worker w1") },
     ]);
   });
@@ -193,10 +193,10 @@ describe("other stalls", () => {
     const { cluster } = shop();
     cluster.enqueue("send", 2);
     expect(cluster.run(65)).toEqual(["warn"]);
-    expect(cluster.problems()).toEqual([
+    expect(cluster.alerts()).toEqual([
       expect.objectContaining({ text: expect.stringContaining("In all, 2 attempts") }),
     ]);
-    expect(cluster.problems()[0]?.name).toBeUndefined();
+    expect(cluster.alerts()[0]?.name).toBeUndefined();
   });
 
   test("an attempt that awaits a job behind its own task's limit is a deadlock", () => {
@@ -205,7 +205,7 @@ describe("other stalls", () => {
     cluster.awaits.set(waiter, [awaited]);
     cluster.run(65);
     expect(blamed(cluster)).toEqual([["bad", waiter.id]]);
-    expect(cluster.problems()[0]?.text).toContain(
+    expect(cluster.alerts()[0]?.text).toContain(
       `deadlock: it is waiting for job ${awaited.id.slice(0, 8)} (send)`,
     );
   });
@@ -216,7 +216,7 @@ describe("other stalls", () => {
     one("send");
     expect(cluster.run(55)).toEqual([]);
     cluster.run(15);
-    expect(cluster.problems()).toMatchObject([
+    expect(cluster.alerts()).toMatchObject([
       { level: "bad", text: expect.stringContaining("has a concurrency of 0") },
     ]);
   });
@@ -264,7 +264,7 @@ describe("other stalls", () => {
     const { cluster, one } = shop({ queues: { a: 1, b: 1, c: 1 } });
     for (const queue of ["a", "b", "c", "a", "b", "c"]) one("send", { queue });
     cluster.run(65);
-    expect(worstStalls(cluster.problems(), 1)).toMatchObject([
+    expect(worstStalls(cluster.alerts(), 1)).toMatchObject([
       { level: "bad", text: expect.stringContaining('queue "a"') },
       {
         level: "bad",
@@ -304,7 +304,7 @@ describe("other stalls", () => {
     const { cluster } = shop();
     const [oldest] = cluster.enqueue("send", 3);
     cluster.run(65);
-    for (const found of recordsOf(cluster.problems().slice(0, 1)))
+    for (const found of recordsOf(cluster.alerts().slice(0, 1)))
       cluster.ask({ kind: "setAlert", alert: { ...found, since: 1 }, until: null });
     cluster.restart();
     cluster.run(300, () => expect(blamed(cluster)).toEqual([["bad", oldest?.id]]));

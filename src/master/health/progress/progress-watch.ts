@@ -1,8 +1,8 @@
-// Applies the rule of progress: a line of waiting work is stalled if neither it nor anything that it waits for advances
+// Applies the rule of progress: a wait queue of waiting work is stalled if neither it nor anything that it waits for advances
 // (X29). The rule asks for no cause, so it also finds the stalls that no diagnosis knows. It only reports.
 //
-// Owns: the stalls of the latest look. Only the leader looks.
-// Does not own: what a line is (lines.ts), what an advance is (advances.ts), or the limits (line-clocks.ts).
+// Owns: the stalls of the latest poll. Only the leader looks.
+// Does not own: what a wait queue is (wait-queues.ts), what progress is (recent-progress.ts), or the limits (stall-timers.ts).
 
 import { isEnded, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Effect } from "../../../core/effect.ts";
@@ -13,24 +13,35 @@ import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { restTickMs } from "../../../lib/deadline.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
-import { Advances, isAdvance, nothingAdvanced, type Advanced } from "./advances.ts";
-import { CutOffs, type CutOff } from "./cut-offs.ts";
+import {
+  ProgressCollector,
+  isProgress,
+  noProgress,
+  type RecentProgress,
+} from "./recent-progress.ts";
+import { Interruptions, type Interruption } from "./interruptions.ts";
 import { Deferrals, type Deferring } from "./deferrals.ts";
 import {
   discoveryMs,
   earlyMs,
-  LineClocks,
-  type LineClock,
+  StallTimers,
+  type StallTimer,
   type StallLevel,
-} from "./line-clocks.ts";
-import { attemptLine, LineFinder, linesOf, scheduleLine, type Line } from "./lines.ts";
+} from "./stall-timers.ts";
 import {
-  Silences,
-  silentMsOf,
+  attemptWaitQueue,
+  WaitQueueFinder,
+  waitQueuesOf,
+  scheduleWaitQueue,
+  type WaitQueue,
+} from "./wait-queues.ts";
+import {
+  InactivityTracker,
+  inactiveMsOf,
   startReportedMs,
   type Attempt,
   type AttemptSignals,
-} from "./silences.ts";
+} from "./inactivity.ts";
 import { UsualDurations, type RecallDuration } from "./usual-durations.ts";
 import { WaitGraph, type NodeStatus } from "./wait-graph.ts";
 import { WaitsFor, type Node } from "./waits-for.ts";
@@ -44,33 +55,33 @@ export interface ProgressPorts extends AttemptSignals {
 
 export interface WorkStall {
   readonly level: StallLevel;
-  readonly line: Line["kind"];
-  /** For how long the line has not advanced. */
+  readonly waitQueue: WaitQueue["kind"];
+  /** For how long the wait queue has made no progress. */
   readonly stalledMs: number;
-  /** The front of the line, and the number of its tasks. Undefined for an attempt with nothing behind it. */
+  /** The head of the wait queue, and the number of its tasks. Undefined for an attempt with nothing behind it. */
   readonly blocked: Job | undefined;
   readonly waiting: number;
   readonly cause: "attempt" | "deadlock" | "backoff" | "pause" | "unstarted" | "overtaken";
-  /** The job in the way, with its oldest attempt in the way if it has one. */
+  /** The blocking job, with its oldest blocking attempt if it has one. */
   readonly job: Job;
   readonly attempt: Attempt | undefined;
   /** The first job that the attempt is waiting for. */
   readonly awaited: Job | undefined;
   readonly usualMs: number | null;
-  /** The work in the way has declared a timeout that is longer than the stall. */
+  /** The blocking work has declared a timeout that is longer than the stall. */
   readonly isWithinTimeout?: boolean;
 }
 
-/** A look that is later than this follows a sleep or a standstill of this master, which is no attempt's fault. */
+/** A poll that is later than this follows a sleep or a freeze of this master, which is no attempt's fault. */
 const gapMs = 5_000;
-/** The pause after a look grows with the attempts and jobs that it has visited, so a huge cluster is checked less often. */
+/** The pause after a poll grows with the attempts and jobs that it has visited, so a huge cluster is checked less often. */
 const restMsPerVisit = 0.1;
-const visitsPerClock = 5;
+const visitsPerTimer = 5;
 const restMaxMs = 10_000;
-/** Most attempts end or advance sooner, and so cost no search for the lines behind them. */
+/** Most attempts end or make progress sooner, and so cost no search for the wait queues behind them. */
 const suspectAfterMs = 2_000;
 const suspectsMax = 1_000;
-const cutOffCodes = new Set<number>([
+const interruptionCodes = new Set<number>([
   endReasons.replaced.code,
   endReasons.cancelled.code,
   endReasons.parentEnded.code,
@@ -78,26 +89,26 @@ const cutOffCodes = new Set<number>([
 
 export class ProgressWatch {
   readonly #ports: ProgressPorts;
-  readonly #silences: Silences;
+  readonly #inactivity: InactivityTracker;
   readonly #usual: UsualDurations;
-  readonly #clocks: LineClocks;
+  readonly #timers: StallTimers;
   readonly #suspects = new Set<number>();
   readonly #deferrals = new Deferrals();
-  readonly #cutOffs = new CutOffs();
-  #finder = new LineFinder();
-  #advances = new Advances();
+  readonly #interruptions = new Interruptions();
+  #finder = new WaitQueueFinder();
+  #collector = new ProgressCollector();
   #found: readonly WorkStall[] = [];
   #term = 0;
   #tickedAt = 0;
   #passedMs = 0;
-  #ledMs = 0;
+  #leaderMs = 0;
   #restMs = 0;
 
   constructor(ports: ProgressPorts) {
     this.#ports = ports;
-    this.#silences = new Silences(ports);
+    this.#inactivity = new InactivityTracker(ports);
     this.#usual = new UsualDurations(ports.recallDuration);
-    this.#clocks = new LineClocks(this.#usual);
+    this.#timers = new StallTimers(this.#usual);
   }
 
   /** Pages come first, then the other stalls that block work, and among equals the longest. */
@@ -109,16 +120,16 @@ export class ProgressWatch {
     return this.#deferrals.found;
   }
 
-  get cutOffs(): readonly CutOff[] {
-    return this.#cutOffs.found;
+  get interruptions(): readonly Interruption[] {
+    return this.#interruptions.found;
   }
 
   /** Whether nothing is being timed, so that no stall can begin until the state changes. */
   get isIdle(): boolean {
     if (this.#term === 0) return true;
-    const parts = [this.#silences, this.#finder, this.#deferrals, this.#cutOffs];
-    const isCurrent = this.#passedMs === 0 && this.#ledMs > discoveryMs;
-    return isCurrent && this.#clocks.byName.size === 0 && parts.every(({ isIdle }) => isIdle);
+    const parts = [this.#inactivity, this.#finder, this.#deferrals, this.#interruptions];
+    const isCurrent = this.#passedMs === 0 && this.#leaderMs > discoveryMs;
+    return isCurrent && this.#timers.byName.size === 0 && parts.every(({ isIdle }) => isIdle);
   }
 
   performed(state: State, effects: readonly Effect[]): void {
@@ -128,9 +139,9 @@ export class ProgressWatch {
     }
   }
 
-  /** Notes an advance that no effect shows. */
-  advanced(job: number, task: number): void {
-    this.#silences.advanced(job, task);
+  /** Notes progress that no effect shows. */
+  noteProgress(job: number, task: number): void {
+    this.#inactivity.noteProgress(job, task);
   }
 
   /** Call this after each change of the state, and once per second unless `isIdle`. `term` is 0 on a standby. No time counts while the leader cannot commit. */
@@ -144,38 +155,38 @@ export class ProgressWatch {
     const passedMs = Math.min(now - this.#tickedAt, this.isIdle ? restTickMs : Infinity);
     this.#tickedAt = now;
     if (term !== this.#term) {
-      for (const one of [this.#silences, this.#clocks.byName, this.#suspects, this.#deferrals])
+      for (const one of [this.#inactivity, this.#timers.byName, this.#suspects, this.#deferrals])
         one.clear();
-      this.#cutOffs.clear();
+      this.#interruptions.clear();
       [this.#term, this.#found] = [term, []];
-      [this.#finder, this.#advances] = [new LineFinder(), new Advances()];
-      this.#passedMs = this.#restMs = this.#ledMs = 0;
+      [this.#finder, this.#collector] = [new WaitQueueFinder(), new ProgressCollector()];
+      this.#passedMs = this.#restMs = this.#leaderMs = 0;
     } else if (canCommit && passedMs <= gapMs) this.#passedMs += passedMs;
     if (term === 0 || this.#passedMs < this.#restMs) return;
-    state.jobs.read(() => this.#look(state, time, this.#passedMs));
+    state.jobs.read(() => this.#poll(state, time, this.#passedMs));
     this.#passedMs = 0;
   }
 
-  /** Whether a line that an earlier leader may have reported, blaming this job, has still not advanced. */
+  /** Whether a wait queue that an earlier leader may have reported, blaming this job, has still not advanced. */
   isUndecided(queue: string, blamed: string): boolean {
     if (this.#term === 0) return true;
     // At first, attempts that were sent ahead cannot be told from those that run.
-    const isEarly = this.#ledMs <= startReportedMs;
-    const waitingIn = (clock: LineClock) => (isEarly ? clock.front.node.job : blockedIn(clock));
-    const lines = [...this.#clocks.byName.values()].filter(
-      (clock) => clock.isInherited && waitingIn(clock)?.spec.queue === queue,
+    const isEarly = this.#leaderMs <= startReportedMs;
+    const waitingIn = (timer: StallTimer) => (isEarly ? timer.head.node.job : blockedIn(timer));
+    const waitQueues = [...this.#timers.byName.values()].filter(
+      (timer) => timer.isInherited && waitingIn(timer)?.spec.queue === queue,
     );
-    const isBehind = ({ verdict }: LineClock) =>
+    const isBehind = ({ verdict }: StallTimer) =>
       verdict?.node.kind !== "group" && verdict?.node.job.id === blamed;
-    // The other lines of the queue must not keep the alert open once this one has advanced.
-    if (!isEarly && lines.some(isBehind))
-      for (const clock of lines) clock.isInherited = isBehind(clock);
-    return lines.length > 0;
+    // The other wait queues of the queue must not keep the alert open once this one has made progress.
+    if (!isEarly && waitQueues.some(isBehind))
+      for (const timer of waitQueues) timer.isInherited = isBehind(timer);
+    return waitQueues.length > 0;
   }
 
-  /** The clock of the times that wait for a schedule's run. Undefined if this master has none. */
-  ofSchedule(name: string): Pick<LineClock, "still" | "isInherited"> | undefined {
-    return this.#clocks.byName.get(scheduleLine(name).name);
+  /** The timer of the times that wait for a schedule's run. Undefined if this master has none. */
+  ofSchedule(name: string): Pick<StallTimer, "stall" | "isInherited"> | undefined {
+    return this.#timers.byName.get(scheduleWaitQueue(name).name);
   }
 
   /** Returns the stall that one task is part of or waits for, for `skein why`. */
@@ -183,11 +194,11 @@ export class ProgressWatch {
     const isRetrying = stateOf(job.tasks, task) === taskState.backoff && !isSuspended(job, task);
     if (this.#found.length === 0 || isEnded(job.tasks, task) || isRetrying) return undefined;
     const stallAt = (node: Node) =>
-      (node.kind === "group" ? [] : linesOf(state, node))
-        .flatMap(({ name }) => this.#clocks.byName.get(name) ?? [])
-        .flatMap((clock) => this.#stall(state, clock) ?? [])[0];
+      (node.kind === "group" ? [] : waitQueuesOf(state, node))
+        .flatMap(({ name }) => this.#timers.byName.get(name) ?? [])
+        .flatMap((timer) => this.#stall(state, timer) ?? [])[0];
     return state.jobs.read(() => {
-      const waits = this.#waits(state, time, this.#silences.attempts(state), nothingAdvanced);
+      const waits = this.#waits(state, time, this.#inactivity.attempts(state), noProgress);
       const [own] = waits.attemptsIn(`attempt ${job.number}/${task}`);
       const isReady = stateOf(job.tasks, task) === taskState.ready;
       const start = own ? waits.attempt(own) : isReady ? waits.ready(job) : waits.job(job);
@@ -211,75 +222,89 @@ export class ProgressWatch {
     if ("stopping" in job && job.stopping?.reason === endReasons.replaced.code)
       this.#finder.noteReplaced(state, job);
     if (effect.kind === "steps") {
-      if (!effect.records.some(isAdvance)) return;
-      this.#advances.note(job, workerOf(job.tasks, effect.task));
-      this.#silences.advanced(job.number, effect.task);
+      if (!effect.records.some(isProgress)) return;
+      this.#collector.note(job, workerOf(job.tasks, effect.task));
+      this.#inactivity.noteProgress(job.number, effect.task);
     } else if (effect.kind === "outcomes" && howEnded(effect.block) === "own") {
-      this.#advances.note(job, effect.worker);
+      this.#collector.note(job, effect.worker);
       this.#deferrals.finished(job);
-      this.#cutOffs.finished(job);
+      this.#interruptions.finished(job);
       const parent = job.spec.childOf;
-      if (parent) this.#silences.advanced(state.jobNumbers.get(parent.job) ?? 0, parent.task);
+      if (parent) this.#inactivity.noteProgress(state.jobNumbers.get(parent.job) ?? 0, parent.task);
     } else if (effect.kind === "attempt" && effect.reason === endReasons.suspended.code) {
       // The task may have left its worker by the time its records were durable.
-      if (this.#advances.has(job.number)) this.#advances.note(job, effect.worker);
+      if (this.#collector.has(job.number)) this.#collector.note(job, effect.worker);
     } else if (this.#suspects.size < suspectsMax) this.#suspects.add(job.number);
   }
 
   /** Only a running attempt counts, because a job that is asleep or awaits an event is often cancelled on purpose. */
   #noteAborted(job: Job | undefined): void {
-    if (job?.stopping && cutOffCodes.has(job.stopping.reason)) this.#cutOffs.stopped(job);
+    if (job?.stopping && interruptionCodes.has(job.stopping.reason))
+      this.#interruptions.stopped(job);
   }
 
-  #look(state: State, time: number, passedMs: number): void {
-    const ledMs = (this.#ledMs += passedMs);
-    const attempts = this.#silences.look(state, passedMs, this.#advances);
-    const advanced = this.#advances.take(state);
-    const waits = this.#waits(state, time, attempts, advanced);
-    const silent = attempts.filter(
-      ({ isQueued, silence }) =>
+  #poll(state: State, time: number, passedMs: number): void {
+    const leaderMs = (this.#leaderMs += passedMs);
+    const attempts = this.#inactivity.poll(state, passedMs, this.#collector);
+    const recent = this.#collector.take(state);
+    const waits = this.#waits(state, time, attempts, recent);
+    const inactive = attempts.filter(
+      ({ isQueued, inactivity }) =>
         isQueued ||
-        Boolean(silence?.awaited.length) ||
-        silentMsOf(silence) >= Math.min(ledMs, suspectAfterMs),
+        Boolean(inactivity?.awaited.length) ||
+        inactiveMsOf(inactivity) >= Math.min(leaderMs, suspectAfterMs),
     );
-    const own = silent.filter((one) => this.#needsClock(one)).map(attemptLine);
-    this.#finder.forgetAdvanced(state, advanced);
-    const lines = [...this.#finder.find(state, silent, this.#suspects), ...own];
-    const look = { waits, advanced, passedMs, ledMs };
-    this.#clocks.look(lines, look);
-    this.#deferrals.look(look, this.#usual);
-    this.#cutOffs.look(passedMs, this.#usual);
+    const own = inactive.filter((one) => this.#needsTimer(one)).map(attemptWaitQueue);
+    this.#finder.forgetProgressed(state, recent);
+    const waitQueues = [...this.#finder.find(state, inactive, this.#suspects), ...own];
+    const poll = { waits, recent, passedMs, leaderMs };
+    this.#timers.poll(waitQueues, poll);
+    this.#deferrals.poll(poll, this.#usual);
+    this.#interruptions.poll(passedMs, this.#usual);
     this.#suspects.clear();
-    const found = [...this.#clocks.byName.values()].flatMap((one) => this.#stall(state, one) ?? []);
+    const found = [...this.#timers.byName.values()].flatMap((one) => this.#stall(state, one) ?? []);
     this.#found = found.toSorted((a, b) => rankOf(a) - rankOf(b) || b.stalledMs - a.stalledMs);
-    const visits = attempts.length + waits.visits + visitsPerClock * this.#clocks.byName.size;
+    const visits = attempts.length + waits.visits + visitsPerTimer * this.#timers.byName.size;
     this.#restMs = Math.min(restMaxMs, visits * restMsPerVisit);
   }
 
-  /** The silence of an attempt that waits for nothing serves as its clock until there is something to report. */
-  #needsClock({ job, isQueued, silence }: Attempt): boolean {
-    const mayWait = isQueued || Boolean(job.flow ?? job.gang ?? silence?.awaited.length);
-    if (mayWait || this.#ledMs <= startReportedMs) return true;
-    const silentMs = silentMsOf(silence);
-    return silentMs >= earlyMs() && silentMs >= this.#usual.allowedMs(job.kind);
+  /** The inactivity of an attempt that waits for nothing serves as its timer until there is something to report. */
+  #needsTimer({ job, isQueued, inactivity }: Attempt): boolean {
+    const mayWait = isQueued || Boolean(job.flow ?? job.gang ?? inactivity?.awaited.length);
+    if (mayWait || this.#leaderMs <= startReportedMs) return true;
+    const inactiveMs = inactiveMsOf(inactivity);
+    return inactiveMs >= earlyMs() && inactiveMs >= this.#usual.allowedMs(job.kind);
   }
 
-  #waits(state: State, time: number, attempts: readonly Attempt[], advanced: Advanced): WaitsFor {
-    return new WaitsFor({ state, time, attempts, advanced, ailing: this.#ports.ailing(state) });
+  #waits(
+    state: State,
+    time: number,
+    attempts: readonly Attempt[],
+    recent: RecentProgress,
+  ): WaitsFor {
+    return new WaitsFor({ state, time, attempts, recent, ailing: this.#ports.ailing(state) });
   }
 
   /** Schedules have a report of their own. */
-  #stall(state: State, clock: LineClock): WorkStall | undefined {
-    const { line, front, verdict, still, overtaker } = clock;
-    if (line.kind === "schedule" || !(still.level ?? overtaker)) return undefined;
-    const blocked = blockedIn(clock);
+  #stall(state: State, timer: StallTimer): WorkStall | undefined {
+    const { waitQueue, head, verdict, stall, overtaker } = timer;
+    if (waitQueue.kind === "schedule" || !(stall.level ?? overtaker)) return undefined;
+    const blocked = blockedIn(timer);
     const about = (job: Job, attempt?: Attempt) => {
-      const awaited = state.jobs.get(attempt?.silence?.awaited[0] ?? 0);
+      const awaited = state.jobs.get(attempt?.inactivity?.awaited[0] ?? 0);
       const usualMs = this.#usual.of(job.kind);
-      return { line: line.kind, blocked, waiting: front.size, job, attempt, awaited, usualMs };
+      return {
+        waitQueue: waitQueue.kind,
+        blocked,
+        waiting: head.size,
+        job,
+        attempt,
+        awaited,
+        usualMs,
+      };
     };
-    if (!still.level || !verdict || verdict.node.kind === "group") {
-      const stalledMs = clock.overtakenMs;
+    if (!stall.level || !verdict || verdict.node.kind === "group") {
+      const stalledMs = timer.overtakenMs;
       return overtaker && { ...about(overtaker.job), level: "warn", cause: "overtaken", stalledMs };
     }
     const { node, is } = verdict;
@@ -288,17 +313,17 @@ export class ProgressWatch {
     const own = attempt ? "attempt" : is === "retrying" ? "backoff" : unstarted;
     return {
       ...about(node.job, attempt),
-      level: blocked ? still.level : "warn",
+      level: blocked ? stall.level : "warn",
       cause: is === "cycle" ? "deadlock" : own,
-      stalledMs: still.ms,
-      isWithinTimeout: still.ms < still.timeoutMs,
+      stalledMs: stall.ms,
+      isWithinTimeout: stall.ms < stall.timeoutMs,
     };
   }
 }
 
-function blockedIn({ line, front: { node } }: LineClock): Job | undefined {
-  const isAwaiting = node.kind === "attempt" && Boolean(node.attempt.silence?.awaited.length);
-  const isAlone = line.kind === "schedule" || (line.kind === "attempt" && !isAwaiting);
+function blockedIn({ waitQueue, head: { node } }: StallTimer): Job | undefined {
+  const isAwaiting = node.kind === "attempt" && Boolean(node.attempt.inactivity?.awaited.length);
+  const isAlone = waitQueue.kind === "schedule" || (waitQueue.kind === "attempt" && !isAwaiting);
   return isAlone ? undefined : node.job;
 }
 

@@ -6,7 +6,7 @@ import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Job } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/alerts/alert.ts";
-import { ofProgress } from "../alerts/check-progress.ts";
+import { checkProgress } from "../alerts/check-progress.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 
 export class ProgressCluster extends HostedCluster {
@@ -25,20 +25,20 @@ export class ProgressCluster extends HostedCluster {
     return answer;
   }
 
-  /** Lets seconds pass, and returns every level that a look has reported meanwhile. `each` runs before each look. */
+  /** Lets seconds pass, and returns every level that a poll has reported meanwhile. `each` runs before each poll. */
   run(seconds: number, each?: (second: number) => void): string[] {
     const levels = new Set<string>();
     for (let second = 0; second < seconds; second++) {
       this.wait(1_000);
       each?.(second);
       this.watch.tick(this.state, this.time, { term: this.state.term, canCommit: this.canCommit });
-      for (const { level } of this.problems()) levels.add(level);
+      for (const { level } of this.alerts()) levels.add(level);
     }
     return [...levels];
   }
 
-  problems(): Alert[] {
-    return ofProgress(this.state, this.time, this.watch);
+  alerts(): Alert[] {
+    return checkProgress(this.state, this.time, this.watch);
   }
 
   succeed(job: Job, ms = 5, task = 0): void {
@@ -59,7 +59,7 @@ export class ProgressCluster extends HostedCluster {
     const jobOf = (number: number) => this.job(number);
     return new ProgressWatch({
       clock: { now: () => this.time },
-      renewClimbs: () => {},
+      resetProgressRepeats: () => {},
       signsOf: (_worker, job) => ({
         advancedAt: this.active.has(jobOf(job)) ? this.time : undefined,
         printedAt: this.printing.has(jobOf(job)) ? this.time : undefined,

@@ -82,14 +82,14 @@ export class UsualDurations {
       history.isRecalled = true;
       this.#recall(task).then(
         (ms) => addRecalled(history, ms),
-        // An unreadable archive is reported elsewhere, and the next look asks again.
+        // An unreadable archive is reported elsewhere, and the next poll asks again.
         () => delete history.isRecalled,
       );
     }
     return quantileMs(history.durations, 0.5);
   }
 
-  /** For how long such work may go without an advance before the status says so. */
+  /** For how long such work may go without progress before the status says so. */
   allowedMs(kind: Kind): number {
     return allowedAfter(this.of(kind));
   }

@@ -1,5 +1,5 @@
 // Describes one moment as a graph of who waits for whom: attempts, jobs, the ready tasks of a job, and the groups of
-// attempts that use up a limit. Nodes are created on demand, so a look visits only what its starting points wait for.
+// attempts that use up a limit. Nodes are created on demand, so a poll visits only what its starting points wait for.
 
 import { isLendable } from "../../../core/accounting.ts";
 import { versionFloor } from "../../../core/apps/fallback.ts";
@@ -25,8 +25,8 @@ import { awaitedUndoIn } from "../../../core/settling/successors.ts";
 import type { Amount, Job, State, Worker } from "../../../core/state.ts";
 import { allSteps, suspendedIn } from "../../../core/steps/steps.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { groupsOf, placesKey, type Advanced } from "./advances.ts";
-import { firstFew, type Attempt } from "./silences.ts";
+import { groupsOf, capacityKey, type RecentProgress } from "./recent-progress.ts";
+import { firstFew, type Attempt } from "./inactivity.ts";
 import type { Graph, NodeStatus } from "./wait-graph.ts";
 import { blockingLoss } from "../../../core/losses/exposure.ts";
 
@@ -38,11 +38,11 @@ export type Node =
   | WorkNode
   | { readonly kind: "group"; readonly attempts: readonly Attempt[]; readonly isMoving: boolean };
 
-export interface Moment {
+export interface WaitSnapshot {
   readonly state: State;
   readonly time: number;
   readonly attempts: readonly Attempt[];
-  readonly advanced: Advanced;
+  readonly recent: RecentProgress;
   /** Workers that cannot start anything: worker number → reason. */
   readonly ailing: ReadonlyMap<number, string>;
 }
@@ -57,25 +57,25 @@ const notDue = { is: "notDue" } as const;
 const visitsMax = 20_000;
 
 export class WaitsFor implements Graph<Node> {
-  readonly #moment: Moment;
+  readonly #snapshot: WaitSnapshot;
   readonly #nodes = new Map<string, Node>();
   #byGroup: Map<string, Attempt[]> | undefined;
   visits = 0;
 
-  constructor(moment: Moment) {
-    this.#moment = moment;
+  constructor(snapshot: WaitSnapshot) {
+    this.#snapshot = snapshot;
   }
 
   get state(): State {
-    return this.#moment.state;
+    return this.#snapshot.state;
   }
 
   get time(): number {
-    return this.#moment.time;
+    return this.#snapshot.time;
   }
 
   attemptsIn(group: string): readonly Attempt[] {
-    return (this.#byGroup ??= byGroup(this.#moment.attempts)).get(group) ?? [];
+    return (this.#byGroup ??= byGroup(this.#snapshot.attempts)).get(group) ?? [];
   }
 
   attempt(attempt: Attempt): WorkNode {
@@ -112,11 +112,11 @@ export class WaitsFor implements Graph<Node> {
   };
 
   #ofAttempt(attempt: Attempt): NodeStatus<Node> {
-    const { state, advanced } = this.#moment;
-    const { job, task, worker, isQueued, silence } = attempt;
-    if (isQueued) return waitingFor(this.#groups(placesKey(worker, job.spec)));
-    if (silence?.hasAdvanced || (job.gang && advanced.jobs.has(job.number))) return moving;
-    const awaited = this.#jobs(silence?.awaited ?? []);
+    const { state, recent } = this.#snapshot;
+    const { job, task, worker, isQueued, inactivity } = attempt;
+    if (isQueued) return waitingFor(this.#groups(capacityKey(worker, job.spec)));
+    if (inactivity?.hasProgressed || (job.gang && recent.jobs.has(job.number))) return moving;
+    const awaited = this.#jobs(inactivity?.awaited ?? []);
     if (awaited.length > 0) return { waitsFor: awaited };
     // It may be polling its children, or waiting for the other members of its gang.
     const family = job.flow?.families.get(task)?.children.keys() ?? [];
@@ -126,8 +126,8 @@ export class WaitsFor implements Graph<Node> {
   }
 
   #ofJob(job: Job): NodeStatus<Node> {
-    const { state, advanced } = this.#moment;
-    if (advanced.jobs.has(job.number)) return moving;
+    const { state, recent } = this.#snapshot;
+    if (recent.jobs.has(job.number)) return moving;
     const attempts = this.#groups(`job ${job.number}`);
     if (job.ended !== "") {
       if (isSettled(state, job)) return moving;
@@ -159,9 +159,9 @@ export class WaitsFor implements Graph<Node> {
   }
 
   #ofWaiting(job: Job): NodeStatus<Node> {
-    const { state, time, advanced } = this.#moment;
+    const { state, time, recent } = this.#snapshot;
     if (job.wakeTime > time || awaitsInputs(job)) return notDue;
-    if (firstFew(job.waitsFor, (number) => advanced.jobs.has(number)).length > 0) return moving;
+    if (firstFew(job.waitsFor, (number) => recent.jobs.has(number)).length > 0) return moving;
     const blocks = (number: number) => {
       const other = state.jobs.get(number);
       return (
@@ -170,18 +170,18 @@ export class WaitsFor implements Graph<Node> {
     };
     const upstream = [job.waitsFor, job.pairedWith].flatMap((all) => firstFew(all, blocks));
     const holder = awaitsPairedEnd(state, job) ? undefined : keyBlockerOf(state, job);
-    if (holder && advanced.groups.has(`key ${holder.spec.concurrency?.key}`)) return moving;
+    if (holder && recent.groups.has(`key ${holder.spec.concurrency?.key}`)) return moving;
     return { waitsFor: [...this.#jobs(upstream), ...(holder ? [this.job(holder)] : [])] };
   }
 
   /** The narrowest limit that is reached decides. Progress elsewhere in a busy queue does not free a key. */
   #ofReady(job: Job): NodeStatus<Node> {
-    const { state } = this.#moment;
+    const { state } = this.#snapshot;
     const { queue: name, concurrency } = job.spec;
     const queue = state.queues.get(name);
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
     if (blockingLoss(state, job) ?? fillingLineOf(state, job)) return notDue;
-    // The first job of a line waits for the limits of its batch.
+    // The first job of a wait queue waits for the limits of its batch.
     const first = (job.spec.batch && lineOf(state, job)?.shown) ?? job.number;
     if (state.waiters.jobs.has(first)) return notDue;
     if (queue.retryPause) return { is: "stuck", waitsFor: this.#groups(`queue ${name}`) };
@@ -198,19 +198,19 @@ export class WaitsFor implements Graph<Node> {
     const gang = roomBesideGang(state, job) === 0 && state.jobs.get(state.gangs.reserving);
     if (gang) return { waitsFor: [this.ready(gang)] };
     if (!job.gang) {
-      const front = frontOf(classFor(state, job).open) ?? job;
-      return front === job ? this.#ofWorkers(job) : { waitsFor: [this.ready(front)] };
+      const head = frontOf(classFor(state, job).open) ?? job;
+      return head === job ? this.#checkWorkers(job) : { waitsFor: [this.ready(head)] };
     }
-    if (isStuck(state, job, this.#moment.ailing)) return notDue;
+    if (isStuck(state, job, this.#snapshot.ailing)) return notDue;
     // A gang needs room for all members, so any attempt that shares a limit or a worker with it may be in the way.
-    const { is, waitsFor = [] } = this.#ofWorkers(job);
+    const { is, waitsFor = [] } = this.#checkWorkers(job);
     const isPaced = queue.pace !== null || Boolean(keyPaceOf(state, job));
     const sharing = this.#groups(`queue ${name}`, ...key);
     return waitingFor([...waitsFor, ...sharing], is === "notDue" || isPaced);
   }
 
-  #ofWorkers(job: Job): NodeStatus<Node> {
-    const { state, time, ailing } = this.#moment;
+  #checkWorkers(job: Job): NodeStatus<Node> {
+    const { state, time, ailing } = this.#snapshot;
     const own = classFor(state, job);
     const task = peekFirstReady(job.tasks);
     const waitsFor: Node[] = [];
@@ -228,13 +228,13 @@ export class WaitsFor implements Graph<Node> {
       isAvoiding ||= barredUntil > time && filter?.name === "retry";
       if (barredUntil > time) hasBackoff = true;
       else if (filter || job.gang) {
-        const inTheWay = this.#inTheWay(job, worker, filter?.name);
-        if (inTheWay.some((one) => one.kind === "group" && one.isMoving))
-          return { waitsFor: inTheWay };
-        waitsFor.push(...inTheWay);
+        const blockers = this.#blockersOn(job, worker, filter?.name);
+        if (blockers.some((one) => one.kind === "group" && one.isMoving))
+          return { waitsFor: blockers };
+        waitsFor.push(...blockers);
       } else if (time - own.headSince < servedMs) return notDue;
     }
-    // Avoiding the worker of a failed try only extends the backoff, so the clocks behind it keep running.
+    // Avoiding the worker of a failed try only extends the backoff, so the timers behind it keep running.
     if (isAvoiding && waitsFor.length > 0) return { is: "retrying", waitsFor };
     // Work that no worker fits has its own report.
     return waitingFor(waitsFor, !fits || hasBackoff);
@@ -242,7 +242,7 @@ export class WaitsFor implements Graph<Node> {
 
   /** Some filters keep a task off a worker until a time, as a backoff does, or for as long as another worker exists. */
   #barredUntil(job: Job, task: number, worker: Worker, filter: string | undefined): number {
-    const { state, time } = this.#moment;
+    const { state, time } = this.#snapshot;
     if (filter === "version") return versionFloor(state, job, time, couldEverRun).until;
     if (filter === "trial") return Infinity;
     if (filter === "retry") return barOf(state, job, task, worker, time)?.until ?? 0;
@@ -250,8 +250,8 @@ export class WaitsFor implements Graph<Node> {
     return time + probationLeft(job, worker, time);
   }
 
-  #inTheWay(job: Job, worker: Worker, filter: string | undefined): Node[] {
-    const { state } = this.#moment;
+  #blockersOn(job: Job, worker: Worker, filter: string | undefined): Node[] {
+    const { state } = this.#snapshot;
     if (filter === "asleep" || filter === "suspects")
       return this.#groups(`worker ${worker.number}`);
     const own = filter === "reserved" && state.reserved.get(worker.number);
@@ -264,19 +264,19 @@ export class WaitsFor implements Graph<Node> {
       (one) => !worker.hosted && !isLendable(one[0]) && isLacking(one),
     );
     return this.#groups(
-      scarce ? `amount ${worker.number} ${scarce[0]}` : placesKey(worker, job.spec),
+      scarce ? `amount ${worker.number} ${scarce[0]}` : capacityKey(worker, job.spec),
     );
   }
 
   #jobs(numbers: readonly number[]): Node[] {
-    const jobs = numbers.flatMap((number) => this.#moment.state.jobs.get(number) ?? []);
+    const jobs = numbers.flatMap((number) => this.#snapshot.state.jobs.get(number) ?? []);
     return jobs.map((job) => this.job(job));
   }
 
   /** Leaves out the groups that have no attempt, unless one has just finished. */
   #groups(...names: readonly string[]): Node[] {
     return names.flatMap((name) => {
-      const [attempts, isMoving] = [this.attemptsIn(name), this.#moment.advanced.groups.has(name)];
+      const [attempts, isMoving] = [this.attemptsIn(name), this.#snapshot.recent.groups.has(name)];
       if (attempts.length === 0 && !isMoving) return [];
       return this.#node<Node>(`group ${name}`, () => ({ kind: "group", attempts, isMoving }));
     });
@@ -302,7 +302,7 @@ function byGroup(attempts: readonly Attempt[]): Map<string, Attempt[]> {
     const { job, task, worker, isQueued } = attempt;
     const names = groupsOf(job.spec, worker, { isQueued, isAsleep: isAsleep(job, task) });
     names.push(`job ${job.number}`, `attempt ${job.number}/${task}`);
-    if (isQueued) names.push(`queued ${placesKey(worker, job.spec)}`);
+    if (isQueued) names.push(`queued ${capacityKey(worker, job.spec)}`);
     for (const name of names) {
       const group = groups.get(name);
       if (group) group.push(attempt);

@@ -1,4 +1,4 @@
-// Runs scripted jobs on the pure core in virtual time, under the finders that judge work. Its workers respect their
+// Runs scripted jobs on the pure core in virtual time, under the checks that judge work. Its workers respect their
 // places, enforce `timeouts.run`, and report their activity as real ones do.
 
 import { enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
@@ -22,11 +22,11 @@ import { MemoryTasks } from "../../storage/archive/named/memory-tasks.fixture.ts
 import { Activity } from "../../workers/activity.ts";
 import { Evidence } from "../alerts/evidence.ts";
 import { stillFailing } from "../alerts/check-apps.ts";
-import { ofFailures } from "../alerts/check-failures.ts";
-import { ofProgress } from "../alerts/check-progress.ts";
-import { ofSchedules } from "../alerts/check-schedules.ts";
-import { ofQueues, ofStuck } from "../alerts/check-tasks.ts";
-import { ofWorkers } from "../alerts/check-workers.ts";
+import { checkFailures } from "../alerts/check-failures.ts";
+import { checkProgress } from "../alerts/check-progress.ts";
+import { checkSchedules } from "../alerts/check-schedules.ts";
+import { checkQueues, checkStuck } from "../alerts/check-tasks.ts";
+import { checkWorkers } from "../alerts/check-workers.ts";
 import { recordsOf } from "../alerts/raise.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 
@@ -63,7 +63,7 @@ export class Workload extends HostedCluster {
   /** For the jobs that have no script of their own. */
   script = quick;
   readonly scripts = new Map<number, Script>();
-  /** The problems that only a master's own process sees. */
+  /** The alerts that only a master's own process sees. */
   own: () => Alert[] = () => [];
   readonly #timers: ((second: number) => void)[] = [];
   readonly #startedAt = new Map<string, number>();
@@ -75,7 +75,7 @@ export class Workload extends HostedCluster {
   });
   readonly watch = new ProgressWatch({
     clock: this.clock,
-    renewClimbs: (job, task) => this.#activity.renewClimbs(job, task),
+    resetProgressRepeats: (job, task) => this.#activity.resetProgressRepeats(job, task),
     signsOf: (...task) => this.#activity.signsOf(...task),
     isStarted: (_worker, attempt) => this.#startedAt.has(attempt.join("/")),
     awaitedBy: () => [],
@@ -144,7 +144,7 @@ export class Workload extends HostedCluster {
 
   /** The journal gets the present alerts, and a leader without clocks takes over. */
   failOver(): void {
-    for (const alert of recordsOf(this.problems()))
+    for (const alert of recordsOf(this.alerts()))
       this.ask({ kind: "setAlert", alert: { ...alert, since: 1 }, until: null });
     this.#term++;
   }
@@ -154,8 +154,8 @@ export class Workload extends HostedCluster {
     const changes: string[] = [];
     for (let second = 1, before = "ok"; second <= seconds; second++) {
       this.#pass();
-      const problems = this.problems();
-      const worst = problems.find(({ level }) => level === "bad") ?? problems[0];
+      const alerts = this.alerts();
+      const worst = alerts.find(({ level }) => level === "bad") ?? alerts[0];
       const level = worst?.level ?? "ok";
       if (level !== before)
         changes.push(`${level} ${second} ${recordsOf(worst ? [worst] : [])[0]?.name ?? ""}`.trim());
@@ -164,18 +164,18 @@ export class Workload extends HostedCluster {
     return changes.join(", ");
   }
 
-  problems(): Alert[] {
+  alerts(): Alert[] {
     const { state, time, clock } = this;
     const failing = stillFailing(state, this.#named.failingTasks, clock.wall());
     return [
       ...this.own(),
-      ...ofWorkers(state, time),
-      ...ofSchedules(state, clock.wall(), this.watch),
-      ...ofProgress(state, time, this.watch),
-      ...this.#evidence.outages.problems(),
-      ...ofStuck(state, time, new Map()),
-      ...ofFailures(state, this.#evidence.attempts.failing(state), clock.now(), failing),
-      ...ofQueues(state),
+      ...checkWorkers(state, time),
+      ...checkSchedules(state, clock.wall(), this.watch),
+      ...checkProgress(state, time, this.watch),
+      ...this.#evidence.outages.alerts(),
+      ...checkStuck(state, time, new Map()),
+      ...checkFailures(state, this.#evidence.attempts.failing(state), clock.now(), failing),
+      ...checkQueues(state),
     ];
   }
 
@@ -191,7 +191,7 @@ export class Workload extends HostedCluster {
         if (worker.state === "active") this.#work(worker, acted);
     }
     this.watch.tick(this.state, this.time, { term: this.#term, canCommit: true });
-    this.#evidence.outages.look(this.state, this.#named.failingTasks);
+    this.#evidence.outages.poll(this.state, this.#named.failingTasks);
   }
 
   #work(worker: Worker, acted: Set<string>): void {

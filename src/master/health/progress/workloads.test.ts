@@ -1,7 +1,7 @@
 // What the status says about hard stalls and about healthy workloads that resemble them, with the default limits.
 //
 // A row lists every change of the status in its first 18 minutes, by level, second and alert. Work begins in second 1.
-// The times are those of the finders, so they leave out the patience with which an alert is shown and journaled.
+// The times are those of the checks, so they leave out the delay with which an alert is shown and journaled.
 // There is no database here, so the rows marked "given" begin with what a master would have measured.
 
 import * as fc from "fast-check";
@@ -14,8 +14,8 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import type { OutboxFacts } from "../../controllers/outbox/drain.ts";
 import { LatencyWatch } from "../metrics/latency-watch.ts";
-import { ofOutbox } from "../alerts/check-outbox.ts";
-import { ofSelf } from "../alerts/check-self.ts";
+import { checkOutbox } from "../alerts/check-outbox.ts";
+import { checkOwnMaster } from "../alerts/check-self.ts";
 import { app, fails, hangs, quick, takes, Workload, type Script } from "./workload.fixture.ts";
 
 type SetUp = (w: Workload) => unknown;
@@ -143,12 +143,13 @@ const news =
 const outbox =
   (facts: Partial<OutboxFacts>): SetUp =>
   (w) =>
-    (w.own = () => ofOutbox({ schema: "skein", refused: undefined, failure: undefined, ...facts }));
+    (w.own = () =>
+      checkOutbox({ schema: "skein", refused: undefined, failure: undefined, ...facts }));
 const appendsTake =
   (ms: number): SetUp =>
   (w) => {
     const [appends, from] = [new LatencyWatch(pastLimits.journalSlowMs), w.clock.now()];
-    w.every(1, () => appends.look(w.clock.now(), Math.min(ms, w.clock.now() - from)));
+    w.every(1, () => appends.poll(w.clock.now(), Math.min(ms, w.clock.now() - from)));
     const archive = { failure: undefined, watermark: 0, queuedBytes: 0 };
     const sound = {
       index: 0,
@@ -160,7 +161,13 @@ const appendsTake =
       lag: undefined,
     };
     w.own = () =>
-      ofSelf({ ...sound, id: "m1", leads: true, now: w.clock.now(), slowAppends: appends.spell });
+      checkOwnMaster({
+        ...sound,
+        id: "m1",
+        leads: true,
+        now: w.clock.now(),
+        slowAppends: appends.spell,
+      });
   };
 const earlierHang: SetUp = (w) => [w.many(60, takes(180)), w.run(300)];
 const pause =
@@ -812,7 +819,7 @@ describe.for([
   test.for(rows)("%s: %s", ([, changes, ...setUps]) => {
     const workload = started(...setUps);
     expect(workload.run(1_080)).toBe(changes);
-    for (const { hint } of workload.problems()) expect(hint ?? "").not.toContain("cancel");
+    for (const { hint } of workload.alerts()) expect(hint ?? "").not.toContain("cancel");
   });
 });
 
@@ -870,7 +877,7 @@ describe("generated jobs that cut each other off", () => {
 
 test("a page within a declared timeout suggests a raised bound", () => {
   const w = started(hosted, flow(hangs, timeout(30)), passes(610));
-  expect(w.problems()[0]?.text).toContain("skein queue set default --stall-after");
+  expect(w.alerts()[0]?.text).toContain("skein queue set default --stall-after");
 });
 
 test("output postpones the page for a task without a history by at most an hour", () => {
@@ -886,7 +893,7 @@ test("a warning says what waits and for how long, and why gives it for every job
   const text = expect.stringMatching(
     /^Work in queue "default" has not advanced for 1m 30s, and 3 tasks wait for a key: job \w+ \(sync\) is in the way/,
   );
-  expect(w.problems()).toMatchObject([{ text, hint: expect.stringMatching(/^skein why /) }]);
+  expect(w.alerts()).toMatchObject([{ text, hint: expect.stringMatching(/^skein why /) }]);
   expect([last, delayed].map((job) => w.watch.judge(w.state, w.time, job, 0)?.cause)).toEqual([
     "backoff",
     undefined,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { ofDatabase } from "../../health/alerts/check-database.ts";
+import { checkDatabase } from "../../health/alerts/check-database.ts";
 import { databaseBudget, logsShareMin } from "./database-budget.ts";
 import { DatabaseQuota } from "./database-quota.ts";
 
@@ -73,7 +73,7 @@ async function roomWith(given: Partial<typeof empty & typeof idle>, quota = 100)
     }
   }
   await room.watch();
-  return { room, now, seen, pass, said: () => ofDatabase(room)[0] };
+  return { room, now, seen, pass, said: () => checkDatabase(room)[0] };
 }
 
 test("a trickle of jobs is measured every 10 s, and a burst at the next look", async () => {

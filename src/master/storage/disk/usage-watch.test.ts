@@ -15,16 +15,16 @@ test("a warning of the journal's engine is logged when it begins and when it is 
   const journal: { warnings?: readonly EngineWarning[] } = {};
   // Only these two methods of the log are used.
   const warnings = new EngineWarnings(journal, log as unknown as Log);
-  warnings.tell();
+  warnings.logChanges();
   expect(lines).toEqual([]);
   journal.warnings = [{ kind: "file_full", text: "It has 1.", todo: "Defragment." }];
-  warnings.tell();
+  warnings.logChanges();
   journal.warnings = [{ kind: "file_full", text: "It has 2.", todo: "Defragment." }];
-  warnings.tell();
+  warnings.logChanges();
   expect(lines).toEqual(["It has 1."]);
   journal.warnings = [];
-  warnings.tell();
-  warnings.tell();
+  warnings.logChanges();
+  warnings.logChanges();
   expect(lines).toEqual(["It has 1.", "journal warning cleared"]);
 });
 

@@ -183,7 +183,7 @@ export class UsageWatch {
 export class EngineWarnings {
   readonly #journal: Pick<Journal, "warnings">;
   readonly #log: Log;
-  #told: readonly string[] = [];
+  #logged: readonly string[] = [];
 
   constructor(journal: Pick<Journal, "warnings">, log: Log) {
     this.#journal = journal;
@@ -191,15 +191,15 @@ export class EngineWarnings {
   }
 
   /** Call this after each poll of the journal's usage. */
-  tell(): void {
+  logChanges(): void {
     const warnings = this.#journal.warnings ?? [];
     for (const { kind, text, todo } of warnings) {
-      if (!this.#told.includes(kind)) this.#log.warn(text, { kind, todo });
+      if (!this.#logged.includes(kind)) this.#log.warn(text, { kind, todo });
     }
     const kinds: string[] = warnings.map(({ kind }) => kind);
-    for (const kind of this.#told) {
+    for (const kind of this.#logged) {
       if (!kinds.includes(kind)) this.#log.info("journal warning cleared", { kind });
     }
-    this.#told = kinds;
+    this.#logged = kinds;
   }
 }

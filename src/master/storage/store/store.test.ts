@@ -8,7 +8,7 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { MemoryStore } from "../../../lib/objects/memory-store.fixture.ts";
 import { StoreUnavailable, type GetOptions } from "../../../lib/objects/object-store.ts";
-import { ofStore } from "../../health/alerts/check-store.ts";
+import { checkStore } from "../../health/alerts/check-store.ts";
 import { Store } from "./store.ts";
 
 const hour = 3_600_000;
@@ -52,7 +52,7 @@ function leader(
     secure: (sent = bytes) => store.secure({ hash, place, size: bytes.length }, async () => [sent]),
     free: () => now().ask({ kind: "freePayloads", hashes: [hash] }),
     keys: () => [...memory.objects.keys()].filter((key) => !key.includes("/markers/")),
-    alerts: () => ofStore(store.facts()),
+    alerts: () => checkStore(store.facts()),
     async read(options?: GetOptions) {
       const chunks = await store.read(hash, options);
       return chunks && String(await buffer(chunks));

@@ -7,7 +7,7 @@ import { endReasons } from "../../../../protocol/model.ts";
 import { unknownGap } from "../../../../protocol/model/step-evidence.ts";
 import type { StepAsk } from "../../../../protocol/model/steps.ts";
 import { propose } from "../../../deciding/loop/propose.ts";
-import { ofUndos } from "../../../health/alerts/check-undos.ts";
+import { checkUndos } from "../../../health/alerts/check-undos.ts";
 import { fail, running, succeed, viewOf, w1 } from "../flow-world.fixture.ts";
 import {
   call,
@@ -148,7 +148,7 @@ describe("a job's own step", () => {
   test("the status does not advise retrying an undo that may have succeeded in a lost span", async () => {
     const undo = await undoOf(await failed(await submit("ship")));
     await failed(undo, start, withdrawal);
-    const advice = () => world.master.loop.peek((state) => ofUndos(state, state.time)[0]?.text);
+    const advice = () => world.master.loop.peek((state) => checkUndos(state, state.time)[0]?.text);
     expect(advice()).not.toContain("loss");
     await lose();
     await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });

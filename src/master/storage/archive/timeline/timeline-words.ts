@@ -3,7 +3,7 @@
 import { engineName } from "../../../../lib/journal-file.ts";
 import { rateWords } from "../../../../core/explain/rates.ts";
 import type { Note, QueueFacts } from "../../../../core/note.ts";
-import { silenceText } from "../../../../core/explain/silence.ts";
+import { inactivityText } from "../../../../core/explain/silence.ts";
 import { stoppedText } from "../../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../../protocol/event.ts";
 import { endReason, type EndState } from "../../../../protocol/model.ts";
@@ -70,7 +70,7 @@ export function noteWords(
       return ofMaster(note.master, kind, "info", text);
     }
     case "cluster.braked":
-      return { ...nobody, kind, level: "bad", text: silenceText(note) };
+      return { ...nobody, kind, level: "bad", text: inactivityText(note) };
     case "data.named":
     case "data.freed":
       return { ...nobody, kind, level: "info", ...dataWords(note) };

@@ -1,34 +1,34 @@
 // Finds the work whose jobs keep being replaced or cancelled while they run, while none finishes. Each of them
-// may advance, or end before its clock shows anything. It may also be deliberate, so it is only a warning.
+// may make progress, or end before its timer shows anything. It may also be deliberate, so it is only a warning.
 
 import { uniqueKeyOf } from "../../../core/flows/unique.ts";
 import type { Job, JobSettings, ScannedJob } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { UsualDurations } from "./usual-durations.ts";
 
-export interface CutOff {
+export interface Interruption {
   /** The latest of the jobs. */
   readonly job: Pick<Job, "id" | "number" | "kind">;
   readonly jobs: number;
-  /** The time since the first was cut off. */
+  /** The time since the first was interrupted. */
   readonly ms: number;
 }
 
 interface Series {
-  job: CutOff["job"];
+  job: Interruption["job"];
   jobs: number;
   ms: number;
-  /** The value of `ms` when the latest was cut off. */
+  /** The value of `ms` when the latest was interrupted. */
   latestMs: number;
 }
 
 const jobsMin = 5;
 const trackedMax = 1_000;
 
-export class CutOffs {
+export class Interruptions {
   /** By unique name, or else by task. */
   readonly #series = new Map<string, Series>();
-  found: readonly CutOff[] = [];
+  found: readonly Interruption[] = [];
 
   get isIdle(): boolean {
     return this.#series.size === 0;
@@ -55,13 +55,13 @@ export class CutOffs {
     if (this.#series.size > 0) this.#series.delete(nameOf(spec));
   }
 
-  look(passedMs: number, usual: UsualDurations): void {
-    const found: CutOff[] = [];
+  poll(passedMs: number, usual: UsualDurations): void {
+    const found: Interruption[] = [];
     for (const [name, series] of this.#series) {
       series.ms += passedMs;
       const { job, jobs, ms, latestMs } = series;
       const quietMs = ms - latestMs;
-      // The warning lasts until two more jobs would have been cut off at this rate.
+      // The warning lasts until two more jobs would have been interrupted at this rate.
       const isOngoing = quietMs <= Math.max(pastLimits.stallMs, (2 * latestMs) / jobs);
       if (quietMs > pastLimits.stallAfterMs) this.#series.delete(name);
       else if (jobs >= jobsMin && isOngoing && latestMs >= usual.allowedMs(job.kind))

@@ -1,8 +1,8 @@
-// Finds the lines: the work that waits in one queue at one priority for the same workers, or for one key, unique name,
-// child, dependency or schedule. A line is represented by its front, so its length costs nothing.
+// Finds the wait queues: the work that waits in one queue at one priority for the same workers, or for one key, unique name,
+// child, dependency or schedule. A wait queue is represented by its head, so its length costs nothing.
 //
-// Keys and dependencies can number in the millions. They are therefore found from the jobs that have not advanced, and by
-// a slow scan, which covers a job that has been in a backoff since before its line formed or this leader was elected.
+// Keys and dependencies can number in the millions. They are therefore found from the jobs that have made no progress, and by
+// a slow scan, which covers a job that has been in a backoff since before its wait queue formed or this leader was elected.
 
 import { keyOfClass } from "../../../core/classes.ts";
 import { attemptOf } from "../../../core/columns.ts";
@@ -15,33 +15,33 @@ import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
 import type { Job, JobSettings, ScannedJob, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import { placesKey, uniqueGroup, type Advanced } from "./advances.ts";
-import { firstFew, type Attempt } from "./silences.ts";
+import { capacityKey, uniqueGroup, type RecentProgress } from "./recent-progress.ts";
+import { firstFew, type Attempt } from "./inactivity.ts";
 import type { WaitsFor, WorkNode } from "./waits-for.ts";
 
-export interface Line {
-  /** An attempt is a line of its own, so that one that hangs with nothing behind it is found too. */
+export interface WaitQueue {
+  /** An attempt is a wait queue of its own, so that one that hangs with nothing behind it is found too. */
   readonly kind: "queue" | "key" | "unique" | "parent" | "dependent" | "schedule" | "attempt";
   readonly name: string;
-  /** Returns undefined while nothing waits. A line outlives a state, so it refers to jobs by number. */
-  readonly front: (graph: WaitsFor) => Front | undefined;
+  /** Returns undefined while nothing waits. A wait queue outlives a state, so it refers to jobs by number. */
+  readonly head: (graph: WaitsFor) => Head | undefined;
 }
 
-export interface Front {
+export interface Head {
   readonly node: WorkNode;
   /** The number of tasks that wait. */
   readonly size: number;
 }
 
-/** The entries of each index that one look scans. */
+/** The entries of each index that one poll scans. */
 const scannedMax = 100;
 const replacedMax = 1_000;
 
-export class LineFinder {
+export class WaitQueueFinder {
   readonly #ordered = new Scan<string | number>();
   readonly #paused = new Scan<string>();
   readonly #read = new Scan<string>();
-  /** The unique names whose jobs were replaced after one had started, and have not advanced since. */
+  /** The unique names whose jobs were replaced after one had started, and have made no progress since. */
   readonly #replaced = new Map<string, JobSettings>();
 
   /** Whether every scan has reached its end. */
@@ -49,7 +49,7 @@ export class LineFinder {
     return this.#ordered.isComplete && this.#paused.isComplete && this.#read.isComplete;
   }
 
-  /** A replacement takes the clocks of its job with it, so the name needs its own. */
+  /** A replacement takes the timers of its job with it, so the name needs its own. */
   noteReplaced(state: State, job: Job): void {
     if (job.spec.unique === undefined || this.#replaced.size >= replacedMax) return;
     const namesakes = [job, ...unfinishedNamesakesOf(state, job.spec)];
@@ -57,99 +57,103 @@ export class LineFinder {
       this.#replaced.set(uniqueKeyOf(job.spec), job.spec);
   }
 
-  forgetAdvanced(state: State, { groups }: Advanced): void {
+  forgetProgressed(state: State, { groups }: RecentProgress): void {
     for (const [key, spec] of this.#replaced) {
       if (groups.has(uniqueGroup(key)) || unfinishedNamesakesOf(state, spec).length === 0)
         this.#replaced.delete(key);
     }
   }
 
-  /** May return a line more than once. `suspects` have lost an attempt, or have ended without an advance. */
-  *find(state: State, silent: readonly Attempt[], suspects: Iterable<number>): Generator<Line> {
+  /** May return a wait queue more than once. `suspects` have lost an attempt, or have ended without progress. */
+  *find(
+    state: State,
+    inactive: readonly Attempt[],
+    suspects: Iterable<number>,
+  ): Generator<WaitQueue> {
     for (const { key, queue } of state.classes.values())
-      if (queue !== drillQueue) yield classLine(key);
+      if (queue !== drillQueue) yield classWaitQueue(key);
     const read = this.#read.next(state.readers).map((id) => state.jobNumbers.get(id) ?? 0);
     const retrying = read.filter((number) => isInBackoff(state.jobs.peek(number)));
     for (const number of new Set([
-      ...silent.map(({ job }) => job.number),
+      ...inactive.map(({ job }) => job.number),
       ...suspects,
       ...retrying,
     ])) {
       const job = state.jobs.get(number);
-      if (job) yield* linesBehind(state, job);
+      if (job) yield* waitQueuesBehind(state, job);
     }
     for (const name of this.#ordered.next(state.orderedKeys)) {
       const holder = state.jobs.get(state.orderedKeys.get(name)?.holder ?? 0);
-      if (holder?.startedWall) yield* linesBehind(state, holder);
+      if (holder?.startedWall) yield* waitQueuesBehind(state, holder);
     }
-    for (const spec of this.#replaced.values()) yield uniqueLine(spec);
-    for (const key of this.#paused.next(state.keyPauses)) yield* keyLines(state, key);
+    for (const spec of this.#replaced.values()) yield uniqueWaitQueue(spec);
+    for (const key of this.#paused.next(state.keyPauses)) yield* keyWaitQueues(state, key);
     for (const [name, { outstanding, paused }] of state.schedules)
-      if (paused === null && outstanding && outstanding.times > 1) yield scheduleLine(name);
+      if (paused === null && outstanding && outstanding.times > 1) yield scheduleWaitQueue(name);
   }
 }
 
-/** The lines in which this work may be waiting. */
-export function linesOf(state: State, node: WorkNode): Line[] {
+/** The wait queues in which this work may be waiting. */
+export function waitQueuesOf(state: State, node: WorkNode): WaitQueue[] {
   const { spec } = node.job;
-  const lines = ownLinesOf(state, node);
-  return spec.unique === undefined ? lines : [uniqueLine(spec), ...lines];
+  const waitQueues = ownWaitQueuesOf(state, node);
+  return spec.unique === undefined ? waitQueues : [uniqueWaitQueue(spec), ...waitQueues];
 }
 
-function ownLinesOf(state: State, node: WorkNode): Line[] {
+function ownWaitQueuesOf(state: State, node: WorkNode): WaitQueue[] {
   const { job } = node;
-  if (node.kind === "attempt") return [attemptLine(node.attempt)];
+  if (node.kind === "attempt") return [attemptWaitQueue(node.attempt)];
   if (node.kind === "ready")
-    return [isKeyFull(state, job) ? keyLine(job) : classLine(keyOfClass(job))];
+    return [isKeyFull(state, job) ? keyWaitQueue(job) : classWaitQueue(keyOfClass(job))];
   const held = waitingIn(job) > 0 ? lineNameOf(state, job) : undefined;
-  const own = [parentLine(job.number, 0), dependentLine(job.number)];
-  return held === undefined ? own : [orderedKeyLine(held), ...own];
+  const own = [parentWaitQueue(job.number, 0), dependentWaitQueue(job.number)];
+  return held === undefined ? own : [orderedKeyWaitQueue(held), ...own];
 }
 
-function* linesBehind(state: State, job: Job): Generator<Line> {
+function* waitQueuesBehind(state: State, job: Job): Generator<WaitQueue> {
   const parent = job.spec.childOf && job.ended === "" && jobAbove(state, job.spec);
-  if (parent) yield parentLine(parent.number, job.number);
+  if (parent) yield parentWaitQueue(parent.number, job.number);
   for (const one of [job, ...jobsAbove(state, job.spec)]) {
-    if (one.spec.concurrency) yield* keyLines(state, one.spec.concurrency.key);
+    if (one.spec.concurrency) yield* keyWaitQueues(state, one.spec.concurrency.key);
     const held = lineNameOf(state, one);
-    if (held !== undefined) yield orderedKeyLine(held);
-    yield* firstFew(one.dependents).map(dependentLine);
+    if (held !== undefined) yield orderedKeyWaitQueue(held);
+    yield* firstFew(one.dependents).map(dependentWaitQueue);
   }
 }
 
-function classLine(key: string): Line {
-  const front: Line["front"] = (graph) => {
+function classWaitQueue(key: string): WaitQueue {
+  const head: WaitQueue["head"] = (graph) => {
     const own = graph.state.classes.get(key);
     const job = own && frontOf(own.open);
     return job && !job.spec.serves ? { node: graph.ready(job), size: own.ready } : undefined;
   };
-  return { kind: "queue", name: `class ${key}`, front };
+  return { kind: "queue", name: `class ${key}`, head };
 }
 
-/** The attempts that were sent ahead for the same places form one line. */
-export function attemptLine({ job, task, worker, isQueued }: Attempt): Line {
+/** The attempts that were sent ahead for the same concurrency slots form one wait queue. */
+export function attemptWaitQueue({ job, task, worker, isQueued }: Attempt): WaitQueue {
   const [number, attempt] = [job.number, attemptOf(job.tasks, task)];
-  const places = placesKey(worker, job.spec);
-  const front: Line["front"] = (graph) => {
+  const places = capacityKey(worker, job.spec);
+  const head: WaitQueue["head"] = (graph) => {
     const all = graph.attemptsIn(isQueued ? `queued ${places}` : `attempt ${number}/${task}`);
     const [first] = all;
-    const isSame = isQueued || (!first?.isQueued && first?.silence?.attempt === attempt);
+    const isSame = isQueued || (!first?.isQueued && first?.inactivity?.attempt === attempt);
     return first && isSame ? { node: graph.attempt(first), size: all.length } : undefined;
   };
   return isQueued
-    ? { kind: "queue", name: `queued ${places}`, front }
-    : { kind: "attempt", name: `attempt ${number}/${task}/${attempt}`, front };
+    ? { kind: "queue", name: `queued ${places}`, head }
+    : { kind: "attempt", name: `attempt ${number}/${task}/${attempt}`, head };
 }
 
-function keyLines(state: State, key: string): Line[] {
+function keyWaitQueues(state: State, key: string): WaitQueue[] {
   return [...(state.keyLines.get(key)?.values() ?? [])]
     .flatMap((one) => frontOf(one) ?? [])
-    .map(keyLine);
+    .map(keyWaitQueue);
 }
 
-function keyLine({ spec: { concurrency, queue, priority } }: Job): Line {
+function keyWaitQueue({ spec: { concurrency, queue, priority } }: Job): WaitQueue {
   const key = concurrency?.key ?? "";
-  const front: Line["front"] = (graph) => {
+  const head: WaitQueue["head"] = (graph) => {
     const { state } = graph;
     const parts = [...(state.keyLines.get(key)?.values() ?? [])].filter(
       ({ own }) => own.queue === queue && own.priority === priority,
@@ -159,57 +163,57 @@ function keyLine({ spec: { concurrency, queue, priority } }: Job): Line {
     const others = parts.reduce((sum, { size }) => sum + size, -1);
     return { node: graph.ready(job), size: others + (job.tasks.counts[taskState.ready] ?? 0) };
   };
-  return { kind: "key", name: `key ${queue} ${priority} ${key}`, front };
+  return { kind: "key", name: `key ${queue} ${priority} ${key}`, head };
 }
 
-function orderedKeyLine(name: string | number): Line {
-  const front: Line["front"] = (graph) => {
-    const line = graph.state.orderedKeys.get(name);
-    if (!line) return undefined;
+function orderedKeyWaitQueue(name: string | number): WaitQueue {
+  const head: WaitQueue["head"] = (graph) => {
+    const waitQueue = graph.state.orderedKeys.get(name);
+    if (!waitQueue) return undefined;
     // The first jobs behind the holder may be delayed.
-    for (const job of jobsIn(line, scannedMax)) {
-      if (job !== turnOf(line) && waitingIn(job) > 0 && job.wakeTime <= graph.time)
-        return { node: graph.job(job), size: line.size - 1 };
+    for (const job of jobsIn(waitQueue, scannedMax)) {
+      if (job !== turnOf(waitQueue) && waitingIn(job) > 0 && job.wakeTime <= graph.time)
+        return { node: graph.job(job), size: waitQueue.size - 1 };
     }
     return undefined;
   };
-  return { kind: "key", name: `held ${JSON.stringify(name)}`, front };
+  return { kind: "key", name: `held ${JSON.stringify(name)}`, head };
 }
 
-function uniqueLine(spec: JobSettings): Line {
-  const front: Line["front"] = (graph) => {
+function uniqueWaitQueue(spec: JobSettings): WaitQueue {
+  const head: WaitQueue["head"] = (graph) => {
     const [oldest] = namesakesOf(graph.state, spec);
     return oldest && { node: graph.job(oldest), size: 1 };
   };
-  return { kind: "unique", name: uniqueGroup(uniqueKeyOf(spec)), front };
+  return { kind: "unique", name: uniqueGroup(uniqueKeyOf(spec)), head };
 }
 
-function parentLine(number: number, child: number): Line {
-  const front: Line["front"] = (graph) => {
+function parentWaitQueue(number: number, child: number): WaitQueue {
+  const head: WaitQueue["head"] = (graph) => {
     const { jobs } = graph.state;
     const job = jobs.peek(child)?.ended === "" ? jobs.get(number) : undefined;
     return job?.ended === "" ? { node: graph.job(job), size: 1 } : undefined;
   };
-  return { kind: "parent", name: `parent ${number}`, front };
+  return { kind: "parent", name: `parent ${number}`, head };
 }
 
-function dependentLine(number: number): Line {
-  const front: Line["front"] = (graph) => {
+function dependentWaitQueue(number: number): WaitQueue {
+  const head: WaitQueue["head"] = (graph) => {
     const job = graph.state.jobs.get(number);
     return job && waitingIn(job) > 0 ? { node: graph.job(job), size: waitingIn(job) } : undefined;
   };
-  return { kind: "dependent", name: `dependent ${number}`, front };
+  return { kind: "dependent", name: `dependent ${number}`, head };
 }
 
-export function scheduleLine(name: string): Line {
-  const front: Line["front"] = (graph) => {
+export function scheduleWaitQueue(name: string): WaitQueue {
+  const head: WaitQueue["head"] = (graph) => {
     const { state } = graph;
     const schedule = state.schedules.get(name);
     const run = schedule?.outstanding && oldestUnfinishedRun(state, schedule);
     const job = run && state.jobs.get(run.number);
     return job && { node: graph.job(job), size: 1 };
   };
-  return { kind: "schedule", name: `schedule ${name}`, front };
+  return { kind: "schedule", name: `schedule ${name}`, head };
 }
 
 /** This includes a job that is suspended, whose child may be the one that fails. */

@@ -1,8 +1,8 @@
 // Measures how long each attempt has made no progress. The cost depends only on the number of assigned attempts.
 //
-// - Silence is the sum of the intervals between this leader's looks. So an outage, an election or a sleeping laptop
+// - Inactivity is the sum of the intervals between this leader's polls. So an outage, an election or a sleeping laptop
 //   never counts against an attempt.
-// - A new attempt starts over. The silence of its lost predecessors is summed separately, because a worker that keeps
+// - A new attempt starts over. The inactivity of its lost predecessors is summed separately, because a worker that keeps
 //   taking work and losing it would otherwise look busy forever.
 
 import { attemptOf, stateOf } from "../../../core/columns.ts";
@@ -14,37 +14,37 @@ import type { StartedAttempt } from "../../../core/workers/worker.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { Signs } from "../../workers/activity.ts";
-import { placesKey, type Advances } from "./advances.ts";
+import { capacityKey, type ProgressCollector } from "./recent-progress.ts";
 
 /** What the leader hears from workers and producers, and the journal does not hold. */
 export interface AttemptSignals {
   readonly signsOf: (worker: number, job: number, task: number) => Signs;
-  readonly renewClimbs: (job: number, task: number) => void;
+  readonly resetProgressRepeats: (job: number, task: number) => void;
   readonly isStarted: (worker: number, attempt: StartedAttempt) => boolean;
   /** The jobs that the attempt awaits through a producer. */
   readonly awaitedBy: (job: number, task: number) => Iterable<number>;
 }
 
-export interface Silence {
+export interface Inactivity {
   attempt: number;
   /** For how long the current attempt has been seen. */
   assignedMs: number;
   /** For how long it has run without progress, and how many attempts in a row have made none. */
   ms: number;
   attempts: number;
-  /** The silence of the attempts before it, without the first few. */
+  /** The inactivity of the attempts before it, without the first few. */
   lostMs: number;
-  /** What it did in the interval before the latest look, and whether an effect has shown an advance since. */
-  hasAdvanced: boolean;
+  /** What it did in the interval before the latest poll, and whether an effect has shown progress since. */
+  hasProgressed: boolean;
   hasPrinted: boolean;
-  isAdvancing: boolean;
+  hasNewProgress: boolean;
   /** The unfinished jobs that it waits for, and the time since it last said so. */
   awaited: readonly number[];
   awaitedAgeMs: number;
   /** Changes with each checkpoint. */
   saved: string;
   signs: Signs;
-  look: number;
+  poll: number;
 }
 
 /** An attempt that is assigned, or that is still being stopped. It is valid only for the state that it came from. */
@@ -52,23 +52,23 @@ export interface Attempt {
   readonly job: Job;
   readonly task: number;
   readonly worker: Worker;
-  /** It was sent ahead, and waits on its worker for the place of an attempt that has started. */
+  /** It was sent ahead, and waits on its worker for the concurrency slot of an attempt that has started. */
   readonly isQueued: boolean;
-  /** Undefined if no look has seen it yet. */
-  readonly silence: Readonly<Silence> | undefined;
+  /** Undefined if no poll has seen it yet. */
+  readonly inactivity: Readonly<Inactivity> | undefined;
 }
 
 /** A job may wait for any number of others. The oldest start first, so they stand for the rest. */
 const awaitedMax = 100;
-/** After this many consecutive attempts without progress, their silences add up. */
+/** After this many consecutive attempts without progress, their periods of inactivity add up. */
 const freshAttemptsMax = 3;
 /** Workers report their starts with a delay, and never those of short attempts. */
 export const startReportedMs = 5_000;
 
-export class Silences {
+export class InactivityTracker {
   readonly #signals: AttemptSignals;
-  #byJob = new Map<number, Map<number, Silence>>();
-  #looks = 0;
+  #byJob = new Map<number, Map<number, Inactivity>>();
+  #polls = 0;
 
   constructor(signals: AttemptSignals) {
     this.#signals = signals;
@@ -82,14 +82,14 @@ export class Silences {
     this.#byJob = new Map();
   }
 
-  of(job: number, task: number): Readonly<Silence> | undefined {
+  of(job: number, task: number): Readonly<Inactivity> | undefined {
     return this.#byJob.get(job)?.get(task);
   }
 
-  advanced(job: number, task: number): void {
-    const silence = this.#byJob.get(job)?.get(task);
-    if (silence) silence.isAdvancing = true;
-    this.#signals.renewClimbs(job, task);
+  noteProgress(job: number, task: number): void {
+    const inactivity = this.#byJob.get(job)?.get(task);
+    if (inactivity) inactivity.hasNewProgress = true;
+    this.#signals.resetProgressRepeats(job, task);
   }
 
   /** The attempts of this moment, without replicas and drills. */
@@ -99,17 +99,17 @@ export class Silences {
     return busy.flatMap((worker) => this.#attemptsOn(state, worker));
   }
 
-  /** Adds the time since the last look to every attempt that has made no progress in it, and notes the others. */
-  look(state: State, passedMs: number, advances: Advances): Attempt[] {
-    this.#looks++;
+  /** Adds the time since the last poll to every attempt that has made no progress in it, and notes the others. */
+  poll(state: State, passedMs: number, collector: ProgressCollector): Attempt[] {
+    this.#polls++;
     const attempts = this.attempts(state).map((one) => {
-      const silence = this.#measure(state, one, passedMs, advances);
-      if (silence.hasAdvanced) advances.note(one.job, one.worker.number);
-      return { ...one, silence };
+      const inactivity = this.#measure(state, one, passedMs, collector);
+      if (inactivity.hasProgressed) collector.note(one.job, one.worker.number);
+      return { ...one, inactivity };
     });
     for (const [number, tasks] of this.#byJob) {
-      for (const [task, { look }] of tasks)
-        if (look !== this.#looks && !isReady(state, number, task)) tasks.delete(task);
+      for (const [task, { poll }] of tasks)
+        if (poll !== this.#polls && !isReady(state, number, task)) tasks.delete(task);
       if (tasks.size === 0) this.#byJob.delete(number);
     }
     return attempts;
@@ -123,20 +123,20 @@ export class Silences {
       for (let task = first; task < first + count; task++) {
         const attempt = attemptOf(job.tasks, task);
         const known = this.of(number, task);
-        const silence = known?.attempt === attempt ? known : undefined;
+        const inactivity = known?.attempt === attempt ? known : undefined;
         const isQueued =
           worker.aheadCount > 0 &&
-          hasSettled(silence) &&
+          hasSettled(inactivity) &&
           !this.#signals.isStarted(worker.number, [number, task, attempt]);
-        found.push({ job, task, worker, isQueued, silence });
+        found.push({ job, task, worker, isQueued, inactivity });
       }
     }
     if (!found.some(({ isQueued }) => isQueued)) return found;
-    // If nothing has started in its places, an attempt has nothing to wait for.
+    // If nothing has started in its concurrency slots, an attempt has nothing to wait for.
     const awake = found.filter(({ job, task, isQueued }) => !isQueued && !isAsleep(job, task));
-    const taken = new Set(awake.map(({ job }) => placesKey(worker, job.spec)));
+    const taken = new Set(awake.map(({ job }) => capacityKey(worker, job.spec)));
     return found.map((one) => {
-      return { ...one, isQueued: one.isQueued && taken.has(placesKey(worker, one.job.spec)) };
+      return { ...one, isQueued: one.isQueued && taken.has(capacityKey(worker, one.job.spec)) };
     });
   }
 
@@ -144,57 +144,58 @@ export class Silences {
     state: State,
     { job, task, worker, isQueued }: Attempt,
     passedMs: number,
-    advances: Advances,
-  ): Silence {
+    collector: ProgressCollector,
+  ): Inactivity {
     const attempt = attemptOf(job.tasks, task);
     const save = job.saves?.byTask.get(task)?.at(-1);
     const saved = save ? `${save.attempt}.${save.step}` : "";
     const signs = this.#signals.signsOf(worker.number, job.number, task);
-    const silence = this.#silenceOf(job.number, task);
-    const isNew = silence.attempt === 0;
-    const isReplaced = silence.attempt !== attempt;
+    const inactivity = this.#inactivityOf(job.number, task);
+    const isNew = inactivity.attempt === 0;
+    const isReplaced = inactivity.attempt !== attempt;
     if (isReplaced) {
-      silence.attempts++;
-      Object.assign(silence, { attempt, assignedMs: 0, awaited: [] });
-    } else silence.assignedMs += passedMs;
-    const silentMs = silence.ms + passedMs;
-    if (isQueued) silence.lostMs = 0;
-    else if (isReplaced && silence.attempts > freshAttemptsMax) silence.lostMs += silentMs;
-    silence.ms = isReplaced || isQueued ? 0 : silentMs;
+      inactivity.attempts++;
+      Object.assign(inactivity, { attempt, assignedMs: 0, awaited: [] });
+    } else inactivity.assignedMs += passedMs;
+    const inactiveMs = inactivity.ms + passedMs;
+    if (isQueued) inactivity.lostMs = 0;
+    else if (isReplaced && inactivity.attempts > freshAttemptsMax) inactivity.lostMs += inactiveMs;
+    inactivity.ms = isReplaced || isQueued ? 0 : inactiveMs;
     const isFresh = (sign: keyof Signs) =>
-      signs[sign] !== undefined && signs[sign] !== silence.signs[sign];
-    const ended = silence.awaited.filter((number) => state.jobs.peek(number)?.ended !== "");
-    const hasSaved = !isNew && saved !== "" && saved !== silence.saved;
-    if (hasSaved) this.#signals.renewClimbs(job.number, task);
-    const hasAdvanced =
-      silence.isAdvancing ||
+      signs[sign] !== undefined && signs[sign] !== inactivity.signs[sign];
+    const ended = inactivity.awaited.filter((number) => state.jobs.peek(number)?.ended !== "");
+    const hasSaved = !isNew && saved !== "" && saved !== inactivity.saved;
+    if (hasSaved) this.#signals.resetProgressRepeats(job.number, task);
+    const hasProgressed =
+      inactivity.hasNewProgress ||
       hasSaved ||
       isFresh("advancedAt") ||
-      ended.some((number) => advances.has(number));
+      ended.some((number) => collector.has(number));
     // However its wait has ended, the attempt needs time to continue.
-    if (hasAdvanced || ended.length > 0)
-      Object.assign(silence, { ms: 0, lostMs: 0, attempts: 1, awaited: [] });
+    if (hasProgressed || ended.length > 0)
+      Object.assign(inactivity, { ms: 0, lostMs: 0, attempts: 1, awaited: [] });
     const hasPrinted = isFresh("printedAt");
-    Object.assign(silence, {
+    Object.assign(inactivity, {
       saved,
       signs,
-      hasAdvanced,
+      hasProgressed,
       hasPrinted,
-      isAdvancing: false,
-      look: this.#looks,
+      hasNewProgress: false,
+      poll: this.#polls,
     });
     const awaited = firstFew(this.#awaitedBy(job, task));
-    silence.awaitedAgeMs = awaited.length > 0 ? 0 : silence.awaitedAgeMs + passedMs;
+    inactivity.awaitedAgeMs = awaited.length > 0 ? 0 : inactivity.awaitedAgeMs + passedMs;
     // A wait that has timed out may be repeated, and otherwise the attempt needs time to continue.
-    if (awaited.length > 0 || silence.awaitedAgeMs >= pastLimits.stallMs) silence.awaited = awaited;
-    return silence;
+    if (awaited.length > 0 || inactivity.awaitedAgeMs >= pastLimits.stallMs)
+      inactivity.awaited = awaited;
+    return inactivity;
   }
 
-  #silenceOf(job: number, task: number): Silence {
-    const tasks = this.#byJob.get(job) ?? new Map<number, Silence>();
-    const silence = tasks.get(task) ?? newSilence();
-    this.#byJob.set(job, tasks.set(task, silence));
-    return silence;
+  #inactivityOf(job: number, task: number): Inactivity {
+    const tasks = this.#byJob.get(job) ?? new Map<number, Inactivity>();
+    const inactivity = tasks.get(task) ?? newInactivity();
+    this.#byJob.set(job, tasks.set(task, inactivity));
+    return inactivity;
   }
 
   *#awaitedBy({ number, flow }: Job, task: number): Generator<number> {
@@ -204,13 +205,13 @@ export class Silences {
 }
 
 /** The two are not added, because a healthy attempt needs its full time however many were lost before it. */
-export function silentMsOf(silence: Readonly<Silence> | undefined): number {
-  return silence ? Math.max(silence.ms, silence.lostMs) : 0;
+export function inactiveMsOf(inactivity: Readonly<Inactivity> | undefined): number {
+  return inactivity ? Math.max(inactivity.ms, inactivity.lostMs) : 0;
 }
 
 /** Whether the attempt has lasted long enough for the leader to know whether it has started. */
-export function hasSettled(silence: Readonly<Silence> | undefined): boolean {
-  return (silence?.assignedMs ?? 0) >= startReportedMs;
+export function hasSettled(inactivity: Readonly<Inactivity> | undefined): boolean {
+  return (inactivity?.assignedMs ?? 0) >= startReportedMs;
 }
 
 /** The first of the items that fit, as far as they can stand for the rest. */
@@ -220,10 +221,16 @@ export function firstFew<T>(items: Iterable<T>, fits: (item: T) => boolean = () 
   return first;
 }
 
-function newSilence(): Silence {
+function newInactivity(): Inactivity {
   const times = { assignedMs: 0, ms: 0, lostMs: 0, awaitedAgeMs: 0 };
-  const signs = { saved: "", signs: {}, hasAdvanced: false, hasPrinted: false, isAdvancing: false };
-  return { attempt: 0, attempts: 0, awaited: [], look: 0, ...times, ...signs };
+  const signs = {
+    saved: "",
+    signs: {},
+    hasProgressed: false,
+    hasPrinted: false,
+    hasNewProgress: false,
+  };
+  return { attempt: 0, attempts: 0, awaited: [], poll: 0, ...times, ...signs };
 }
 
 function isReady({ jobs }: State, number: number, task: number): boolean {

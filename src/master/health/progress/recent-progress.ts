@@ -1,5 +1,5 @@
-// Collects what has advanced since the previous look, by the names of the groups that the work belongs to. Most attempts
-// begin and end between two looks, so only their effects show that a line is moving.
+// Collects what has made progress since the previous poll, by the names of the groups that the work belongs to. Most attempts
+// begin and end between two polls, so only their effects show that a wait queue is moving.
 
 import { isLendable } from "../../../core/accounting.ts";
 import { uniqueKeyOf } from "../../../core/flows/unique.ts";
@@ -8,14 +8,14 @@ import type { JobSettings, ScannedJob, State, Worker } from "../../../core/state
 import { placesFor } from "../../../protocol/apps/places.ts";
 import type { StepRecord, StepType } from "../../../protocol/model/steps.ts";
 
-export interface Advanced {
+export interface RecentProgress {
   readonly jobs: ReadonlySet<number>;
   readonly groups: ReadonlySet<string>;
 }
 
-export const nothingAdvanced: Advanced = { jobs: new Set(), groups: new Set() };
+export const noProgress: RecentProgress = { jobs: new Set(), groups: new Set() };
 
-export class Advances {
+export class ProgressCollector {
   #jobs = new Set<number>();
   /** Plain jobs share their settings, so their names are built once per look. */
   #workers = new Map<JobSettings, Set<number>>();
@@ -31,7 +31,7 @@ export class Advances {
     else this.#workers.set(spec, new Set([worker]));
   }
 
-  take(state: State): Advanced {
+  take(state: State): RecentProgress {
     const [jobs, groups] = [this.#jobs, new Set<string>()];
     for (const [spec, workers] of this.#workers) {
       groups.add(taskGroup(spec));
@@ -49,7 +49,7 @@ export class Advances {
   }
 }
 
-/** The limits that an attempt counts toward. One that is queued has no place yet, and one that sleeps has lent it. */
+/** The limits that an attempt counts toward. One that is queued has no concurrency slot yet, and one that sleeps has lent it. */
 export function groupsOf(
   spec: JobSettings,
   worker: Worker | undefined,
@@ -62,15 +62,15 @@ export function groupsOf(
   if (isQueued) return names;
   for (const [name, amount] of Object.entries(spec.needs.amounts))
     if (amount > 0 && !isLendable(name)) names.push(`amount ${worker.number} ${name}`);
-  return isAsleep ? names : [...names, placesKey(worker, spec)];
+  return isAsleep ? names : [...names, capacityKey(worker, spec)];
 }
 
 /** Equal for the attempts that compete for the same capacity of a worker. */
-export function placesKey({ number, hosted }: Worker, spec: JobSettings): string {
+export function capacityKey({ number, hosted }: Worker, spec: JobSettings): string {
   return `places ${number} ${hosted ? placesFor(hosted.limits, spec).key : ""}`;
 }
 
-/** Stands for a queue's line while there are no attempts in its way to go by. */
+/** Stands for a queue's wait queue while there are no attempts in its way to go by. */
 export function taskGroup({ queue, priority, task }: JobSettings): string {
   return `task ${queue} ${priority} ${task}`;
 }
@@ -81,8 +81,8 @@ export function uniqueGroup(key: string): string {
 }
 
 /** The function has got past a call, or has reached a new wait. The records of tries and backoffs are absent. */
-const advancing = new Set<StepType>(["value", "error", "sleep", "wait", "child", "received"]);
+const progressTypes = new Set<StepType>(["value", "error", "sleep", "wait", "child", "received"]);
 
-export function isAdvance({ type }: StepRecord): boolean {
-  return advancing.has(type);
+export function isProgress({ type }: StepRecord): boolean {
+  return progressTypes.has(type);
 }
