@@ -84,7 +84,7 @@ export const pastLimits = {
   stallUnknownMs: 900_000,
   /**
    * How long output can postpone `WorkStalled` for a task whose usual duration is unknown.
-   * @reached The stall becomes an alert although the task still prints.
+   * @reached `WorkStalled` is raised although the task still prints.
    */
   stallOutputMs: 3_600_000,
   /**

@@ -59,7 +59,7 @@ function hookView(state: State, hook: Hook, master: Pick<Master, "token" | "cloc
 }
 
 /**
- * Tells whoever sets a webhook in a cluster of applications that it needs an ordinary worker. This is not an alert,
+ * Tells whoever sets a webhook in a cluster of applications that it needs an ordinary worker. This raises no alert,
  * because the status already reports calls that wait, and a pool may start a worker for them.
  */
 function whyNoCaller(state: State): HookView["stopped"] {

@@ -1,4 +1,4 @@
-// Tracks the running tasks whose calls are blocked on an alert that an operator can fix: a full disk, or an owner
+// Tracks the running tasks whose calls are blocked on a condition that an operator can fix: a full disk, or an owner
 // without a token (D12). Such calls wait instead of failing, because the task is not at fault, and a failed task
 // would lose its checkpoints.
 //
@@ -22,7 +22,7 @@ interface BlockedTask extends PassAttempt {
   readonly at: number;
 }
 
-/** A task that has not asked again after this long has got its answer. */
+/** A call that is not retried within this time has succeeded. */
 const askedAgainMs = 3 * waitsRetryMs;
 
 export class BlockedTasks {

@@ -10,7 +10,7 @@ import { raise, warn } from "./raise.ts";
 
 type BlobStatus = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 
-/** The alerts that are no alerts. */
+/** These alerts are shown, but never recorded. */
 export function checkBlobs({ blobs }: { readonly blobs: BlobStatus }, state: State): Alert[] {
   const summary = blobs.summary();
   const alerts = summary.missing > 0 && summary.isCurrent ? checkLost(blobs, summary, state) : [];
@@ -31,7 +31,7 @@ function share(some: number, { blobs }: BlobSummary): string {
   return `${count(some)} of ${plural(blobs, "blob")} ${some === 1 ? "has" : "have"}`;
 }
 
-/** The monitor for alerts calls this each second, so it visits no jobs. */
+/** The monitor can call this every second, so it visits no jobs. */
 export function unreadableBlobs({ blobs }: { readonly blobs: BlobStatus }): Alert[] {
   const summary = blobs.summary();
   const { missing, missingHashes } = summary;

@@ -62,7 +62,7 @@ export function checkFailures(
       charges.set(worker, [...(charges.get(worker) ?? []), charge]);
     }
   }
-  // If a worker is to blame, the task is not. But the first worker of a bad deploy is only its messenger.
+  // If a worker is to blame, the task is not. But the first worker that runs a bad deploy is not at fault.
   const charged = new Set([...charges.values()].flat().map(({ task }) => task));
   const blamed = named.filter(({ task, deploy }) => deploy !== null || !charged.has(task));
   const appAlerts = blamed.slice(0, namedTasksMax).map((one) => namedTaskAlert(state, one));
@@ -79,7 +79,7 @@ interface Spread {
   readonly all: number;
 }
 
-/** A worker whose attempts have not ended yet counts against the task's guilt: they may well succeed. */
+/** A worker whose attempts are still running does not count as failing, because they may succeed. */
 function failingEverywhere(state: State, record: TaskRecord, now: number): Spread | undefined {
   const { streak, workers } = record;
   if (!streak) return undefined;

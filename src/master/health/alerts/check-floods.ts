@@ -1,5 +1,5 @@
-// Finds queues that fill much faster than they empty, and who fills them. That may be meant, so it is a line of
-// the status and never an alert (X13). It visits thousands of jobs, so only a request may call it.
+// Finds queues that fill much faster than they drain, and who fills them. That may be intended, so the alert is never
+// recorded (X13). The check visits thousands of jobs, so it runs only for a request.
 
 import type { JobLine, Queue, ScannedJob, State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/alerts/alert.ts";
@@ -9,7 +9,7 @@ import { whom } from "../../../protocol/access/whom.ts";
 import { lasting } from "../../../protocol/text.ts";
 import { warn } from "./raise.ts";
 
-/** A flood is this many waiting jobs that came within this time. */
+/** A flood is this many waiting jobs that arrived within this time. */
 const floodJobs = 1_000;
 const floodMs = 600_000;
 /** The pace of a queue is that of the jobs that have ended in this time. */
@@ -35,7 +35,7 @@ function floodOf(state: State, queue: Queue, wall: number): Alert | undefined {
     if (job?.spec.queue !== name || wall - job.endedWall > paceMs) continue;
     [ended, firstEnd] = [ended + 1, Math.min(firstEnd, job.endedWall)];
   }
-  // The ends of the first moment say nothing of a pace.
+  // A rate over less than a second would be meaningless.
   if (ended > 0 && ((waiting.length + unseen) / ended) * Math.max(1_000, wall - firstEnd) < soonMs)
     return undefined;
   const firstCreatedWall = waiting.reduce((first, job) => Math.min(first, job.createdWall), wall);
@@ -50,7 +50,7 @@ function floodOf(state: State, queue: Queue, wall: number): Alert | undefined {
   );
 }
 
-/** The jobs that came lately, are ready and have never started. `unseen` counts those beyond `visitsMax`. */
+/** The jobs that arrived recently, are ready and have never started. `unseen` counts those beyond `visitsMax`. */
 function newestReady(state: State, queue: Queue, wall: number) {
   const waiting: ScannedJob[] = [];
   let [visits, unseen] = [visitsMax, 0];

@@ -1,5 +1,5 @@
-// Describes the stalls that the rule of progress has found (X29). A stalled wait queue is a warning at first, and later an
-// alert of the queue whose work waits. No rule can tell a hang from slow work, so no command here destroys anything.
+// Describes the stalls that the progress watch has detected (X29). A stall is a warning at first, and later raises
+// `WorkStalled` for the queue whose work waits. A hang cannot be told from slow work, so no suggested command is destructive.
 
 import { attemptOf, isTerminating, peekFirstReady } from "../../../core/columns.ts";
 import { explain } from "../../../core/explain/explain.ts";

@@ -1,4 +1,4 @@
-// Finds the alerts that only a master's own process can see: those of its files, its journal and its speed. Each
+// Checks what only a master's own process can see: its files, its journal and its latency. Each
 // alert names the master, because a standby sends these to the leader.
 
 import type { Journal } from "../../../journal/journal.ts";

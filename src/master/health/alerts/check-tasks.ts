@@ -44,7 +44,7 @@ export function checkStuck(
       const hint = `skein why ${shortId(job.id)}`;
       // One job with wrong needs must not fail a health check of the whole cluster.
       const alert = warn(`${waitsText(stuck)}: ${verdict}`, hint, `/jobs/${job.id}`);
-      // If an ailing worker would fit, that worker is the alert.
+      // If an ailing worker would fit, that worker's alert is enough.
       if (ailing.size > 0 && !isStuck(state, job, new Map())) return alert;
       const isPlanned = isScaled || resting.some((worker) => couldEverRun(state, job, worker));
       return raise("NothingFits", alert.text, {

@@ -1,4 +1,4 @@
-// Finds the alerts of workers: none takes work, or some are silent, lost or unable to start anything. The
+// Checks the workers: none takes work, or some are silent, lost or unable to start anything. The
 // workers of a drill are killed on purpose, so they do not count.
 
 import { hasHosted } from "../../../core/apps/app.ts";

@@ -1,5 +1,5 @@
 // Measures the disk of a master's data directory, and how much of it Skein takes. Adding up Skein's files is slow,
-// so that happens only while the disk is an alert, and at most once a minute. The calls that run at rest are
+// so that happens only while `DiskFull` is raised, and at most once a minute. The calls that run at rest are
 // synchronous, because each asynchronous one would wake two threads.
 
 import { existsSync, statfsSync } from "node:fs";
@@ -50,7 +50,7 @@ export class DiskSpace {
     if (this.#isPolling) return;
     this.#isPolling = true;
     void this.#measure(isAlert)
-      // A folder that is gone is an alert of its own, so the last numbers simply stay.
+      // A deleted folder has its own alert, so the last measurement is kept.
       .catch(() => {})
       .finally(() => (this.#isPolling = false));
   }

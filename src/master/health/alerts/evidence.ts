@@ -1,5 +1,5 @@
-// Keeps what alerts are judged by and the state does not hold: recent attempts, who paused a queue, and which
-// masters were stopped on purpose. Every master collects it, so a new leader has it too.
+// Keeps the history that the health checks need and the state lacks: recent attempts, who paused a queue, and which
+// masters were stopped deliberately. Every master collects it, so a new leader has it too.
 
 import { isAway } from "../../../core/workers/worker.ts";
 import type { Effect } from "../../../core/effect.ts";

@@ -1,5 +1,5 @@
 // The one rule that says whether a worker is to blame for failures. check-failures.ts applies it to the streaks that
-// are in progress, which makes an alert. worker-ends.ts applies it to the last hour, which makes a worker's `fault`.
+// are in progress, for `WorkerFailing`. worker-ends.ts applies it to the last hour, for a worker's `fault`.
 
 export interface OutcomeCounts {
   succeeded: number;

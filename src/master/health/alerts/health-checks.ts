@@ -1,7 +1,9 @@
-// Lists the alerts that keep work from running, or soon will. `skein status`, `skein doctor` and the
-// dashboard's overview show them, and the leader journals those that last (X11). A cluster is healthy only if there
-// are none. The files `of-….ts` in this folder find them, and nothing else judges health. Most of them diagnose a
-// known cause. `checkProgress` judges by the outcome, so a new kind of stall needs no check of its own.
+// Runs the health checks, which are the files `check-….ts` in this folder. A cluster is healthy only if they raise no
+// alert, and nothing else judges its health. `skein status`, `skein doctor` and the dashboard show all alerts, and the
+// monitor records the named ones that persist (X11).
+//
+// Most checks diagnose a known cause. `checkProgress` only observes that work has stopped, so a new cause of stalls
+// needs no check of its own.
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
@@ -49,7 +51,7 @@ type Attention = OverviewView["attention"];
 /** The most alerts that are reported of each kind. */
 const eachMax = 3;
 
-/** Lists the cluster's alerts, roughly worst first. */
+/** The cluster's alerts as the API shows them. */
 export function attentionOf(master: Master, state: State, time: number): Attention {
   const shown = shownAlerts(master, state, time);
   return shown.map(({ level, text, hint, link = null, failures, loss }) => {
@@ -61,7 +63,7 @@ export function attentionOf(master: Master, state: State, time: number): Attenti
   });
 }
 
-/** The same alerts, with the alerts that they stand for. */
+/** Lists the cluster's alerts, roughly worst first. */
 export function shownAlerts(master: Master, state: State, time: number): Alert[] {
   const found = runChecks(master, state, time);
   const { monitor } = master.health;
@@ -139,13 +141,13 @@ export function stateAlerts(state: State, time: number): Alert[] {
   ];
 }
 
-/** The alerts that may be alerts. A standby watches only itself. */
+/** The alerts for the monitor. A standby checks only itself. */
 export function monitoredAlerts(master: Master, state: State, time: number): Alert[] {
   if (!master.loop.leads) return checkOwnProcess(master, state);
   return Object.values(runChecks(master, state, time)).flat();
 }
 
-/** This runs once a second, so nothing in it may visit all jobs or all tasks. */
+/** This can run once per second, so nothing in it may visit all jobs or all tasks. */
 function runChecks(master: Master, state: State, time: number) {
   const { evidence } = master.health;
   const ailing = master.sessions.conditions.ailing(state);
@@ -234,7 +236,7 @@ function isAmongWarnings({ journal: { failure, warnings = [] } }: Master): boole
   return warnings.some(({ text }) => text === failure?.text);
 }
 
-/** These are not alerts: a repair is routine, and a gap that cannot be repaired would be one without an end. */
+/** These are never recorded: a repair is routine, and the record of a gap that cannot be repaired would never end. */
 function checkArchives({ identity: { id }, repair, peers, loop }: Master): Alert[] {
   return checkGaps([{ id, gaps: repair.gaps }, ...peers.live()], loop.leads ? id : undefined);
 }
@@ -261,7 +263,7 @@ function checkResults({ sessions, copies }: Master, state: State): Alert[] {
   return alerts;
 }
 
-/** Reports workers whose failures are too rare, or too long ago, for an alert. */
+/** Reports workers whose failures are too rare, or too old, for `WorkerFailing`. */
 function checkLastHour(
   { workerEnds, sessions }: Master,
   state: State,

@@ -1,4 +1,4 @@
-// The parts of a master that find and record alerts (X11).
+// Assembles the parts of a master that run the health checks and record their alerts (X11).
 
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -36,7 +36,7 @@ export interface HealthOptions
   readonly isIdle: () => boolean;
   readonly failingTasks: () => readonly FailingTask[];
   readonly live: () => readonly Standby[];
-  /** The alerts that may be alerts. `skein status` shows the same ones. */
+  /** Runs the checks. `skein status` shows the same alerts. */
   readonly alerts: (state: State) => readonly Alert[];
 }
 

@@ -1,17 +1,17 @@
-// Runs the health checks, and has the journal record those that last (X11).
+// Runs the health checks, and records the alerts that persist in the journal (X11).
 //
-// Owns: since when each alert has been seen, and the requests that begin and end it.
-// Does not own: what an alert is (the of-*.ts files), or which alerts are open (the state).
+// Owns: when each alert was first and last seen, and the requests that begin and end it.
+// Does not own: the conditions (the check-….ts files), or which alerts are open (the state).
 //
-// - Each poll compares what has been seen with the state. So a request that was refused or lost is simply made
-//   again, with the same times (X12), and a new leader continues the open alerts.
-// - After an election or a sleep, workers and standbys need time to come back. Nothing that a poll finds begins in
-//   that time, and nothing ends for a minute.
-// - A standby watches only itself. It offers its alerts to the leader until the journal has them. The leader
-//   tells it which open alerts have stopped, because the journal learns that only a minute later.
-// - The checks run once per second while the state changes or anything is being timed. Otherwise they sleep, and
-//   only poll for conditions outside the state. Such a condition counts from the first check that was skipped, so
-//   sleeping never delays its alert.
+// - Each poll reconciles the tracked alerts with the state. A request that was refused or lost is therefore repeated
+//   with the same times (X12), and a new leader continues the open alerts.
+// - After an election or a suspend of the machine, workers and standbys need time to reconnect. No alert begins during
+//   that grace period, and none ends for a minute.
+// - A standby checks only itself, and sends its alerts to the leader until they are recorded. The leader tells it which
+//   open alerts have cleared, because the journal records that only a minute later.
+// - The checks run once per second while the state changes or anything is being timed. Otherwise they sleep, and only
+//   poll for conditions outside the state. Such a condition counts from the first poll that was skipped, so sleeping
+//   never delays its alert.
 
 import type { State } from "../../../core/state.ts";
 import { hasRoomForAlert } from "../../../core/alerts/set-alert.ts";
@@ -45,7 +45,7 @@ interface TrackedAlert {
   alert: RecordedAlert;
   size: number;
   readonly firstAt: number;
-  /** When its last evidence came, and when a poll last found it. The latter is null for an earlier leader's. */
+  /** When it was last observed. `foundAt` is the last poll that raised it, or null if an earlier leader did. */
   lastAt: number;
   lastWall: number;
   foundAt: number | null;
@@ -61,7 +61,7 @@ interface TrackedAlert {
 const pollMs = 1_000;
 /** The most consecutive checks that are skipped, so that an idle master polls every 5 s. */
 const skipsMax = 4;
-/** An alert that has not lasted yet survives a pause of this length. */
+/** A pending alert survives a gap of this length. */
 const debounceMs = 3_000;
 /** A poll that is this late follows a sleep, a stall, or a step of the clock. */
 const gapMs = 5_000;
@@ -111,7 +111,7 @@ export class AlertMonitor {
     return tracked.lastWall;
   }
 
-  /** The keys of the alerts with a `stoppedAt` on the leader. Old news is void, because they may have returned. */
+  /** The keys of the alerts with a `stoppedAt` on the leader. They expire quickly, because an alert may return. */
   get stopped(): readonly string[] {
     const { keys, at } = this.#stopped;
     return keys.length > 0 && this.#ports.clock.now() - at < debounceMs ? keys : none;
@@ -153,7 +153,7 @@ export class AlertMonitor {
       });
       this.#isFailing = false;
     } catch (error) {
-      // A poll only reads. If a state made it end this master, that state would end each next leader too.
+      // A poll only reads. If an error in it halted this master, the same state would halt every successor.
       if (!this.#isFailing) log.error("health check failed", { error });
       this.#isFailing = true;
     }
@@ -219,7 +219,7 @@ export class AlertMonitor {
     const key = alertKey(alert);
     const tracked = this.#tracked.get(key) ?? newTracked(alert, now - firstMs);
     this.#tracked.set(key, tracked);
-    // Two findings may be the same alert, and the first is the worse.
+    // If two checks raise the same alert, the first is the more severe.
     if (tracked.foundAt === now) return;
     if (size >= tracked.size)
       Object.assign(tracked, { size, alert: { ...alert, since: tracked.alert.since } });
@@ -265,7 +265,7 @@ export class AlertMonitor {
     });
   }
 
-  /** The leader sees for itself what is not about this master. */
+  /** A standby forwards only alerts about itself, because the leader detects the others. */
   #keepOffering(state: State, key: string, tracked: TrackedAlert, now: number): void {
     tracked.isRecorded ||= state.alerts.has(key);
     const isDone = tracked.isRecorded || tracked.isEnding;

@@ -1,5 +1,5 @@
 // Measures the times in which the leader could not append, because the journal did not take its batch or because
-// its own process was frozen. Nothing can be journaled then, so a stall becomes an alert when it is over (X12).
+// its own process was frozen. Nothing can be journaled then, so a stall is recorded when it is over (X12).
 //
 // - A stall counts only once this master has appended again in the same term. Otherwise another master may have led
 //   meanwhile, and its election tells how long nobody did.

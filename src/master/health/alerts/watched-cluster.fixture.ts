@@ -1,4 +1,4 @@
-// A cluster on the pure core with an alert watch, in virtual time. Its workers end what they are given, and a test
+// A cluster on the pure core with an alert monitor, in virtual time. Its workers end what they are given, and a test
 // says how. A test also supplies what only a running master knows.
 
 import { Cluster, type Submitted } from "../../../core/cluster.fixture.ts";

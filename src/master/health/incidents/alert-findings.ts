@@ -13,7 +13,7 @@ import { failingTaskText, uncomparedWorkerText, pausedQueueText } from "../alert
 import { absorb, factsOf, isUncomparable, named, type Finding } from "./finding.ts";
 import { fillIn } from "./kinds.ts";
 
-/** The leader looks for alerts once a second, so their times differ a little from those of other rows. */
+/** The health checks run periodically, so their times differ a little from those of other rows. */
 const noticedMs = 5_000;
 
 /** When an open alert was last seen, if it has stopped. */

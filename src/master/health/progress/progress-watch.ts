@@ -1,8 +1,9 @@
-// Applies the rule of progress: a wait queue of waiting work is stalled if neither it nor anything that it waits for advances
-// (X29). The rule asks for no cause, so it also finds the stalls that no diagnosis knows. It only reports.
+// Detects stalled work. A wait queue is stalled if neither its head nor anything that the head waits for makes
+// progress (X29). This needs no cause, so it also finds the stalls that no other check can diagnose. It only reports.
 //
-// Owns: the stalls of the latest poll. Only the leader looks.
-// Does not own: what a wait queue is (wait-queues.ts), what progress is (recent-progress.ts), or the limits (stall-timers.ts).
+// Owns: the stalls of the latest poll. Only the leader polls.
+// Does not own: the wait queues (wait-queues.ts), what counts as progress (recent-progress.ts), or the thresholds
+// (stall-timers.ts).
 
 import { isEnded, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Effect } from "../../../core/effect.ts";
@@ -111,7 +112,7 @@ export class ProgressWatch {
     this.#timers = new StallTimers(this.#usual);
   }
 
-  /** Pages come first, then the other stalls that block work, and among equals the longest. */
+  /** Critical stalls come first, then the other stalls that block work, and among equals the longest. */
   get found(): readonly WorkStall[] {
     return this.#found;
   }
@@ -167,7 +168,7 @@ export class ProgressWatch {
     this.#passedMs = 0;
   }
 
-  /** Whether a wait queue that an earlier leader may have reported, blaming this job, has still not advanced. */
+  /** Whether a wait queue that an earlier leader may have reported, blaming this job, has still made no progress. */
   isUndecided(queue: string, blamed: string): boolean {
     if (this.#term === 0) return true;
     // At first, attempts that were sent ahead cannot be told from those that run.
@@ -178,13 +179,13 @@ export class ProgressWatch {
     );
     const isBehind = ({ verdict }: StallTimer) =>
       verdict?.node.kind !== "group" && verdict?.node.job.id === blamed;
-    // The other wait queues of the queue must not keep the alert open once this one has made progress.
+    // The queue's other wait queues must not keep the alert open once this one has made progress.
     if (!isEarly && waitQueues.some(isBehind))
       for (const timer of waitQueues) timer.isInherited = isBehind(timer);
     return waitQueues.length > 0;
   }
 
-  /** The timer of the times that wait for a schedule's run. Undefined if this master has none. */
+  /** The timer of a schedule that is due again while its run is unfinished. Undefined if this master has none. */
   ofSchedule(name: string): Pick<StallTimer, "stall" | "isInherited"> | undefined {
     return this.#timers.byName.get(scheduleWaitQueue(name).name);
   }

@@ -1,5 +1,5 @@
-// Collects what has made progress since the previous poll, by the names of the groups that the work belongs to. Most attempts
-// begin and end between two polls, so only their effects show that a wait queue is moving.
+// Collects the jobs and the groups (queues, keys, workers) that have made progress since the previous poll. Most
+// attempts start and finish between two polls, so only their effects show that a wait queue is moving.
 
 import { isLendable } from "../../../core/accounting.ts";
 import { uniqueKeyOf } from "../../../core/flows/unique.ts";
@@ -17,7 +17,7 @@ export const noProgress: RecentProgress = { jobs: new Set(), groups: new Set() }
 
 export class ProgressCollector {
   #jobs = new Set<number>();
-  /** Plain jobs share their settings, so their names are built once per look. */
+  /** Plain jobs share their settings, so their names are built once per poll. */
   #workers = new Map<JobSettings, Set<number>>();
 
   has(job: number): boolean {
@@ -70,7 +70,7 @@ export function capacityKey({ number, hosted }: Worker, spec: JobSettings): stri
   return `places ${number} ${hosted ? placesFor(hosted.limits, spec).key : ""}`;
 }
 
-/** Stands for a queue's wait queue while there are no attempts in its way to go by. */
+/** The group whose progress resets a queue's timer while no attempt blocks that queue. */
 export function taskGroup({ queue, priority, task }: JobSettings): string {
   return `task ${queue} ${priority} ${task}`;
 }

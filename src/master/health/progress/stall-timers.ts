@@ -1,11 +1,11 @@
-// Measures for how long each wait queue has made no progress, and decides when that is a warning and when it is a page (X29).
+// Measures how long each wait queue has made no progress, and decides when that is a warning or critical (X29).
 //
-// - Only progress resets a timer. It is paused while its wait queue is empty or not due, so that it survives a restart of
-//   the workers, or a moment in which every job is in a backoff.
-// - A new timer starts at the shortest inactivity in its way, because the wait queue cannot have made progress since.
-// - The limits are the most generous of all the work that has been in the way since the last progress. Otherwise, a slow
-//   job that is cancelled would leave its time to a quick one. A level that has been reached lasts until progress,
-//   or until the queue's bound is raised.
+// - Only progress resets a timer. The timer pauses while its wait queue is empty or not due, so it survives a restart
+//   of the workers, or a moment in which every job is in a backoff.
+// - A new timer starts at the shortest inactivity among its blockers, because nothing can have moved since then.
+// - The thresholds are the highest of all blockers since the last progress. Otherwise, the time of a slow job that is
+//   cancelled would count against the quick one that follows it.
+// - A level, once reached, lasts until there is progress or the queue's `stallAfter` is raised.
 
 import { policyOf } from "../../../core/apps/policy.ts";
 import { sinceOf } from "../../../core/columns.ts";
@@ -121,7 +121,7 @@ export class StallTimers {
       timer.stall.ms += poll.passedMs;
       if (verdict?.is === "notDue") timer.stall.lacksBaseline = true;
       const { node } = timer.head;
-      // The wait queue of an attempt is never older than its own inactivity.
+      // An attempt's timer never exceeds its own inactivity.
       if (isStarted(node))
         timer.stall.ms = Math.min(timer.stall.ms, inactiveMsOf(node.attempt.inactivity));
       if (timer.stall.ms === 0) timer.stall = newStall(0);
@@ -202,7 +202,7 @@ class Blockers {
       });
     this.latest = ofCauses((_, attempt) => -inactiveMsOf(attempt?.inactivity));
     this.slowest = ofCauses(({ kind }) => usual.allowedMs(kind));
-    // A poll sees a try that fails at once only by chance, which must not decide when the page comes.
+    // A poll sees a try that fails at once only by chance, which must not decide when the stall becomes critical.
     this.timeout = ofAttempts(({ job, inactivity }) =>
       hasSettled(inactivity)
         ? Math.max(
@@ -227,7 +227,7 @@ function isStarted(node: Node): node is Node & { kind: "attempt"; attempt: { isQ
   return node.kind === "attempt" && !node.attempt.isQueued;
 }
 
-/** A raised bound withdraws a page. The age of an inherited stall is unknown, so this leader's timer decides from then on. */
+/** Raising `stallAfter` turns a critical stall back into a warning. The age of an inherited stall is unknown, so this leader's timer decides from then on. */
 function applyStallAfter(timer: StallTimer, { waits }: Poll): void {
   const { bound, stall } = timer;
   const { queue } = timer.head.node.job.spec;

@@ -1,8 +1,9 @@
-// Finds the wait queues: the work that waits in one queue at one priority for the same workers, or for one key, unique name,
-// child, dependency or schedule. A wait queue is represented by its head, so its length costs nothing.
+// Finds the wait queues. A wait queue is all the work that waits for the same thing: the workers of one queue and
+// priority, a concurrency key, a unique name, a child, a dependency or a schedule's run. Only its head is examined, so
+// its length costs nothing.
 //
-// Keys and dependencies can number in the millions. They are therefore found from the jobs that have made no progress, and by
-// a slow scan, which covers a job that has been in a backoff since before its wait queue formed or this leader was elected.
+// There can be millions of keys and dependencies, so their wait queues are found from the jobs that have made no
+// progress. A slow scan covers a job whose backoff began before its wait queue formed or this leader was elected.
 
 import { keyOfClass } from "../../../core/classes.ts";
 import { attemptOf } from "../../../core/columns.ts";

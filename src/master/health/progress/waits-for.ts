@@ -181,7 +181,7 @@ export class WaitsFor implements Graph<Node> {
     const queue = state.queues.get(name);
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
     if (blockingLoss(state, job) ?? fillingLineOf(state, job)) return notDue;
-    // The first job of a wait queue waits for the limits of its batch.
+    // The first job of a batch waits for the limits of the entire batch.
     const first = (job.spec.batch && lineOf(state, job)?.shown) ?? job.number;
     if (state.waiters.jobs.has(first)) return notDue;
     if (queue.retryPause) return { is: "stuck", waitsFor: this.#groups(`queue ${name}`) };

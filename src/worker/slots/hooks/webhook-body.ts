@@ -16,7 +16,7 @@ export function webhookBody(
   if (total > 1) {
     const parts = Object.entries(counts).map(([type, many]) => {
       const [what = "", how] = type.split(".");
-      return `${plural(many, what)} ${how}`;
+      return `${plural(many, what === "trouble" ? "alert" : what)} ${how}`;
     });
     lines.unshift(`Skein: ${parts.join(", ")}.`);
   }

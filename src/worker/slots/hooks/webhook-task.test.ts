@@ -128,7 +128,7 @@ test("a call for many occurrences counts all, and shows its examples", () => {
   const body = JSON.parse(webhookBody([failure()], { "job.failed": 9_998, "trouble.began": 1 }));
   expect(body).toMatchObject({ type: "summary", data: { count: 9_999 } });
   expect(body.text.split("\n")).toEqual([
-    "Skein: 9,998 jobs failed, 1 trouble began.",
+    "Skein: 9,998 jobs failed, 1 alert began.",
     "Job 4f2a91c0 of `order` failed: `card declined`",
     "And 9,998 more.",
   ]);
