@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
-import { alertTable, isAlertName, runbookOf } from "../src/protocol/alerts/table.ts";
+import { alertTable, isAlertName, runbookOf } from "../src/protocol/alerts.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { pastLimits } from "../src/protocol/limits/past.ts";
 import { allMetrics } from "./reference/metrics.ts";

@@ -4,7 +4,7 @@
 // Only the journal decides anything. A message is a notification, evidence, or a go-ahead (for a trim or a
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
-import type { Ages, NamedAlert } from "./alerts/alert.ts";
+import type { Ages, NamedAlert } from "./model/alerts.ts";
 import type { ArchiveGaps } from "./masters/archive-gaps.ts";
 import type { Incarnation, PayloadHash } from "./ids.ts";
 import type { FeatureLevels } from "./model/cluster.ts";

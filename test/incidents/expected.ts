@@ -1,6 +1,6 @@
 /** What a report must say about a fault. It is written down with the fault, before any report is read. */
 
-import type { AlertName } from "../../src/protocol/alerts/table.ts";
+import type { AlertName } from "../../src/protocol/alerts.ts";
 
 export type Kind = AlertName | "WorkerLost" | "LeaderLost" | "LeaderSilent";
 

@@ -11,7 +11,7 @@ import { checkQueues, checkStuck } from "../../src/master/health/alerts/check-ta
 import { checkWorkers } from "../../src/master/health/alerts/check-workers.ts";
 import { AlertMonitor } from "../../src/master/health/alerts/monitor.ts";
 import { recordsOf } from "../../src/master/health/alerts/raise.ts";
-import type { Alert } from "../../src/protocol/alerts/alert.ts";
+import type { Alert } from "../../src/protocol/model/alerts.ts";
 import { pastLimits } from "../../src/protocol/limits/past.ts";
 
 export const firstAlertSeed = 4_000_001;

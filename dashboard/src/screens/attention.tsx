@@ -1,4 +1,4 @@
-// The Overview's list of problems. Each has its fix, and the error behind it if there is one.
+// The Overview's list of alerts. Each has its fix, and the error behind it if there is one.
 
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";

@@ -1,4 +1,4 @@
-// The Overview screen: the health verdict, rates, running jobs, problems, services and workers.
+// The Overview screen: the health verdict, rates, running jobs, alerts, services and workers.
 
 import { usePrefetchQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
@@ -62,7 +62,7 @@ export function Overview() {
         <Spans span={span} onChoose={setSpan} />
       </div>
       <p className="dim">{status.data?.survives}</p>
-      <Problems view={data} />
+      <Alerts view={data} />
       <Sparks view={data} span={span} />
       <TasksCard span={span} />
       <JobsByState phases={data.phases} />

@@ -3,10 +3,10 @@
 import type { OverviewView } from "../../../src/client/index.ts";
 import { plural } from "../../../src/protocol/text.ts";
 
-/** Shows only the worst problem. */
+/** Shows only the worst alert. */
 export function headlineOf({ attention, verdict }: OverviewView): string {
   const [worst, ...others] = attention;
   if (!worst) return verdict;
   if (others.length === 0) return worst.text;
-  return `${worst.text} ${plural(others.length, "more problem is", "more problems are")} on the Overview.`;
+  return `${worst.text} ${plural(others.length, "more alert is", "more alerts are")} on the Overview.`;
 }

@@ -282,7 +282,7 @@ function checkSeen(
   ];
 }
 
-/** Only the leader knows every problem. Any master is asked if there is none, or if it cannot be reached. */
+/** Only the leader knows every alert. Any master is asked if there is none, or if it cannot be reached. */
 async function askLeader({ client, forLeader, io }: Visit) {
   const signal = AbortSignal.any([io.signal, AbortSignal.timeout(2 * askMs)]);
   const hasLeader = await forLeader.version({ signal, strong: true }).then(

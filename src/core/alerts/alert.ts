@@ -1,6 +1,6 @@
 // The alerts that the journal records. One entry begins an alert, and another ends it (X11).
 
-import type { NamedAlert } from "../../protocol/alerts/alert.ts";
+import type { NamedAlert } from "../../protocol/model/alerts.ts";
 
 export interface RecordedAlert extends Pick<
   NamedAlert,

@@ -66,7 +66,7 @@ export function appOfOwner(owner: string): string | undefined {
   return owner.startsWith(appOwnerPrefix) ? owner.slice(appOwnerPrefix.length) : undefined;
 }
 
-/** The fields from which an alert's sentences were written. `FactsOf` in alerts/alert.ts has their names. */
+/** The fields from which an alert's sentences were written. `FactsOf` in alerts.ts has their names. */
 export type Facts = Readonly<Record<string, string | number | boolean>>;
 
 /**

@@ -9,7 +9,7 @@ import {
 } from "../../../src/master/health/progress/progress-watch.ts";
 import { checkProgress } from "../../../src/master/health/alerts/check-progress.ts";
 import type { WorkerSessions } from "../../../src/master/workers/sessions.ts";
-import type { Alert } from "../../../src/protocol/alerts/alert.ts";
+import type { Alert } from "../../../src/protocol/model/alerts.ts";
 import { pastLimits } from "../../../src/protocol/limits/past.ts";
 import { exempt } from "../../exemptions.ts";
 import type { Parts } from "../master-parts.ts";
@@ -42,22 +42,29 @@ export function lookAtProgress(world: World): void {
     );
     for (const stall of progress.found) {
       if (isTrue(world, stall, loop.time())) continue;
-      const { level, line, cause, job, blocked, stalledMs } = stall;
-      const facts = { level, line, cause, job: job.number, blocked: blocked?.number, stalledMs };
+      const { level, waitQueue, cause, job, blocked, stalledMs } = stall;
+      const facts = {
+        level,
+        waitQueue,
+        cause,
+        job: job.number,
+        blocked: blocked?.number,
+        stalledMs,
+      };
       world.fail(`X29: a false alarm: ${JSON.stringify(facts)}`);
     }
   }
 }
 
 function isTrue({ checker }: World, stall: WorkStall, time: number): boolean {
-  const { level, line, cause, job, attempt, blocked } = stall;
+  const { level, waitQueue, cause, job, attempt, blocked } = stall;
   if (level === "bad" && (!blocked || cause === "overtaken")) return false;
   const { assignedAt, succeededAt } = checker.history;
   const limitMs = level === "bad" ? pastLimits.stallAfterMs : pastLimits.stallMs;
   const isOld = (since = -Infinity) =>
     exempt("silent for a minute", time - since + checkMs >= limitMs);
   const isStill = isOld(succeededAt.get(`${job.number}@${attempt?.worker.number}`));
-  if (line !== "attempt" || !attempt)
+  if (waitQueue !== "attempt" || !attempt)
     return isStill && isOld(Math.min(job.createdTime, blocked?.createdTime ?? time));
   // An attempt that waits on its worker behind others that succeed is not hung.
   const hasBegun = checker.hasBegun(job.number, attempt.task, attemptOf(job.tasks, attempt.task));

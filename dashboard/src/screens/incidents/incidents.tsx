@@ -30,7 +30,7 @@ export function Incidents() {
       {!error && !data ? <Loading what="incidents" /> : null}
       {data?.partial === undefined ? null : <p className="partial">{localTimes(data.partial)}</p>}
       {data?.items.length === 0 ? (
-        <Empty why="No incidents recorded. An incident begins with a persistent problem, a lost worker or a lost leader." />
+        <Empty why="No incidents recorded. An incident begins with an alert that persists, a lost worker or a lost leader." />
       ) : null}
       {data?.items.length ? (
         <ol className="card incidents" aria-label="Incidents">

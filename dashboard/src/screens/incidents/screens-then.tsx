@@ -2,7 +2,7 @@
 // then, so its link leads to that later time.
 
 import { Link, linkOptions } from "@tanstack/react-router";
-import { subjectOf } from "../../../../src/protocol/alerts/table.ts";
+import { subjectOf } from "../../../../src/protocol/alerts.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import type { ReportView } from "../../../../src/protocol/past/incident-routes.ts";
 import { count, shortId } from "../../../../src/protocol/text.ts";

@@ -3,7 +3,7 @@
 import { delay } from "../../../lib/abort.ts";
 import { networkId } from "../../../lib/network-id.ts";
 import { may } from "../../../protocol/access/may.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { canTakeOver } from "../../masters/leading/leadership.ts";

@@ -1,7 +1,7 @@
 // The status at a moment. Its verdict has the alerts that the state shows, and the recorded ones that were open.
 
 import type { State } from "../../../core/state.ts";
-import { definitionOf } from "../../../protocol/alerts/table.ts";
+import { definitionOf } from "../../../protocol/alerts.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import { stateAlerts } from "../../health/alerts/health-checks.ts";
 import { healthy, recordedStatus } from "../cluster/status.ts";

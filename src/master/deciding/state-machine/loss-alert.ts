@@ -4,7 +4,7 @@ import type { Entry } from "../../../core/entry.ts";
 import { changedParts, storageEntries } from "../../../core/masters/storage.ts";
 import type { Election, State } from "../../../core/state.ts";
 import { lossAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
-import type { FactsOf } from "../../../protocol/alerts/alert.ts";
+import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import type { StorageIdentity } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { lossHint } from "../../../protocol/past/loss-words.ts";

@@ -12,7 +12,7 @@ import type { State } from "../../../core/state.ts";
 import { isCurrent } from "../../../core/tasks.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { asWaiting, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { raise } from "./raise.ts";

@@ -7,7 +7,7 @@ import type { Definition } from "../../../core/apps/app.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { failuresFilter, recentJobsText } from "../../../protocol/apps/task-activity-text.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { shortId } from "../../../protocol/text.ts";

@@ -1,6 +1,6 @@
 // Finds that the leader cannot make a cluster checkpoint. The journal then grows, because trims wait for one (O12).
 
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { raise } from "./raise.ts";
 
 export function checkCheckpoints(

@@ -2,7 +2,7 @@
 
 import { jobsUsing, largestJobs } from "../../../core/data/users.ts";
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { count, listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
 import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
 import { anyOf } from "../../data/relay/words.ts";

@@ -1,7 +1,7 @@
 // Says that Skein's tables in PostgreSQL are full, or will be within a day, and what the operator can do (O19).
 
-import type { Alert } from "../../../protocol/alerts/alert.ts";
-import { alertTable } from "../../../protocol/alerts/table.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
+import { alertTable } from "../../../protocol/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, sizeText } from "../../../protocol/text.ts";

@@ -1,7 +1,7 @@
 // Finds the erasures of tenants that take long (A20). Their callers may be gone, and their tenants get no new jobs.
 
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { age } from "../../../protocol/text.ts";
 import type { Erasures } from "../../controllers/erasure/erasures.ts";
 import { bad, warn } from "./raise.ts";

@@ -2,7 +2,7 @@
 // recorded (X13). The check visits thousands of jobs, so it runs only for a request.
 
 import type { JobLine, Queue, ScannedJob, State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { whom } from "../../../protocol/access/whom.ts";

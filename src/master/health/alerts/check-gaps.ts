@@ -2,7 +2,7 @@
 // may never close, so that alert lasts for the leader's first hour. `skein status` keeps reporting the gap.
 
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import type { IndexRange } from "../../storage/archive/archive.ts";
 import { rangesText } from "../../storage/store-error.ts";

@@ -3,7 +3,7 @@
 import { heldTasksOf, isHeld } from "../../../core/flows/held.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import type { Job, State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { shortId } from "../../../protocol/text.ts";
 import type { StatusView } from "../../../protocol/views.ts";

@@ -3,7 +3,7 @@
 import type { Hook } from "../../../core/hooks/hook.ts";
 import { checkSubmitter } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";

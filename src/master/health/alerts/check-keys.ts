@@ -4,7 +4,7 @@
 import { isLive } from "../../../core/apps/app.ts";
 import { lacksKey } from "../../../core/apps/lacking-keys.ts";
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { plural } from "../../../protocol/text.ts";
 import { warn } from "./raise.ts";

@@ -3,8 +3,8 @@
 
 import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
-import { definitionOf, subjectOf } from "../../../protocol/alerts/table.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
+import { definitionOf, subjectOf } from "../../../protocol/alerts.ts";
 import { recordsOf } from "./raise.ts";
 
 /**

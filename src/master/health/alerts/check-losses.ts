@@ -3,7 +3,7 @@
 
 import type { State } from "../../../core/state.ts";
 import { lossAlert } from "../../../core/alerts/alert.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { lossHint } from "../../../protocol/past/loss-words.ts";
 import { listed } from "../../../protocol/text.ts";
 import { bad } from "./raise.ts";

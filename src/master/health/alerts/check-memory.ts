@@ -15,7 +15,7 @@ import {
 import type { Job } from "../../../core/state.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import type { Turn } from "../../../core/turn.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { raise } from "./raise.ts";

@@ -1,6 +1,6 @@
 // Finds rows of the outbox that do not become jobs (I9). Their transactions have committed, so no caller is told.
 
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { age, count, plural } from "../../../protocol/text.ts";
 import type { OutboxFacts } from "../../controllers/outbox/drain.ts";
 import { raise } from "./raise.ts";

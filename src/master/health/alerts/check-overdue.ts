@@ -2,7 +2,7 @@
 // Such an attempt may be only slow, so it is a warning at first. It pages like any other stall.
 
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
 import { count, duration, shortId } from "../../../protocol/text.ts";

@@ -7,7 +7,7 @@ import {
   vouchingCommand,
 } from "../../../core/tokens/token-table.ts";
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";

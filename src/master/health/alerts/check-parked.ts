@@ -4,7 +4,7 @@
 import { codeText, parkedIn, parkedTasks } from "../../../core/parking/parking.ts";
 import { isRefusedByAll } from "../../../core/parking/trials.ts";
 import type { Job, State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { isOfBundle, refusersText } from "../../../protocol/apps/parked-text.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";

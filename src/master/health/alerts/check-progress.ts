@@ -6,7 +6,7 @@ import { explain } from "../../../core/explain/explain.ts";
 import { isOverdue } from "../../../core/hosted/overdue.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { RecordedAlert } from "../../../core/alerts/alert.ts";
-import type { Alert, NamedAlert } from "../../../protocol/alerts/alert.ts";
+import type { Alert, NamedAlert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, duration, listed, shortId } from "../../../protocol/text.ts";
 import type { Interruption } from "../progress/interruptions.ts";
@@ -100,7 +100,7 @@ export function inactivityText(stall: WorkStall): string {
   const what = attempt && job.tasks.count > 1 ? "task" : "job";
   const name = `${what} ${blamedName(stall)} (${job.spec.task})`;
   if (cause === "overtaken") return `work of a higher priority, such as ${name}, takes every place`;
-  if (cause === "backoff") return `${name} is in the blockers, and is waiting to be retried`;
+  if (cause === "backoff") return `${name} is in the way, and is waiting to be retried`;
   if (cause === "pause")
     return `the ${job.spec.concurrency ? "key or queue" : "queue"} of ${name} is paused by ctx.retryAfter`;
   const where = attempt ? ` on worker ${attempt.worker.info.id}` : "";
@@ -166,7 +166,7 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
     stall.waitQueue === "unique"
       ? "newer jobs with its unique name have replaced earlier ones"
       : tasksWait(stall.waiting) + (waitsFor[stall.waitQueue] ?? "");
-  const fact = `has not recent for ${duration(stall.stalledMs)}, and ${waiting}`;
+  const fact = `has not advanced for ${duration(stall.stalledMs)}, and ${waiting}`;
   if (level === "warn") {
     const text = `Work in queue "${queue}" ${fact}: ${inactivityText(stall)}. See "${command}". ${advice}`;
     return { ...warn(text, command, linkTo(stall)), isOfOneTask: true };

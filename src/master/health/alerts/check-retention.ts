@@ -3,7 +3,7 @@
 // `--keep` for which the database or the disk has no space (A12).
 
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { moreSpace } from "../../../protocol/data/archive-bounds.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";

@@ -1,7 +1,7 @@
 // Finds the schedules that have stopped running, although nobody has paused them. The status, the metrics and the
 // views of schedules all ask here. A run that fails by itself is a job like any other, and does not stop its schedule.
 
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { shellOperand } from "../../../protocol/command-line.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
@@ -189,7 +189,7 @@ function causeOf(state: State, schedule: Schedule): { text: string; job?: string
     // `JobsParked` reports it.
     if (phase === "parked") return undefined;
     const doing = phase === "ready" ? "waiting to start" : phase;
-    const text = `Job ${shortId(job.id)} (${job.spec.task}) is stall ${doing}.`;
+    const text = `Job ${shortId(job.id)} (${job.spec.task}) is still ${doing}.`;
     const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";
     return { text: timedOut + replaces + text, job: job.id };
   }

@@ -2,7 +2,7 @@
 // alert names the master, because a standby sends these to the leader.
 
 import type { Journal } from "../../../journal/journal.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { archiveLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";

@@ -6,7 +6,7 @@ import { explainService } from "../../../core/services/explain.ts";
 import { isHealthy, needsRoom, replicasOf } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { explained, lostSecrets, missingGateway } from "../../controllers/services/obstacles.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -2,8 +2,8 @@
 // have sent.
 
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
-import { isAlertName } from "../../../protocol/alerts/table.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
+import { isAlertName } from "../../../protocol/alerts.ts";
 import { clockLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";

@@ -1,7 +1,7 @@
 // Finds the alerts of the store: a place that fails (O9), and a bucket that another cluster uses too (O7).
 
 import { iso } from "../../../lib/clock.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import type { StoreFacts } from "../../storage/store/store.ts";
 import { raise } from "./raise.ts";
 

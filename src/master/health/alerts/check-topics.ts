@@ -2,7 +2,7 @@
 
 import type { State } from "../../../core/state.ts";
 import { stateOfSubscription } from "../../../core/topics/status.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { warn } from "./raise.ts";
 
 export function checkSubscriptions(state: State): Alert[] {

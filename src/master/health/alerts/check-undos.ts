@@ -7,7 +7,7 @@ import { lossHidingRetry } from "../../../core/losses/exposure.ts";
 import { overtakerOf } from "../../../core/settling/retried-undos.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { overdueUndos, type OverdueUndo } from "../../../core/undos/failing.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";

@@ -9,7 +9,7 @@ import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { isDraining, shownState } from "../../../core/workers/worker.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";

@@ -7,7 +7,7 @@ import type { Note } from "../../../core/note.ts";
 import type { State } from "../../../core/state.ts";
 import type { RecordedAlert } from "../../../core/alerts/alert.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { subjectOf } from "../../../protocol/alerts/table.ts";
+import { subjectOf } from "../../../protocol/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import type { AbsenceReason } from "./check-standbys.ts";

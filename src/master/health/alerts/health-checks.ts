@@ -7,7 +7,7 @@
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import type { OverviewView } from "../../../protocol/picture-views.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEngine, freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";

@@ -3,7 +3,7 @@
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { isLinux } from "../../../lib/platform.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import type { Standby } from "../../masters/peers/peers.ts";

@@ -113,7 +113,7 @@ describe("an alert", () => {
     expect(shown()).toBe(1);
   });
 
-  test("is found after a look has failed, which ends no master and is logged once", () => {
+  test("is found after a poll has failed, which ends no master and is logged once", () => {
     const logged: string[] = [];
     cluster.onLog = (line) => void logged.push(line);
     const alerts = vi.fn(() => {

@@ -19,8 +19,8 @@ import { lossAlert, alertKey, type RecordedAlert } from "../../../core/alerts/al
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
-import type { NamedAlert } from "../../../protocol/alerts/alert.ts";
-import { definitionOf, isStall, subjectOf } from "../../../protocol/alerts/table.ts";
+import type { NamedAlert } from "../../../protocol/model/alerts.ts";
+import { definitionOf, isStall, subjectOf } from "../../../protocol/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { PeerAlert } from "../../../protocol/peer-messages.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";

@@ -1,7 +1,7 @@
 // Creates the alerts that the health checks return.
 
-import type { Alert, FactsOf, NamedAlert } from "../../../protocol/alerts/alert.ts";
-import { alertTable, type AlertName } from "../../../protocol/alerts/table.ts";
+import type { Alert, FactsOf, NamedAlert } from "../../../protocol/model/alerts.ts";
+import { alertTable, type AlertName } from "../../../protocol/alerts.ts";
 
 /** `FactsOf` says which alerts must have facts. */
 type Fields<Name> = Omit<Partial<Alert>, "name" | "text"> &

@@ -3,7 +3,7 @@
 
 import { timeOfDay } from "../../../core/explain/silence.ts";
 import { who } from "../../../protocol/access/whom.ts";
-import type { FactsOf } from "../../../protocol/alerts/alert.ts";
+import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
 
 export function failingTaskText(

@@ -9,7 +9,7 @@ import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
-import type { NamedAlert } from "../../../protocol/alerts/alert.ts";
+import type { NamedAlert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { lasting } from "../../../protocol/text.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";

@@ -13,7 +13,7 @@ import { isTaken } from "../../../core/placement/takes.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import type { Alert, FactsOf } from "../../../protocol/alerts/alert.ts";
+import type { Alert, FactsOf } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import { lasting, shortId } from "../../../protocol/text.ts";

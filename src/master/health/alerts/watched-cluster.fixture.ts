@@ -9,7 +9,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { AlertSet } from "../../../core/alerts/alert.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { measuresOf } from "../../storage/archive/named/measures.ts";

@@ -1,8 +1,8 @@
 // Makes a finding of the two rows of each alert. The alert's own words speak of the present and have the
 // numbers of their moment. So they serve as proof, and an alert that has stopped gets a sentence in the past.
 
-import type { FactsOf } from "../../../protocol/alerts/alert.ts";
-import { definitionOf } from "../../../protocol/alerts/table.ts";
+import type { FactsOf } from "../../../protocol/model/alerts.ts";
+import { definitionOf } from "../../../protocol/alerts.ts";
 import { isDrillWorker } from "../../../protocol/model/drills.ts";
 import { retellOldAlert } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";

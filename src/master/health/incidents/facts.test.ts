@@ -1,7 +1,7 @@
 // A report draws its conclusions from facts. For what version 0.6.0 stored, it recovers them from the words.
 
 import { describe, expect, test } from "vitest";
-import type { AlertName } from "../../../protocol/alerts/table.ts";
+import type { AlertName } from "../../../protocol/alerts.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import type { Now } from "./advice.ts";
 import { reportOn } from "./report.fixture.ts";

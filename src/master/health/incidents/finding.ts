@@ -1,6 +1,6 @@
 // A finding is one thing that went wrong: a leader that ended, lost workers, or an alert.
 
-import type { FactsOf } from "../../../protocol/alerts/alert.ts";
+import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import { oldAlertFacts } from "../../../protocol/old-messages.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";

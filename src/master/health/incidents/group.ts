@@ -1,7 +1,7 @@
 // Groups findings into incidents (X15). One thing is one finding, so a finding first absorbs its own echoes.
 // Then whatever began within a minute forms an incident, with the likeliest root first.
 
-import { subjectOf } from "../../../protocol/alerts/table.ts";
+import { subjectOf } from "../../../protocol/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { formatPosition } from "../../../protocol/outcome-stream.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";

@@ -1,6 +1,6 @@
 // Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
 
-import { definitionOf } from "../../../protocol/alerts/table.ts";
+import { definitionOf } from "../../../protocol/alerts.ts";
 import { count, listed, plural, shortId, took } from "../../../protocol/text.ts";
 import type { AttemptCounts, Failures, NamedJob } from "../../past/incident-facts.ts";
 import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";

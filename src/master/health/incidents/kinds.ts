@@ -8,7 +8,7 @@ import {
   runbookOf,
   subjectOf,
   type AlertName,
-} from "../../../protocol/alerts/table.ts";
+} from "../../../protocol/alerts.ts";
 import { listed } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import {

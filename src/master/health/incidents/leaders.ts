@@ -2,7 +2,7 @@
 // incarnation at each start. So a leader that returns with a new one has died, and a leader that returns with
 // its old one only stood still or was cut off. A leader that stalled and kept its term is a silent one too.
 
-import { isStall } from "../../../protocol/alerts/table.ts";
+import { isStall } from "../../../protocol/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";

@@ -1,7 +1,7 @@
 // A timeline that a test tells second by second. Its rows have the words that a master would write.
 
 import type { Note } from "../../../core/note.ts";
-import type { AlertName } from "../../../protocol/alerts/table.ts";
+import type { AlertName } from "../../../protocol/alerts.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import type { TimelineQuery, TimelineRow } from "../../storage/archive/archive.ts";

@@ -33,7 +33,7 @@ export function unknownsOf(
     ...unrecorded(findings),
     ...(isLate
       ? [
-          `${now.own} is not the leader, so it takes a minute longer to learn that a problem has ended.`,
+          `${now.own} is not the leader, so it takes a minute longer to learn that an alert has ended.`,
         ]
       : []),
   ];

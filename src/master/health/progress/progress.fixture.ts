@@ -5,7 +5,7 @@ import { sinceOf, workerOf } from "../../../core/columns.ts";
 import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import type { Job } from "../../../core/state.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { checkProgress } from "../alerts/check-progress.ts";
 import { ProgressWatch } from "./progress-watch.ts";
 

@@ -11,7 +11,7 @@ import type { AnswerOf, Request } from "../../../core/machine.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
-import type { Alert } from "../../../protocol/alerts/alert.ts";
+import type { Alert } from "../../../protocol/model/alerts.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";

@@ -166,7 +166,7 @@ const appendsTake =
         id: "m1",
         leads: true,
         now: w.clock.now(),
-        slowAppends: appends.spell,
+        slowAppends: appends.period,
       });
   };
 const earlierHang: SetUp = (w) => [w.many(60, takes(180)), w.run(300)];

@@ -2,7 +2,7 @@
 
 import type { AlertNote } from "../../../../core/alerts/alert.ts";
 import { isoTime } from "../../../../lib/clock.ts";
-import { subjectOf } from "../../../../protocol/alerts/table.ts";
+import { subjectOf } from "../../../../protocol/alerts.ts";
 import { took } from "../../../../protocol/text.ts";
 import type { TimelineEvent } from "../archive.ts";
 

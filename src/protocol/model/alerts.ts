@@ -1,7 +1,7 @@
 // An alert says that something is wrong. Health checks raise alerts, and `skein status`, `skein doctor` and the
 // dashboard show them. The leader also records a named alert that persists, for hooks and incidents (X11).
 
-import type { Facts } from "../model/cluster.ts";
+import type { Facts } from "./cluster.ts";
 
 export type AlertLevel = "warn" | "bad";
 

@@ -1,7 +1,7 @@
 // The table of named alerts (X11). The health checks, the journal, hooks and incident reports take an alert's level,
 // delay and advice from here. test/deploy.test.ts holds the runbooks and the Prometheus rules to it.
 
-import type { AlertLevel } from "./alert.ts";
+import type { AlertLevel } from "./model/alerts.ts";
 
 export interface AlertDefinition {
   /** What `about` names. It is "" for the cluster, and the first lost batch for a loss. */
