@@ -8,15 +8,15 @@ test("the overdue attempts of a task are one warning, which pages when the oldes
   const cluster = new HostedCluster();
   const worker = cluster.workerOf(cluster.host());
   const jobs = cluster.enqueue("send", 2);
-  const problemsAfter = (ms: number) => {
+  const alertsAfter = (ms: number) => {
     const common = { worker, task: 0, attempt: 1, reason: endReasons.runTimeout.code };
     const all = jobs.map((job, i) => ({ ...common, job, ms: i === 0 ? 30_000 : ms }));
     return checkOverdue(cluster.state, all);
   };
-  const alerts = [{ name: "AbortIgnored", about: "send" }];
+  const identity = { name: "AbortIgnored", about: "send" };
   const text = expect.stringContaining("2 attempts");
-  expect(problemsAfter(120_000)).toMatchObject([{ level: "warn", text, alerts }]);
-  expect(problemsAfter(pastLimits.stallAfterMs)).toMatchObject([{ level: "bad" }]);
+  expect(alertsAfter(120_000)).toMatchObject([{ level: "warn", text, ...identity }]);
+  expect(alertsAfter(pastLimits.stallAfterMs)).toMatchObject([{ level: "bad" }]);
   cluster.setQueue({ stallAfterMs: 120_000 }, null, "mail");
-  expect(problemsAfter(120_000)).toMatchObject([{ level: "bad" }]);
+  expect(alertsAfter(120_000)).toMatchObject([{ level: "bad" }]);
 });

@@ -116,12 +116,12 @@ describe("an alert", () => {
   test("is found after a poll has failed, which ends no master and is logged once", () => {
     const logged: string[] = [];
     cluster.onLog = (line) => void logged.push(line);
-    const alerts = vi.fn(() => {
+    const readName = vi.fn(() => {
       throw new Error("a bug");
     });
-    cluster.own = [Object.defineProperty(fullDisk(), "alerts", { get: alerts })];
+    cluster.own = [Object.defineProperty(fullDisk(), "name", { get: readName })];
     cluster.run(5);
-    expect(alerts).toHaveBeenCalledTimes(5);
+    expect(readName).toHaveBeenCalledTimes(5);
     expect(logged).toEqual([expect.stringContaining("a bug")]);
     fullFor(11);
     expect(cluster.story).toEqual(["DiskFull m1 since 106"]);
