@@ -5,6 +5,7 @@
 // fast, and an application's bundler has only one file to copy.
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join, posix, relative, sep } from "node:path";
+import { fileURLToPath } from "node:url";
 import { bundle, bundled, compact, root } from "./bundle-file.mjs";
 
 const folder = join(root, "dist/commonjs");
@@ -12,6 +13,8 @@ const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"
 
 /** `ws` tries these, and works without them. */
 const addons = ["bufferutil", "utf-8-validate"];
+/** These are published only as ES modules, which Jest cannot require. */
+const esmOnly = /^(?:modern-tar|p-limit|yocto-queue)$/;
 /** No runtime can replace the copy of `ws` in a bundle. */
 const bundledWs = 'export { WebSocket as InstalledWebSocket } from "ws";';
 
@@ -35,7 +38,9 @@ export const queueMicrotask = (act) => void Promise.resolve().then(act);`;
 export async function bundleCommonjs() {
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder);
-  const external = { packages: "external" };
+  const resolve = ({ path }) => ({ path: fileURLToPath(import.meta.resolve(path)), sideEffects: false });
+  const bundlingEsm = { name: "esm-only", setup: (build) => build.onResolve({ filter: esmOnly }, resolve) };
+  const external = { packages: "external", plugins: [bundlingEsm] };
   await Promise.all([
     bundleEntry("producer", "producer", { ...external, entryPoints: [join(root, "dist/producer/node.js")] }),
     bundleEntry("sdk", "sdk", {
