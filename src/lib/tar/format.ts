@@ -1,7 +1,8 @@
-// The POSIX tar format: ustar headers, with pax records for long names and for sizes from 8 GiB on.
+// Writes the POSIX tar format: ustar headers, with pax records for long names and for sizes from 8 GiB on.
 //
-// Stored folders need less than the `tar` package offers: files, folders and symbolic links,
-// with their modes and the order of their times.
+// These bytes must never change. A folder's hash is part of cache keys, of environments, and of the inputs by which a
+// replay recognizes its children, so a new encoding would repeat finished work. That rules out a library: `tar`,
+// `tar-stream` and `modern-tar` each encode even a plain header differently, and none promises stable bytes.
 //
 // Real times would give equal folders different hashes. So an entry has an age, which counts steps back from
 // the folder's newest file, and is dated that many seconds before the year 2000.
@@ -31,9 +32,6 @@ export const entryType = {
   link: "2",
   folder: "5",
   pax: "x",
-  globalPax: "g",
-  gnuName: "L",
-  gnuTarget: "K",
 } as const;
 
 export interface TarEntry {
@@ -58,7 +56,6 @@ const fields = {
   type: [156, 1],
   target: [157, 100],
   magic: [257, 8],
-  prefix: [345, 155],
 } as const;
 type Field = keyof typeof fields;
 
@@ -113,65 +110,17 @@ function headerBlock({ type, path, size, mode, age, target }: TarEntry): Buffer 
   text("type", type);
   text("target", target);
   text("magic", magic);
-  octal("sum", checksum(block));
+  // The checksum's own field counts as spaces.
+  octal(
+    "sum",
+    block.reduce((sum, byte) => sum + byte, fields.sum[1] * 32),
+  );
   return block;
 }
 
-/** Returns undefined if the block is not a valid header. */
-export function decodeHeader(block: Buffer): TarEntry | undefined {
-  const raw = (field: Field) =>
-    block.subarray(fields[field][0], fields[field][0] + fields[field][1]);
-  const size = numberOf(raw("size"));
-  if (numberOf(raw("sum")) !== checksum(block) || !Number.isSafeInteger(size)) return undefined;
-  // GNU's format has other fields in the place of the prefix.
-  const prefix = raw("magic").toString("latin1") === magic ? textOf(raw("prefix")) : "";
-  return {
-    type: textOf(raw("type")) || entryType.file,
-    path: (prefix && `${prefix}/`) + textOf(raw("path")),
-    size,
-    mode: numberOf(raw("mode")) & 0o777,
-    // Another program's archive has real times, and so negative ages.
-    age: newestSeconds - numberOf(raw("time")) || 0,
-    target: textOf(raw("target")),
-  };
-}
-
-/** Returns what pax records say about the next entry, or undefined if they are not valid. */
-export function decodePax(body: Buffer): Partial<TarEntry> | undefined {
-  const said: { path?: string; target?: string; size?: number } = {};
-  for (let at = 0; at < body.length;) {
-    const end = at + Number.parseInt(body.toString("latin1", at, at + 8), 10);
-    if (!(end > at && end <= body.length)) return undefined;
-    const [, key, value = ""] = /^\d+ ([^=]+)=(.*)\n$/s.exec(body.toString("utf8", at, end)) ?? [];
-    // A sparse file would be unpacked with the wrong bytes.
-    if (key === undefined || key.startsWith("GNU.sparse.")) return undefined;
-    if (key === "size" && !/^\d{1,15}$/.test(value)) return undefined;
-    if (key === "size") said.size = Number(value);
-    else if (key === "path") said.path = value;
-    else if (key === "linkpath") said.target = value;
-    at = end;
-  }
-  return said;
-}
-
-export function textOf(bytes: Buffer): string {
-  const end = bytes.indexOf(0);
-  return bytes.toString("utf8", 0, end < 0 ? bytes.length : end);
-}
-
-/** A number is octal text. GNU writes large ones in binary, after the byte 0x80. */
-function numberOf(bytes: Buffer): number {
-  if (bytes[0] === 0x80) return bytes.subarray(1).reduce((sum, byte) => sum * 256 + byte, 0);
-  const text = textOf(bytes).trim();
-  return /^[0-7]+$/.test(text) ? Number.parseInt(text, 8) : NaN;
-}
-
-/** The checksum's own field counts as spaces. */
-function checksum(block: Buffer): number {
-  const [from, length] = fields.sum;
-  let sum = 0;
-  for (let i = 0; i < blockBytes; i++) sum += i >= from && i < from + length ? 32 : (block[i] ?? 0);
-  return sum;
+/** Another program's archive has real times, and so negative ages. */
+export function ageOfDate(date: Date | undefined): number {
+  return newestSeconds - Math.floor(Number(date) / 1_000) || 0;
 }
 
 export function paddingOf(size: number): number {

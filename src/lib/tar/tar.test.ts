@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { hash } from "node:crypto";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -7,9 +8,9 @@ import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { ageAmong, ageOn, timeline } from "./ages.ts";
 import { archiveOf, type TestEntry } from "./archive.fixture.ts";
-import { entryType, TarError } from "./format.ts";
+import { entryType, type TarEntry, TarError } from "./format.ts";
 import { packFolder } from "./pack.ts";
-import { TarReader } from "./reader.ts";
+import { readEntries } from "./reader.ts";
 import { unpackFolder } from "./unpack.ts";
 
 const top = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "skein-tar-")));
@@ -47,6 +48,17 @@ async function* chunksOf(bytes: Buffer, size = 700): AsyncGenerator<Uint8Array> 
 
 const pack = (folder: string) => buffer(packFolder(folder));
 
+async function entriesIn(chunks: AsyncIterable<Uint8Array>): Promise<TarEntry[]> {
+  const entries: TarEntry[] = [];
+  for await (const entry of readEntries(chunks)) {
+    let bytes = 0;
+    for await (const chunk of entry.body) bytes += chunk.length;
+    expect(bytes).toBe(entry.size);
+    entries.push(entry);
+  }
+  return entries;
+}
+
 /** Also checks that nothing appears beside the folder. */
 async function unpack(archive: Buffer): Promise<Tree> {
   const around = folderOf();
@@ -74,6 +86,34 @@ const project: Tree = {
 describe("a packed folder", () => {
   test("keeps contents, long names, executable bits, empty folders and inner links", async () => {
     expect(await unpack(await pack(folderOf(project)))).toEqual(project);
+  });
+
+  test("has the hash that version 0.11.0 gave it", async () => {
+    const folder = folderOf(project);
+    for (const name of [
+      dirname(long),
+      "empty",
+      "node_modules",
+      "node_modules/.bin",
+      "node_modules/tool",
+    ])
+      fs.chmodSync(join(folder, name), 0o700);
+    const archive = await buffer(packFolder(folder, { ignoreMtimes: true }));
+    expect(hash("sha256", archive)).toBe(
+      "240cc4ae6f1e7d20c9938fc65bfe20aa361bd253bbb9d96c384c06e061678b1e",
+    );
+  });
+
+  test.each(["...", "\ufeffa", "a\\b", " e\u0301 ", "BZh91AY&SY", `${"x".repeat(99)}/y`])(
+    "keeps the name %j",
+    async (name) => {
+      const tree = { [name]: "1", "\uffff": `-> ${name}` };
+      expect(await unpack(await pack(folderOf(tree)))).toEqual(tree);
+    },
+  );
+
+  test("can be empty", async () => {
+    expect(await unpack(await pack(folderOf()))).toEqual({ "": "/" });
   });
 
   test("has the same bytes whatever the umask, and the times of files that keep their order", async () => {
@@ -137,7 +177,7 @@ describe("a packed folder", () => {
   test("has any mode and age in its headers", async () => {
     const entry = fc.record({ path: fc.constant("a"), mode: fc.nat(0o777), age: fc.nat(9e8) });
     const property = fc.property(entry, async (written) => {
-      expect(await new TarReader(chunksOf(archiveOf(written))).next()).toMatchObject(written);
+      expect(await entriesIn(chunksOf(archiveOf(written)))).toMatchObject([written]);
     });
     await fc.assert(property);
   });
@@ -197,14 +237,13 @@ describe("a packed folder", () => {
       for (let at = 0; at < size; at += zeros.length) yield zeros;
       yield archiveOf({ path: "next" });
     }
-    const reader = new TarReader(archive());
-    expect([await reader.next(), await reader.next()]).toMatchObject([{ size }, { path: "next" }]);
+    expect(await entriesIn(archive())).toMatchObject([{ size }, { path: "next" }]);
   });
 
   test("can have a path of any length", async () => {
     const paths = Array.from({ length: 1_100 }, (_, n) => `é${"x".repeat(n)}`);
-    const reader = new TarReader(chunksOf(archiveOf(...paths.map((path) => ({ path })))));
-    for (const path of paths) expect((await reader.next())?.path).toBe(path);
+    const entries = await entriesIn(chunksOf(archiveOf(...paths.map((path) => ({ path })))));
+    expect(entries.map(({ path }) => path)).toEqual(paths);
   });
 });
 
@@ -222,11 +261,15 @@ describe("an archive is refused", () => {
     ['"l" conflicts', [{ path: "l", target: "x" }, { path: "l" }]],
     ['"a" conflicts', [{ path: "a" }, { path: "./a" }]],
     ['"h" is a hard link', [{ path: "h", type: entryType.hardLink, target: "../x" }]],
+    [
+      '"s" is not a file',
+      [{ path: "p", type: entryType.pax, text: "22 GNU.sparse.major=1\n" }, { path: "s" }],
+    ],
     ['"dev" is not a file', [{ path: "dev", type: "3" }]],
     ['nnn" has a name of more than 255 bytes', [{ path: "n".repeat(300) }]],
     ['"a\\u0000b" has an invalid name', [{ path: "a\0b" }]],
     ['"." has an invalid name', [{ path: "." }]],
-    ["header at byte 0 cannot be read", [{ path: "p", type: entryType.pax, size: 2 ** 32 }]],
+    ["exceeds maximum size", [{ path: "p", type: entryType.pax, size: 2 ** 32 }]],
   ])("with: %s", async (message, entries) => {
     await expect(unpack(archiveOf(...entries))).rejects.toThrow(message);
   });
@@ -234,16 +277,43 @@ describe("an archive is refused", () => {
   const good = archiveOf({ path: "a", text: "1" }, { path: long, text: "2" });
 
   test.each([0, 100, 512, 513, 1_024, 1_600, 3_072])("if it ends after %d bytes", async (size) => {
-    await expect(unpack(good.subarray(0, size))).rejects.toThrow(
-      `is truncated after ${size} bytes`,
-    );
+    await expect(unpack(good.subarray(0, size))).rejects.toThrow(/corrupt.* is truncated/);
   });
 
   test("if a header is damaged or zeroed", async () => {
     await expect(unpack(Buffer.from(good).fill(1, 1_030, 1_031))).rejects.toThrow(
-      'no valid header at byte 1024. Its last entry is "a".',
+      /corrupt.* header checksum/,
     );
-    await expect(unpack(Buffer.from(good).fill(0, 1_024, 1_536))).rejects.toThrow("trailing data");
+    await expect(unpack(Buffer.from(good).fill(0, 1_024, 1_536))).rejects.toThrow(
+      /corrupt.* Invalid tar header/,
+    );
+  });
+
+  test("if data follows its end", async () => {
+    await expect(unpack(Buffer.concat([good, good]))).rejects.toThrow("is corrupt");
+  });
+
+  test("with the error of its source, which fails within a file", async () => {
+    const error = new Error("disconnected");
+    async function* source() {
+      yield archiveOf({ path: "a", size: 1e6 });
+      throw error;
+    }
+    await expect(unpackFolder(source(), folderOf())).rejects.toBe(error);
+  });
+
+  test("and its source is closed", async () => {
+    let isClosed = false;
+    async function* source() {
+      try {
+        yield archiveOf({ path: "../a", size: 2 ** 40 });
+        for (;;) yield Buffer.alloc(65_536);
+      } finally {
+        isClosed = true;
+      }
+    }
+    await expect(unpackFolder(source(), folderOf())).rejects.toThrow("is outside");
+    expect(isClosed).toBe(true);
   });
 
   test("if its source fails after the last entry, as for a wrong hash", async () => {

@@ -20,7 +20,7 @@ import {
   type TarEntry,
   TarError,
 } from "./format.ts";
-import { repackHint, TarReader } from "./reader.ts";
+import { type ReadEntry, readEntries, repackHint } from "./reader.ts";
 
 export interface UnpackOptions {
   /** Creates the files without permission to write. */
@@ -49,23 +49,21 @@ export async function unpackFolder(
   { readOnly = false, dating }: UnpackOptions = {},
 ): Promise<void> {
   await mkdir(folder, { recursive: true });
-  const reader = new TarReader(chunks);
   const tree = new TreeWriter(folder, readOnly ? 0o555 : 0o755);
   try {
-    for (let entry = await reader.next(); entry; entry = await reader.next()) {
-      await tree.add(normalizeEntry(entry), reader).catch(explain(entry));
+    for await (const entry of readEntries(chunks)) {
+      await tree.add(normalizeEntry(entry)).catch(explain(entry));
     }
     await tree.flush();
     // Writing into a folder changes its time, so the times come last.
     await tree.setTimes(dating ?? backFromNow());
   } finally {
     await tree.settled();
-    await reader.close();
   }
 }
 
 /** Returns the entry with its path in normal form. */
-function normalizeEntry(entry: TarEntry): TarEntry {
+function normalizeEntry(entry: ReadEntry): ReadEntry {
   const { type, path, target } = entry;
   const parts = partsOf(path);
   if (path.startsWith("/") || parts.includes(".."))
@@ -99,7 +97,7 @@ class TreeWriter {
     this.#mode = mode;
   }
 
-  async add(entry: TarEntry, reader: TarReader): Promise<void> {
+  async add(entry: ReadEntry): Promise<void> {
     const path = join(this.#root, entry.path);
     if (entry.path !== ".") this.#ages.set(path, entry.age);
     await this.#makeFolder(dirname(entry.path));
@@ -107,8 +105,8 @@ class TreeWriter {
       return this.#makeFolder(entry.path, keptMode(entry.mode, true));
     if (entry.type === entryType.link) return symlink(entry.target, path);
     const mode = this.#mode & keptMode(entry.mode);
-    if (entry.size > smallBytesMax) return writeLarge(path, mode, reader.body());
-    const bytes = await reader.wholeBody();
+    if (entry.size > smallBytesMax) return writeLarge(path, mode, entry.body);
+    const bytes = Buffer.concat(await Array.fromAsync(entry.body));
     const writing = write(path, bytes, { flag: "wx", mode }).catch(explain(entry));
     // `flush` reports the failure.
     writing.catch(() => {});
@@ -142,7 +140,11 @@ class TreeWriter {
   }
 }
 
-async function writeLarge(path: string, mode: number, body: AsyncIterable<Buffer>): Promise<void> {
+async function writeLarge(
+  path: string,
+  mode: number,
+  body: AsyncIterable<Uint8Array>,
+): Promise<void> {
   const fd = await openFile(path, "wx", mode);
   try {
     for await (const chunk of body) await write(fd, chunk);

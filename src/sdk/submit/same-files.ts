@@ -4,7 +4,7 @@
 
 import { createHash } from "node:crypto";
 import type { CallOptions, Client } from "../../client/index.ts";
-import { TarReader } from "../../lib/tar/reader.ts";
+import { readEntries } from "../../lib/tar/reader.ts";
 import { isSentLayout } from "../../protocol/data/layout.ts";
 import type { CommandFile } from "../../protocol/model.ts";
 import { download } from "../data/download.ts";
@@ -35,19 +35,16 @@ function placeOf({ name, encoding, executable, shared }: CommandFile): string {
 /** A hash of a stored folder without its times. Returns undefined if the folder cannot be read. */
 async function contentsOf(client: Client, folder: CommandFile, { signal }: CallOptions) {
   const hash = createHash("sha256");
-  const reader = new TarReader(download(client, folder, { from: 0, to: folder.size }, { signal }));
+  const archive = download(client, folder, { from: 0, to: folder.size }, { signal });
   try {
-    for (let entry = await reader.next(); entry; entry = await reader.next()) {
-      const { type, path, target, size, mode } = entry;
+    for await (const { type, path, target, size, mode, body } of readEntries(archive)) {
       hash.update(JSON.stringify([type, path, target, size, mode & 0o100]));
-      for await (const chunk of reader.body()) hash.update(chunk);
+      for await (const chunk of body) hash.update(chunk);
     }
     return hash.digest("hex");
   } catch {
     // The folder may have been freed. Then the refusal stands.
     signal?.throwIfAborted();
     return undefined;
-  } finally {
-    await reader.close();
   }
 }
