@@ -57,7 +57,7 @@ const patterns = {
     "src/sdk/bundling/bundle.test.ts",
     "src/testing/{cluster,run-task}.test.ts",
     "src/worker/slots/{app-slot,command-slot}.test.ts",
-    "src/cli/{completion/completion,daemon/footprint,data/command-output,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
+    "src/cli/{completion/completion,daemon/footprint,data/command-output,golden/golden,inputs/glob,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",
     "src/journal/{sqlite,sqlite/files}.test.ts",
     "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,proc,tar/tar}.test.ts",

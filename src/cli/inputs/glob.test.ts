@@ -1,9 +1,10 @@
+import { execFileSync } from "node:child_process";
 import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { glob } from "./glob.ts";
+import { glob, spelledGlob } from "./glob.ts";
 
 let cwd = "";
 beforeAll(async () => {
@@ -12,6 +13,7 @@ beforeAll(async () => {
   for (const name of [
     ...files,
     "photo (1).gif",
+    "photo [1] a.gif",
     "{x}.gif",
     "!.gif",
     "[2026]/f08.tif",
@@ -36,6 +38,8 @@ test.each([
   ["may be absolute", "$PWD/sub/*", ["sub/d.png"]],
   ["may contain ..", "sub/../a*", ["a.jpg"]],
   ["takes parentheses literally", "* (1).gif", ["photo (1).gif"]],
+  ["takes extended patterns literally", "*(a|B).jpg", []],
+  ["lets brackets also match themselves", "* [1] [ab].gif", ["photo [1] a.gif"]],
   ["takes braces without a comma literally", "{x}*", ["{x}.gif"]],
   ["takes a leading ! literally", "!*", ["!.gif"]],
   ["takes a folder that exists literally", "[2026]/*8.tif", ["[2026]/f08.tif"]],
@@ -121,4 +125,51 @@ test("a pattern finds the names that its wildcards describe, whatever else is in
     expect(found).toEqual(wanted.toSorted().map((one) => join(folder, one)));
   });
   await fc.assert(property, { numRuns: 200 });
+});
+
+test("a pattern expands as in bash", async () => {
+  const folder = await mkdtemp(join(cwd, ".bash-"));
+  const letters = fc.constantFrom(..."a a b B 1 . - ü 🎉 ( | ) ! ] * @ # \\ \n".split(" "), " ");
+  const name = fc.string({ unit: letters, minLength: 1, maxLength: 3 });
+  const paths = fc.array(
+    name.filter((one) => !/^\.\.?$/.test(one)),
+    { minLength: 1, maxLength: 2 },
+  );
+  await mkdir(join(folder, "abab/b"), { recursive: true });
+  await symlink("abab", join(folder, "baba"));
+  await symlink("missing", join(folder, "aaaa"));
+  const files = (await fc.sample(paths, { seed: 1, numRuns: 100 })).map((parts) =>
+    join(folder, ...parts),
+  );
+  for (const file of files) await mkdir(dirname(file), { recursive: true });
+  const folders = new Set(files.map((file) => dirname(file)));
+  for (const file of files) if (!folders.has(file)) await writeFile(file, "");
+
+  const wildcards =
+    String.raw`* * * * ? ? [ab] [!a] [^b] [a-c] [c-a] []a] [!]] [a-] [.] [\]] [🎉ü] [\(\|\)]
+    [[:alpha:]] [[:upper:][:digit:]] [![:alnum:]] [[:space:]]`.split(/\s+/);
+  const others = String.raw`a b . ü @ \* \\ \( \! \# \. {a,b} {,.} {1..2} {a,{b,?}}`.split(" ");
+  const [wildcard, any] = [
+    fc.constantFrom(...wildcards),
+    fc.constantFrom("", ...wildcards, ...others),
+  ];
+  const segment = fc.oneof(
+    fc.constantFrom("*", "**"),
+    fc.tuple(any, wildcard, any).map((parts) => parts.join("")),
+  );
+  const pattern = fc.array(segment, { minLength: 1, maxLength: 2 }).map((parts) => parts.join("/"));
+  const patterns = [...new Set(await fc.sample(pattern, { seed: 1, numRuns: 600 }))];
+
+  const lines = patterns.map((one) => String.raw`printf '%s\0' ${one}; printf '\1'`);
+  const printed = execFileSync("bash", ["-O", "globstar", "-O", "nullglob"], {
+    cwd: folder,
+    env: { PATH: process.env["PATH"], LC_ALL: "C.UTF-8" },
+    input: lines.join("\n"),
+    encoding: "utf8",
+  }).split("\x01");
+  const sorted = (names: string[] = []) => [...new Set(names.filter(Boolean))].toSorted();
+  for (const [i, one] of patterns.entries()) {
+    const found = await spelledGlob(one, folder, () => {});
+    expect(sorted(found.flat()), one).toEqual(sorted(printed[i]?.split("\0")));
+  }
 });

@@ -1,10 +1,15 @@
-// Path patterns as in bash: * ? [abc] {a,b} {01..12} and **. Whatever may match is returned or refused, and links that lead nowhere or are not followed are reported.
-// Glob libraries skip unreadable folders, and names that contain line breaks or are not UTF-8, without saying so.
+// Path patterns as in bash: * ? [abc] {a,b} {01..12} and **. Whatever may match is returned or refused, and links that
+// are broken or not followed are reported.
+//
+// minimatch matches the names. The walk is our own, because `glob`, `tinyglobby` and Node's `fs.glob` silently skip
+// a directory that is unreadable or whose name is not UTF-8, so a job would succeed without some of its inputs.
 
 import { isUtf8 } from "node:buffer";
 import { lstat, readdir, stat } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, parse, resolve, sep } from "node:path";
+// The main entry point inlines its dependencies, which would hide them from scripts/list-licenses.mjs.
+import { Minimatch } from "minimatch/raw";
 import { withSlashes } from "../../lib/platform/paths.ts";
 import { quoted } from "../../lib/tar/format.ts";
 import { usageError } from "../text/errors.ts";
@@ -29,7 +34,7 @@ export async function glob(
   for (const plain of expandBraces(start.rest)) {
     const { folder, rest } = await literalStart(start.folder, plain);
     const wantsFolders = (plain || withSlashes(pattern)).endsWith("/");
-    const segments = rest.split("/").filter(Boolean).map(parseSegment);
+    const segments = parseSegments(rest);
     if (segments.at(-1) === "**" && !wantsFolders) segments.push(parseSegment("*"));
     const path = Buffer.from(segments.length > 0 ? join(folder, sep) : folder);
     // "d/**/" selects the folders below d, and not d itself.
@@ -63,7 +68,7 @@ export async function spelledGlob(
     }
     const base = isAbsolute(word) ? "" : join(cwd, sep);
     const path = Buffer.from(base + word.slice(0, -rest.length));
-    const segments = rest.split("/").filter(Boolean).map(parseSegment);
+    const segments = parseSegments(rest);
     const wantsFolders = word.endsWith("/");
     const spelled = new Set<string>();
     if (segments.at(-1) === "**") {
@@ -114,7 +119,10 @@ async function literalStart(folder: string, pattern: string) {
   return { folder, rest: segments.slice(at).join("/") };
 }
 
-/** Expands "a{b,c}d" to "abd" and "acd", and "{1..2}" to "1" and "2", in the order of bash. */
+/**
+ * Expands "a{b,c}d" to "abd" and "acd", and "{1..2}" to "1" and "2", in the order of bash. The expansion of minimatch
+ * silently truncates a long result, and removes backslashes that the wildcards still need.
+ */
 function expandBraces(pattern: string): readonly string[] {
   for (const { index } of pattern.matchAll(/(?<!\\)\{/g)) {
     const parts = bracedParts(pattern.slice(index));
@@ -144,62 +152,28 @@ function bracedParts(text: string): string[] {
 }
 
 /** The part of a pattern between two slashes: "**", a literal name, or a name with wildcards. */
-type Segment = string | RegExp;
+type Segment = string | Minimatch;
+
+/** Braces are already expanded, and the backslashes of Windows are already slashes. */
+const asInBash = { nobrace: true, nocomment: true, nonegate: true, platform: "linux" } as const;
+
+/** Matches a bracket expression, an escape, or a character that has a meaning only in extended patterns. */
+const specialToken = /\[[!^]?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]|\\.|[()|]/gsu;
+
+/** As in bash, a repeated ** counts once. */
+function parseSegments(pattern: string): Segment[] {
+  const texts = pattern.split("/").filter(Boolean);
+  return texts.filter((text, i) => text !== "**" || texts[i - 1] !== "**").map(parseSegment);
+}
 
 function parseSegment(text: string): Segment {
   if (text === "**" || !/[*?[\\]/.test(text)) return text;
-  const source = text.replace(/\*+|\[[!^]?\]?(?:\[:\w+:\]|\\.|[^\]\\])*\]|\\?./gsu, (token) => {
-    if (token.startsWith("*")) return ".*";
-    if (token === "?") return ".";
+  const pattern = text.replace(specialToken, (token) => {
+    const literal = token.replace(/\\?(.)/gsu, "\\$1");
     // Brackets also match themselves, as in "* [1].jpg".
-    if (/^\[./s.test(token)) return `(?:${characterSet(token.slice(1, -1))}|${literal(token)})`;
-    return literal(token);
+    return token.startsWith("[") ? `@(${token}|${literal})` : literal;
   });
-  const visible = /^\\?\./.test(text) ? "" : "(?![.])";
-  return new RegExp(`^${visible}${source}$`, "su");
-}
-
-const characterClasses: Readonly<Record<string, string>> = {
-  "[:alnum:]": "\\p{L}0-9",
-  "[:alpha:]": "\\p{L}",
-  "[:ascii:]": "\\p{ASCII}",
-  "[:blank:]": " \\t",
-  "[:cntrl:]": "\\p{Cc}",
-  "[:digit:]": "0-9",
-  "[:graph:]": "\\p{L}\\p{M}\\p{N}\\p{P}\\p{S}",
-  "[:lower:]": "\\p{Ll}",
-  "[:print:]": "\\P{Cc}",
-  "[:punct:]": "\\p{P}\\p{S}",
-  "[:space:]": "\\s",
-  "[:upper:]": "\\p{Lu}",
-  "[:word:]": "\\p{L}0-9_",
-  "[:xdigit:]": "0-9A-Fa-f",
-};
-
-/** Translates the text between brackets into a character class. */
-function characterSet(text: string): string {
-  const isNegated = /^[!^]./s.test(text);
-  const members = text
-    .slice(isNegated ? 1 : 0)
-    .replace(/\[:\w+:\]|(\\.|[^\\])-(\\?.)|\\?./gsu, (token, from?: string, to?: string) =>
-      from && to
-        ? characterRange(literal(from), literal(to))
-        : (characterClasses[token] ?? literal(token)),
-    );
-  return `[${isNegated ? "^" : ""}${members}]`;
-}
-
-/** A reversed range, as in "[2026-01]", is empty. Escapes of one length sort as their code points do. */
-function characterRange(from: string, to: string): string {
-  return from <= to ? `${from}-${to}` : "";
-}
-
-/** Translates text, in which a backslash escapes the next character, into an expression that matches only that. */
-function literal(text: string): string {
-  return text.replace(
-    /\\?(.)/gsu,
-    (_, one: string) => `\\u{${one.codePointAt(0)?.toString(16).padStart(6, "0")}}`,
-  );
+  return new Minimatch(pattern, asInBash);
 }
 
 interface Search {
@@ -235,7 +209,7 @@ async function walk(path: Buffer, segments: readonly Segment[], search: Search):
       if (entry.isDirectory()) await walk(below(entry.name), segments, search);
       else if (entry.isSymbolicLink() && (await leadsToFolder(below(entry.name))))
         search.links.add(resolve(below(entry.name).toString()));
-    } else if (segment.test(name)) {
+    } else if (segment.match(name)) {
       if (!entry.isFile()) await walk(below(entry.name), rest, search);
       else if (rest.length === 0) collect(below(entry.name), false, search);
     }
