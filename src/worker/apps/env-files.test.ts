@@ -31,6 +31,7 @@ test.for([
   ["in UTF-16", wide],
   ["without a last line end", text.trimEnd()],
   ["with an indented comment", text.replace("SAFE", "\t# don't set A=1\nSAFE")],
+  ["with an indented variable that is commented out", text.replace("SAFE", "#\n  #A=1\nSAFE")],
   ["with a line of spaces", text.replace("SAFE", "  \nSAFE")],
   ["that was joined from two", text.replace("SAFE", "\ufeffSAFE")],
   ["with spaces around a name", text.replace("SAFE_MODE=", "  export  SAFE_MODE = ")],
@@ -84,6 +85,8 @@ test.for([
   "A=$B",
   "export A=b",
   "a.b-c=d",
+  "Db:Password=b",
+  String.raw`A="C:\repo"`,
   "A= # b",
 ])("%s has the value that Node gives it", (line) => {
   expect(read(`${line}\n`).variables).toEqual({ ...parseEnv(`${line}\n`) });

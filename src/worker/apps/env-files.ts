@@ -1,6 +1,8 @@
-// Reads the files of --env-file. The syntax and the values are those of Node's own option. Node's parser is not used,
-// because it reads only UTF-8, and some versions drop the variable after a byte order mark, an indented comment or a
-// line of spaces.
+// Reads the files of --env-file. The syntax and the values are those of Node's own option.
+//
+// Neither `util.parseEnv` nor `dotenv` reports a line that it misreads, so both would silently cut the password in
+// A=pa#ss. They also alter valid files. Node 26 takes the next line as the value of "A= ", and an indented "#A=1" as
+// a variable. dotenv 18 puts a carriage return into "C:\repo", and drops a name such as Db:Password.
 
 import { BadText, readSavedText } from "../../lib/files/saved-text.ts";
 import { type Log, silentLog } from "../../lib/log.ts";
