@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, statfsSync } from "node:fs";
-import { statSync, writeFileSync, writeSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync, writeSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -164,6 +164,34 @@ test("once a full disk has space again it goes on", async ({ skip }) => {
     expect(archive.watermark).toBe(50);
     expect(archive.queuedBytes).toBe(0);
     expect((await archive.inputs(50, 0, 1)).bytes).toHaveLength(50_000);
+  } finally {
+    for (const archive of opened.splice(0)) await archive[Symbol.asyncDispose]();
+    execFileSync("umount", [at]);
+    rmSync(at, { recursive: true, force: true });
+  }
+});
+
+test("a deleted job is erased from a disk that has no space for a second archive", async ({
+  skip,
+}) => {
+  const at = tinyDisk();
+  if (at === undefined) return skip("only root on Linux can make a small file system");
+  try {
+    path = join(at, "archive.db");
+    const first = await open();
+    const bytes = Buffer.from('"secret"\n');
+    first.add(1, 5, [jobEvent(1), { kind: "inputs", job: 1, first: 0, count: 1, bytes }]);
+    for (let job = 2; job <= 30; job++) first.add(job, 5, bulk(job, 50_000));
+    await first[Symbol.asyncDispose]();
+    const archive = await open();
+    const { bavail, bsize } = statfsSync(at);
+    writeFileSync(join(at, "ballast"), Buffer.alloc(bavail * bsize - statSync(path).size / 2));
+    const hasSecret = () =>
+      [path, `${path}-wal`].some((file) => readFileSync(file).includes("secret"));
+    expect(hasSecret()).toBe(true);
+    archive.add(31, 5, [{ kind: "deleted", job: 1 }]);
+    await expect.poll(hasSecret).toBe(false);
+    expect(archive.failure).toBeUndefined();
   } finally {
     for (const archive of opened.splice(0)) await archive[Symbol.asyncDispose]();
     execFileSync("umount", [at]);
