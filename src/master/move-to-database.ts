@@ -17,6 +17,7 @@ import { logTable } from "../journal/postgres/logs.ts";
 import { isMoving, setMoving } from "../journal/postgres/memos.ts";
 import { endOfSqliteJournal } from "../journal/sqlite/end.ts";
 import { journalFile, readMovedTo, writeMovedTo } from "../lib/journal-file.ts";
+import { mapLimited } from "../lib/map-limited.ts";
 import { foldersIn, mastersDir } from "../lib/master-addresses.ts";
 import { listBlobFiles } from "../payloads/blobs/blob-files.ts";
 import { listPacked } from "../payloads/packs.ts";
@@ -125,13 +126,11 @@ function holdMasters(options: CompleteMoveOptions): Promise<void> {
 async function storeValues(master: Master): Promise<number> {
   const all = master.loop.peek(({ payloads }) => [...payloads]);
   let left = 0;
-  for (let at = 0; at < all.length; at += uploadsAtOnce) {
-    const uploads = all.slice(at, at + uploadsAtOnce).map(async ([hash, use]) => {
-      const isStored = await storeValue(master, hash, use);
-      if (!isStored && use.uses > 0) left++;
-    });
-    await Promise.all(uploads);
-  }
+  const upload = async ([hash, use]: (typeof all)[number]) => {
+    const isStored = await storeValue(master, hash, use);
+    if (!isStored && use.uses > 0) left++;
+  };
+  await mapLimited(all, upload, uploadsAtOnce);
   return left;
 }
 

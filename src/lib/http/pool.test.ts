@@ -3,6 +3,7 @@ import { createReadStream } from "node:fs";
 import { createServer, type RequestListener, type ServerResponse } from "node:http";
 import { connect, type AddressInfo, type Socket } from "node:net";
 import { PassThrough, Readable } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { delay } from "../abort.ts";
 import { Dialer } from "../tls/dialer.ts";
@@ -277,6 +278,7 @@ test.each([false, true])("abandoned requests cause few handshakes (fresh: %s)", 
   for (let n = 0; n < 100; n++) {
     const controller = new AbortController();
     const sent = send({ fresh, signal: controller.signal });
+    await nextTurn();
     controller.abort();
     await sent;
   }
@@ -306,11 +308,13 @@ test("all requests after a silence wait for one new connection, even if its requ
 test("requests that wait to connect time out with the dial before them, and later ones share one dial", async () => {
   const { dials, send } = await poolOfSlowDials();
   const sent = Array.from({ length: 100 }, () => send());
+  await nextTurn();
   expect(dials).toHaveLength(8);
   const timeout = Object.assign(new Error("no response"), { code: "ETIMEDOUT" });
   for (const { fail } of dials.splice(0)) fail(timeout);
   expect(new Set(await Promise.all(sent))).toEqual(new Set(["no response"]));
   const later = [send(), send()];
+  await nextTurn();
   expect(dials).toHaveLength(1);
   dials[0]?.open();
   expect(await later[0]).toBe(200);
@@ -319,6 +323,7 @@ test("requests that wait to connect time out with the dial before them, and late
 test("a handshake that is reset fails only its own request", async () => {
   const { dials, send } = await poolOfSlowDials();
   const [first, ...others] = Array.from({ length: 9 }, () => send());
+  await nextTurn();
   dials[0]?.fail(Object.assign(new Error("reset"), { code: "ECONNRESET" }));
   expect(await first).toBe("reset");
   await expect.poll(() => dials).toHaveLength(9);

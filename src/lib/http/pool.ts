@@ -15,9 +15,9 @@
 
 import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
+import pLimit, { type LimitFunction } from "p-limit";
 import { delay } from "../abort.ts";
 import { backoffMs } from "../backoff.ts";
-import { Semaphore } from "../semaphore.ts";
 import type { Dialer } from "../tls/dialer.ts";
 import { DialRefused, unpinnedSockets } from "../tls/opening.ts";
 import { Connection } from "./connection.ts";
@@ -41,12 +41,12 @@ interface PoolOptions {
 
 interface Origin {
   readonly url: URL;
-  readonly permits: Semaphore;
-  dials: Semaphore;
+  readonly permits: LimitFunction;
+  dials: LimitFunction;
   /** The error of the last dial that timed out, until one succeeds. */
   lastTimeout?: unknown;
   /** Held by the `fresh` request whose new connection has yet to respond. */
-  readonly replacing: Semaphore;
+  readonly replacing: LimitFunction;
   /** When a `fresh` request last got a response. */
   replacedAt: number;
   /** The newest is last and is taken first, so that a surplus grows old and closes. */
@@ -115,8 +115,8 @@ export class HttpPool {
     const exchange = new Exchange(request, origin.url.host);
     if (this.isClosed) exchange.fail(this.#closing.signal.reason);
     this.#open.add(exchange);
-    if (request.fresh) void origin.replacing.run(() => this.#replace(origin, request, exchange));
-    else void origin.permits.run(() => this.#run(origin, request, exchange));
+    if (request.fresh) void origin.replacing(() => this.#replace(origin, request, exchange));
+    else void origin.permits(() => this.#run(origin, request, exchange));
     // It may be waiting for a dial or behind an abandoned request, and neither keeps the process alive.
     const keepAlive = setTimeout(() => {}, foreverMs);
     origin.awaited++;
@@ -168,9 +168,9 @@ export class HttpPool {
     if (known) return known;
     const origin = {
       url: new URL(name),
-      permits: new Semaphore(this.#options.connectionsMax ?? Infinity),
-      dials: new Semaphore(dialsMax),
-      replacing: new Semaphore(1),
+      permits: pLimit(this.#options.connectionsMax ?? Infinity),
+      dials: pLimit(dialsMax),
+      replacing: pLimit(1),
       replacedAt: -Infinity,
       idle: [],
       awaited: 0,
@@ -250,10 +250,10 @@ function dialInTurn(
 ): Promise<Connection | undefined> {
   const timeoutBefore = origin.lastTimeout;
   const setTimedOut = (error: unknown) => {
-    if (!error !== !origin.lastTimeout) origin.dials = new Semaphore(error ? 1 : dialsMax);
+    if (!error !== !origin.lastTimeout) origin.dials = pLimit(error ? 1 : dialsMax);
     origin.lastTimeout = error;
   };
-  return origin.dials.run(async () => {
+  return origin.dials(async () => {
     if (exchange.isOver) return undefined;
     const idle = reuse();
     if (idle) return idle;

@@ -5,6 +5,7 @@
 
 import { createRequire } from "node:module";
 import { asError } from "../as-error.ts";
+import { mapLimited } from "../map-limited.ts";
 import {
   StoreUnavailable,
   type GetOptions,
@@ -95,10 +96,7 @@ export class S3Store implements ObjectStore {
       const query = { uploadId: field(xml, "UploadId") };
       if (keys.includes(key)) await this.#http.delete({ key, query, signal });
     }
-    for (let at = 0; at < keys.length; at += deletesAtOnce) {
-      const some = keys.slice(at, at + deletesAtOnce);
-      await Promise.all(some.map((key) => this.#http.delete({ key, signal })));
-    }
+    await mapLimited(keys, (key) => this.#http.delete({ key, signal }), deletesAtOnce);
   }
 
   /** A listing that ended early in silence would make the leader strike out objects that exist. */

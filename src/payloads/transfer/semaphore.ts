@@ -2,6 +2,9 @@
 //
 // A request waits briefly before it is refused. If it were refused at once, a reader that has just finished a
 // chunk would always be first to ask again, and the others would starve.
+//
+// This is not p-limit, which has no timeout for waiting and starts its work from promises. The simulation of a swarm
+// runs this code synchronously on a fake clock.
 
 import type { Clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";

@@ -12,7 +12,7 @@ import type { SmallDownloads } from "../../files/small-downloads.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { Semaphore } from "./semaphore.ts";
+import { limitPerClient } from "./client-limit.ts";
 import { smallDownloads } from "./small-files.ts";
 
 export interface DownloadOptions {
@@ -27,7 +27,7 @@ interface Range {
 
 /** How many responses in a row may end without a new byte. */
 const emptyTriesMax = 8;
-const saves = new Semaphore(16);
+const limitSaves = limitPerClient(16);
 
 export async function* download(
   client: Client,
@@ -73,7 +73,7 @@ export async function downloadTogether(
 }
 
 export function saveInTurn(client: Client, ...what: Parameters<typeof saveFile>): Promise<void> {
-  return saves.run(client, undefined, () => saveFile(...what));
+  return limitSaves(client, undefined, () => saveFile(...what));
 }
 
 async function* resuming(client: Client, file: FileRef, { from, to }: Range, signal?: AbortSignal) {

@@ -10,7 +10,7 @@ import { isStream, openSource, refOf, sourceChanged } from "../../files/source.t
 import type { PutSource, Source, SourceOptions } from "../../files/source.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { Semaphore } from "./semaphore.ts";
+import { limitPerClient } from "./client-limit.ts";
 
 export interface PutOptions {
   /** The file's name. Defaults to the last part of its path, or to "file". */
@@ -37,7 +37,7 @@ export interface PutProgress {
 type Stored = Pick<FileRef, "hash" | "size">;
 type Chunks = AsyncGenerator<Uint8Array, void, undefined>;
 
-const puts = new Semaphore(8);
+const limitPuts = limitPerClient(8);
 /** A source up to this size is held in memory, so that its upload can be repeated. */
 const heldBytesMax = 64 * 1024;
 /** Before it hashes a file of this size, `put` checks that the cluster has room. */
@@ -58,7 +58,7 @@ export function put(
     return refOf(source, { hash, size });
   };
   // One producer may feed many streams, so a stream that waited for its turn could block the others forever.
-  return isStream(given) ? store() : puts.run(client, options.signal, store);
+  return isStream(given) ? store() : limitPuts(client, options.signal, store);
 }
 
 async function putTwice(client: Client, source: Source, options: PutOptions): Promise<Stored> {

@@ -5,12 +5,12 @@ import type { Client } from "../../client/index.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { filesIn } from "../../protocol/lines.ts";
-import { Semaphore } from "../data/semaphore.ts";
+import { limitPerClient } from "../data/client-limit.ts";
 import type { Parent } from "../submit/parent.ts";
 
 type Source = Pick<Parent, "hasPut" | "readPut">;
 
-const turns = new Semaphore(4);
+const limitUploads = limitPerClient(4);
 
 export class PutFiles {
   readonly #client: Client;
@@ -39,9 +39,9 @@ export class PutFiles {
   #upload(file: FileRef): Promise<unknown> {
     const { hash, size } = file;
     const open = () => this.#parent.readPut(file);
-    const upload = turns
-      .run(this.#client, undefined, () => this.#client.upload({ open, hash, size }))
-      .finally(() => this.#underWay.delete(hash));
+    const upload = limitUploads(this.#client, undefined, () =>
+      this.#client.upload({ open, hash, size }),
+    ).finally(() => this.#underWay.delete(hash));
     this.#underWay.set(hash, upload);
     return upload;
   }

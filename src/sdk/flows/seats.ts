@@ -10,13 +10,13 @@ import { onGone } from "../../client/participant.ts";
 import { onAbort, pause } from "../../client/wait.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isEndState } from "../../protocol/model.ts";
-import { Semaphore } from "../data/semaphore.ts";
+import { limitPerClient } from "../data/client-limit.ts";
 import type { MultiplexedCalls } from "../multiplexing/registry.ts";
 
 type Leave = () => void;
 type JobOptions = NonNullable<Parameters<Client["job"]>[1]>;
 
-const polls = new Semaphore(limits.slotConnectionsMax / 4);
+const limitPolls = limitPerClient(limits.slotConnectionsMax / 4);
 const pollMs = 250;
 
 /** The seats belong to the slot, as the connections do. The other half is for submits and multiplexed waits. */
@@ -66,7 +66,7 @@ export class Seats {
     if (seat) return this.#client.job(job, options).finally(seat);
     const hasWaited = await this.#seatOrEnd(job, signal, waitMs);
     const short = { ...options, waitMs: hasWaited ? undefined : Math.min(waitMs, pollMs) };
-    return polls.run(slot, signal, () => this.#client.job(job, short));
+    return limitPolls(slot, signal, () => this.#client.job(job, short));
   }
 
   /** Opens a stream about a job. One that follows the job opens when it has a seat or the job has ended. */
@@ -78,7 +78,7 @@ export class Seats {
     const { follow, signal } = options;
     let leave = follow ? (takeSeat() ?? (await this.#seatOrEnd(job, signal))) : needsNoSeat;
     const tryAgain = async () => takeSeat() ?? this.#poll(job, signal);
-    while (!leave) leave = await polls.run(slot, signal, tryAgain);
+    while (!leave) leave = await limitPolls(slot, signal, tryAgain);
     // A task may drop a stream without closing it, and then `finally` never runs.
     const forget = onGone({ over: this.#over }, signal, leave);
     try {

@@ -3,6 +3,7 @@
 // A bundle is usually stored already, so it is uploaded only after a master reports it missing. The master
 // checks the hash on every submit anyway, so the client needs no cache that could go stale.
 
+import pLimit from "p-limit";
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
@@ -38,13 +39,9 @@ export class Uploads {
 
   /** Uploads all, a few at a time. */
   async put(payloads: Payloads, signal: AbortSignal | undefined, bundle?: Payloads): Promise<void> {
-    const left = payloads.entries();
-    const one = async () => {
-      for (const [hash, bytes] of left)
-        await this.#putOne(hash, bytes, { signal, bundle: bundle?.has(hash) });
-    };
-    const lanes = Math.min(uploadsMax, payloads.size);
-    await Promise.all(Array.from({ length: lanes }, one));
+    await pLimit(uploadsMax).map(payloads, ([hash, bytes]) =>
+      this.#putOne(hash, bytes, { signal, bundle: bundle?.has(hash) }),
+    );
   }
 
   #putOne(

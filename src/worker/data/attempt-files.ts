@@ -9,6 +9,7 @@ import { chmod, copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { SmallDownloads } from "../../files/small-downloads.ts";
 import { isNoSpace } from "../../lib/files/no-space.ts";
+import { mapLimited } from "../../lib/map-limited.ts";
 import { limits } from "../../protocol/limits.ts";
 import { filesIn } from "../../protocol/lines.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
@@ -22,7 +23,6 @@ import {
   type WantedFile,
 } from "../payloads/task-files.ts";
 import { identify } from "../payloads/upload.ts";
-import { eachLimited } from "../slots/common/each-limited.ts";
 import type { BlobReader } from "./blob-reader.ts";
 import type { Blobs } from "./blobs.ts";
 import type { AttemptsView, EarlyFetches } from "./early-fetches.ts";
@@ -132,7 +132,7 @@ export class AttemptFiles implements TaskFiles {
   async secure(files: readonly BlobRef[], wishes: StoreResultOptions): Promise<void> {
     const taken: string[] = [];
     try {
-      await eachLimited(files, async ({ hash }) => {
+      await mapLimited(files, async ({ hash }) => {
         await this.#secureOne(hash, wishes);
         taken.push(hash);
       });

@@ -5,10 +5,10 @@ import { existsSync } from "node:fs";
 import { lstat, readdir, readFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
+import { mapLimited } from "../../lib/map-limited.ts";
 import { isLinux } from "../../lib/platform.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { sizeText } from "../../protocol/text.ts";
-import { eachLimited } from "../slots/common/each-limited.ts";
 import { defaultPath, gpuNames } from "../slots/common/kept-environment.ts";
 import type { PreparedEnvironment } from "../slots/common/prepared-environment.ts";
 import { cookieName } from "../slots/common/process-tree.ts";
@@ -79,7 +79,7 @@ export async function diskBytes(folder: string): Promise<number> {
   const folders = [folder];
   let bytes = 0;
   for (const parent of folders) {
-    await eachLimited(await readdir(parent), async (name) => {
+    await mapLimited(await readdir(parent), async (name) => {
       const found = await lstat(join(parent, name));
       if (found.isDirectory()) folders.push(join(parent, name));
       bytes += found.blocks * 512;

@@ -20,11 +20,11 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { join } from "node:path";
+import pLimit from "p-limit";
 import { unlessAborted } from "../../lib/abort.ts";
 import { type Clock, systemClock } from "../../lib/clock.ts";
 import { unlessMissing } from "../../lib/files/missing.ts";
 import type { Log } from "../../lib/log.ts";
-import { Semaphore } from "../../lib/semaphore.ts";
 import type { Gathering } from "../../lib/shared-requests.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionNumber } from "../sessions/session.ts";
@@ -129,8 +129,8 @@ export class Results implements ResultKeeper {
   /** Results that neither this session's leader nor this worker has. */
   readonly #lost = new Set<string>();
   readonly #bringing = new Map<string, Promise<void>>();
-  readonly #asks = new Semaphore(asksMax);
-  readonly #uploads = new Semaphore(uploadsMax);
+  readonly #asks = pLimit(asksMax);
+  readonly #uploads = pLimit(uploadsMax);
   readonly #small: SmallUploads;
   #session: SessionNumber | undefined;
   #sessionEnds = busyController();
@@ -323,14 +323,14 @@ export class Results implements ResultKeeper {
   /** Makes sure that the leader has the result. Rejects if that is impossible. */
   async #make(hash: string, { signal }: AbortController): Promise<void> {
     const { http, log } = this.#o;
-    if (await this.#asks.run(() => isStored(http, hash, signal))) return;
+    if (await this.#asks(() => isStored(http, hash, signal))) return;
     const kept = this.#kept.get(hash);
     const ended = new AbortController();
     if (kept) kept.ended = ended;
     await kept?.keeping;
     if (!kept?.source) throw new Error("its bytes are no longer on this worker");
     const { source, size } = kept;
-    await this.#uploads.run(async () => {
+    await this.#uploads(async () => {
       // Stop when the session ends or all outcomes with this result are recorded.
       const ends = AbortSignal.any([signal, ended.signal]);
       const here = await identify(source).catch(() => undefined);

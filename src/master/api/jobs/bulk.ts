@@ -11,6 +11,7 @@ import { setImmediate } from "node:timers/promises";
 import { isStopping, type JobTest } from "../../../core/packing/scanned.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
 import type { State } from "../../../core/state.ts";
+import { mapLimited } from "../../../lib/map-limited.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -348,36 +349,15 @@ export function changeAll<Job extends Pick<Match, "id">>(
   change: (job: Job) => Promise<Partial<BulkItem>>,
   atOnce = partJobs,
 ): Promise<BulkItem[]> {
-  return mapAll(jobs, (job) => tried(job, change), atOnce);
+  return mapLimited(jobs, (job) => tried(job, change), atOnce);
 }
 
 export async function filterAll<Job>(
   jobs: readonly Job[],
   test: (job: Job) => Promise<boolean>,
 ): Promise<Job[]> {
-  const passed = await mapAll(jobs, test);
+  const passed = await mapLimited(jobs, test, partJobs);
   return jobs.filter((_, place) => passed[place]);
-}
-
-/** At most a part is under way. A job that must wait does not hold back the next. None begins after one has thrown. */
-async function mapAll<Job, Value>(
-  jobs: readonly Job[],
-  map: (job: Job) => Promise<Value>,
-  atOnce = partJobs,
-): Promise<Value[]> {
-  const values: Value[] = [];
-  const rest = jobs.entries();
-  const errors: unknown[] = [];
-  const lane = async () => {
-    try {
-      for (const [place, job] of rest) if (errors.length === 0) values[place] = await map(job);
-    } catch (error) {
-      errors.push(error);
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(atOnce, jobs.length) }, lane));
-  if (errors.length > 0) throw errors[0];
-  return values;
 }
 
 export async function tried<Job extends Pick<Match, "id">>(

@@ -4,6 +4,7 @@
 import { inputsOf } from "../../../core/parts.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
 import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
+import { mapLimited } from "../../../lib/map-limited.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { IdConflict, isTimeOf, type Difference } from "../../../protocol/apps/id-conflict.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";
@@ -44,10 +45,7 @@ export async function judgeRepeats(
       return error instanceof SkeinError ? error : unreadable(error);
     }
   };
-  const answers: (EnqueuedView | SkeinError)[] = [];
-  for (let from = 0; from < repeats.length; from += repeatsAtOnce)
-    answers.push(...(await Promise.all(repeats.slice(from, from + repeatsAtOnce).map(judge))));
-  return answers;
+  return mapLimited(repeats, judge, repeatsAtOnce);
 }
 
 /** Whether two members of a request with one id ask for exactly the same. */

@@ -1,7 +1,7 @@
 // GET /v1/jobs/:job/steps: folds the records of a task into one item for each step, wait and event.
 
+import pLimit, { type LimitFunction } from "p-limit";
 import { isEnded } from "../../../core/columns.ts";
-import { Semaphore } from "../../../lib/semaphore.ts";
 import type { StepsView, StepView, TryView } from "../../../protocol/apps/step-views.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import { fitsStack } from "../../../protocol/data/exact-json.ts";
@@ -27,11 +27,11 @@ import { recordedAt, StepTimes } from "./step-times.ts";
 
 /** The view of 20,000 steps takes about 50 MB while it is built, so a few of them at once could exhaust a small master. */
 const viewsAtOnceMax = 2;
-const turns = new WeakMap<object, Semaphore>();
+const viewLimits = new WeakMap<object, LimitFunction>();
 
 export function handleSteps(context: ApiContext, call: Call<"steps">): Promise<StepsView> {
-  const own = turns.getOrInsertComputed(context.master, () => new Semaphore(viewsAtOnceMax));
-  return own.run(() => stepsView(context, call));
+  const limit = viewLimits.getOrInsertComputed(context.master, () => pLimit(viewsAtOnceMax));
+  return limit(() => stepsView(context, call));
 }
 
 async function stepsView(context: ApiContext, call: Call<"steps">): Promise<StepsView> {

@@ -1,6 +1,7 @@
 // One other master as a source of payloads. Each source has its own queue, so that a machine that has fallen
 // silent does not hold up the copies from the others.
 
+import pLimit from "p-limit";
 import { asError } from "../../../lib/as-error.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
@@ -18,8 +19,7 @@ export class PayloadSource {
   readonly #options: PayloadSourceOptions;
   readonly #signal: AbortSignal;
   readonly #copying = new Map<string, Promise<void>>();
-  readonly #waiting: ((mayRun: boolean) => void)[] = [];
-  #running = 0;
+  readonly #limit = pLimit({ concurrency: limits.payloadCopiesMax, rejectOnClear: true });
   /** The start of the wait for the next byte. It outlasts a request that got no response. */
   #awaitedSince: number | undefined;
 
@@ -43,12 +43,11 @@ export class PayloadSource {
   }
 
   async #inTurn(hash: string): Promise<void> {
-    if (this.#running < limits.payloadCopiesMax) this.#running++;
-    else if (!(await new Promise((resolve) => void this.#waiting.push(resolve)))) return;
-    if (!this.#options.payloads.has(hash) && !this.#signal.aborted) await this.#copy(hash);
-    const next = this.#waiting.shift();
-    if (next) next(true);
-    else this.#running--;
+    await this.#limit(async () => {
+      if (!this.#options.payloads.has(hash) && !this.#signal.aborted) await this.#copy(hash);
+    }).catch(() => {
+      // `#copy` handles its own errors, so this copy was dropped from the queue.
+    });
   }
 
   async #copy(hash: string): Promise<void> {
@@ -74,7 +73,7 @@ export class PayloadSource {
       if (error instanceof SkeinError) this.#answered();
       else if (this.silentMs > limits.suspectAfterMs) {
         // Each waiting copy would sit out the same timeout.
-        for (const next of this.#waiting.splice(0)) next(false);
+        this.#limit.clearQueue();
       }
     }
   }
@@ -87,6 +86,6 @@ export class PayloadSource {
   }
 
   #answered(): void {
-    this.#awaitedSince = this.#running > 1 ? performance.now() : undefined;
+    this.#awaitedSince = this.#limit.activeCount > 1 ? performance.now() : undefined;
   }
 }

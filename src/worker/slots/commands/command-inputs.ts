@@ -15,6 +15,7 @@ import { DownloadTimes } from "../../../files/download-times.ts";
 import { numberedName } from "../../../files/file-name.ts";
 import { resultNumbers } from "../../../files/result-numbers.ts";
 import { isNoSpace } from "../../../lib/files/no-space.ts";
+import { mapLimited } from "../../../lib/map-limited.ts";
 import { isLocalName, windowsNameRule, withSlashes } from "../../../lib/platform/paths.ts";
 import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
 import { keptMode, partsOf, quoted, TarError } from "../../../lib/tar/format.ts";
@@ -26,7 +27,6 @@ import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { eachLimited } from "../common/each-limited.ts";
 import { AttemptMirrors } from "./mirror-input.ts";
 import type { SlotFiles } from "../child/slot-files.ts";
 
@@ -82,9 +82,9 @@ export async function placeFiles(
     const own = sent.filter((file) => !isWorkFolder(file));
     const ofInput = filesOfInput(input);
     for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
-    await eachLimited(own, (file) => place(file, (name) => names.take(name)));
+    await mapLimited(own, (file) => place(file, (name) => names.take(name)));
     const numberOf = resultNumbers(input, (name, n) => names.isFree(name, n));
-    await eachLimited(ofInput, (file, i) =>
+    await mapLimited(ofInput, (file, i) =>
       place(file, (name) => names.take(name, numberOf(i, name))),
     );
     const placed = ofInput.flatMap((file) => paths.get(file) ?? []);

@@ -9,8 +9,8 @@ import { constants, lstatSync, readdirSync, renameSync, type Stats } from "node:
 import { copyFile, link, lutimes, mkdir, readlink, symlink, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { mapLimited } from "../../../lib/map-limited.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
-import { eachLimited } from "../common/each-limited.ts";
 import { removeTree } from "../common/remove-tree.ts";
 import { slotFolder } from "../child/own-folder.ts";
 
@@ -149,7 +149,7 @@ async function mirrorInput(
   if (!links && size > sandboxCopyBytesMax) return false;
   const folders = entries.filter(({ stats }) => stats.isDirectory());
   for (const { name, stats } of folders) await mkdir(join(to, name), stats.mode);
-  await eachLimited(entries, async ({ name, stats }) => {
+  await mapLimited(entries, async ({ name, stats }) => {
     const [source, target] = [join(from, name), join(to, name)];
     if (stats.isSymbolicLink()) return symlink(await readlink(source), target);
     if (!stats.isFile()) return;
@@ -157,7 +157,7 @@ async function mirrorInput(
     await copyFile(source, target, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
     await setTime(target, stats.mtimeMs);
   });
-  await eachLimited(folders, ({ name, stats }) => setTime(join(to, name), stats.mtimeMs));
+  await mapLimited(folders, ({ name, stats }) => setTime(join(to, name), stats.mtimeMs));
   return true;
 }
 

@@ -2,12 +2,12 @@
 // Otherwise they stay on the worker (rescued-files.ts).
 
 import { lstatSync } from "node:fs";
+import { mapLimited } from "../../../lib/map-limited.ts";
 import { keptLevel, keptName } from "../../../protocol/data/kept-files.ts";
 import { fileTag } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
-import { eachLimited } from "../common/each-limited.ts";
 import type { SlotOutputs } from "../common/wire.ts";
 import type { SlotOutcome } from "../executor.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
@@ -36,7 +36,7 @@ export async function commandItem(
     const item = failed
       ? withKept(failed, stored)
       : await valueItem(entry, resultOf(said, stored), said.micros, context);
-    await eachLimited(taken, ([path]) => removeTaken(path, context.log));
+    await mapLimited(taken, ([path]) => removeTaken(path, context.log));
     return { ...item, payloads: stored.map(({ hash }) => hash) };
   } catch (error) {
     // Both lists may have holes.
@@ -57,7 +57,7 @@ async function takeAll({ files, kept, left }: SlotOutputs, folder: string, taken
   const named: Rescued[] =
     left === undefined ? files.map(({ file, name }) => [file, `out/${name}`]) : [[left, "."]];
   if (kept !== undefined && left === undefined) named.push([kept, "files.tar"]);
-  await eachLimited(named, async ([file, name], i) => {
+  await mapLimited(named, async ([file, name], i) => {
     taken[i] = [await takeSlotFile(folder, file), name];
   });
 }
@@ -77,7 +77,7 @@ async function storeAll(
     const step = async ({ i, ...source }: (typeof all)[number]) => {
       stored[i] = await store(source, "bytes", { ...context, wishes });
     };
-    return eachLimited(some, step, atOnce);
+    return mapLimited(some, step, atOnce);
   };
   const { small = [], large = [] } = Object.groupBy(all, ({ size }) =>
     size <= limits.blobBytesAbove ? "small" : "large",
