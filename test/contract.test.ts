@@ -41,7 +41,7 @@ describe("CLI and SDK", () => {
 
 /**
  * Files that may use network modules: the transports, the laptop cluster (for its child's pipes), the
- * doctor (to probe ports), the parser of addresses, and the tunnel (which carries a browser's bytes to the leader).
+ * doctor (to probe ports), and the tunnel (which carries a browser's bytes to the leader).
  */
 const talkers = new Set([
   // It connects to gateways, which are not masters and have no routes in the table.
@@ -57,7 +57,6 @@ const talkers = new Set([
   "cli/doctor/machine.ts",
   // It only serves probes.
   "cli/daemon/health-port.ts",
-  "sdk/address.ts",
   // It only tells IP addresses from names.
   "cli/joining/token-place.ts",
   "cli/tunnel/leader-watch.ts",

@@ -8,6 +8,7 @@
 // - If the leader's own address fails, the list continues after the master that named it. The leader may still
 //   be reachable at another configured address, such as a forwarded port.
 
+import { originOf } from "./address.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { clientLimits } from "../protocol/limits/clients.ts";
@@ -108,17 +109,12 @@ export class MasterList {
   }
 }
 
-function originOf(master: string): string | undefined {
-  const url = URL.canParse(master) ? new URL(master) : undefined;
-  return url?.protocol === "http:" || url?.protocol === "https:" ? url.origin : undefined;
-}
-
 function checkOrigin(master: string): string {
   const origin = originOf(master);
   if (origin !== undefined) return origin;
   // It is not quoted, because it may contain a password.
   throw new SkeinError("usage", "One of `masters` is not a valid master address.", {
-    hint: "Use the form http://host:port.",
+    hint: "Use the form http://host:port, without a path.",
   });
 }
 

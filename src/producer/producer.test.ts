@@ -109,14 +109,22 @@ describe("its settings", () => {
     [{ token: undefined }, /no token/],
     [{ token: `${token}\nx` }, /malformed/],
     [{ url: "http://a.test" }, /would expose the token/],
-    [{ url: "https://a.test/skein" }, /not valid/],
-    [{ url: token }, /not valid/],
+    [{ url: "https://a.test/skein" }, /not a valid master address/],
+    [{ url: token }, /token was passed instead of an address/],
     [{ callTimeout: "soon" }, /callTimeout/],
     [{ callTimeout: 0 }, /callTimeout/],
   ])("are refused before anything is sent: %#", async (options, message) => {
     const error = await ended(producer([accept], options).enqueue("t"));
     expect(error).toMatchObject({ code: "invalid", message: expect.stringMatching(message) });
     expect((error as SkeinError).message).not.toContain(token);
+    expect(sent).toEqual([]);
+  });
+
+  test("are not the pass of a command if the address is another", async () => {
+    const pass = { job: 1, task: 0, attempt: 1 };
+    vi.stubEnv("SKEIN_TOKEN", formatToken({ secret: new Uint8Array(16), pin: undefined, pass }));
+    vi.stubEnv("SKEIN_PASS_URL", "http://127.0.0.1:9");
+    await expect(producer([accept], { token: undefined }).enqueue("t")).rejects.toThrow(/no token/);
     expect(sent).toEqual([]);
   });
 

@@ -8,7 +8,8 @@ import { pinOf } from "../lib/tls/certificate.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { isSameAddress, urlOfAddress } from "./address.ts";
+import { isSameAddress, parseAddresses } from "../client/address.ts";
+import { checkToken, type ClusterSettings } from "../client/resolver.ts";
 import {
   clusterName,
   isAt,
@@ -18,22 +19,13 @@ import {
   workerFile,
 } from "./joined.ts";
 import { readIntact, readJoined, rememberMasters, urlsOf, type Joined } from "./joined.ts";
-import {
-  checkTokenIsWhole,
-  dialerFor,
-  parseMasters,
-  secretVariable,
-  type Environment,
-  type Located,
-} from "./locate.ts";
+import { dialerFor, type Environment, type Located } from "./locate.ts";
 
-export interface ClusterChoice {
-  /** A cluster's name, or addresses. */
-  readonly named: string | undefined;
-  /** The token from an option. */
-  readonly token: string | undefined;
+/** Its settings include those from variables. */
+interface ClusterChoice extends ClusterSettings {
+  readonly isTokenOption: boolean;
   readonly dataDir: string;
-  /** The user has named the data directory, and so does not mean a person's clusters. */
+  /** Leaves out the clusters that a person has joined. */
   readonly onlyDataDir?: boolean;
 }
 
@@ -41,17 +33,15 @@ export async function chooseJoined(
   wanted: ClusterChoice,
   env: Environment,
 ): Promise<Located | undefined> {
-  const { named, dataDir } = wanted;
-  const inEnvironment = secretVariable(env, "SKEIN_TOKEN");
-  const given = { ...wanted, token: wanted.token ?? inEnvironment };
-  const joined = named ? await byName(named, given, env) : await byDefault(given, env);
+  const { url: named, token: given, dataDir } = wanted;
+  const joined = named ? await byName(named, wanted, env) : await byDefault(wanted, env);
   if (!joined) return undefined;
   // SKEIN_TOKEN may hold the own token of a cluster on this machine, which must not go to a joined one.
   const token =
-    wanted.token ?? (inEnvironment?.startsWith(tokenPrefix) ? inEnvironment : joined.token);
-  checkTokenIsWhole(token, urlsOf(joined));
+    given && (wanted.isTokenOption || given.startsWith(tokenPrefix)) ? given : joined.token;
+  checkToken(token, urlsOf(joined));
   const isByAddress = named && named !== clusterName(joined.file) && parseToken(token)?.pin;
-  const typed = isByAddress ? parseMasters(named).map(urlOfAddress) : [];
+  const typed = isByAddress ? parseAddresses(named) : [];
   const learns = joined.role !== "worker" && isSameCluster(token, joined.token);
   return {
     masters: [...new Set([...typed, ...urlsOf(joined)])],
@@ -71,7 +61,7 @@ async function byName(
   if (file !== undefined) return readJoined(file);
   // An address and a token of its own say everything.
   if (token?.startsWith(tokenPrefix)) return undefined;
-  const urls = parseMasters(named).map(urlOfAddress);
+  const urls = parseAddresses(named);
   const all = readIntact(joinedFiles(dataDir, env));
   const there = all.filter((joined) => urls.some((url) => isAt(joined, url)));
   const hasToken = token !== undefined || existsSync(join(dataDir, "token"));

@@ -10,13 +10,12 @@ import type { Transport } from "../client/index.ts";
 import { ProbeMissed } from "../client/liveness.ts";
 import { isSilence } from "../client/transport.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
-import { parseToken, passUrlName } from "../protocol/access/token.ts";
+import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { withoutPass } from "./command-pass.ts";
 import { startLaptop, type Laptop } from "./laptop.ts";
-import { urlOfAddress } from "./address.ts";
-import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts";
-import { checkTokenIsWhole, parseMasters, type Environment, type Located } from "./locate.ts";
+import { locateCluster } from "./locate-cluster.ts";
+import { defaultDataDir, dialerFor, type Environment, type Located } from "./locate.ts";
 import { RequestMultiplexer } from "./multiplexing/multiplexer.ts";
 import { checkOwnCluster, mayLoseWork } from "./own-cluster.ts";
 import { Skein } from "./skein.ts";
@@ -70,13 +69,14 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const slot = skeinSlot<Skein>();
   if (slot?.isApp && !namesOtherCluster(slot, options)) return connectInApp(slot, options);
   const { dataDir, signal, retryMs } = options;
-  const env = environmentFor(options);
-  const masters = parseMasters(options.url ?? env["SKEIN_URL"] ?? "");
-  if (masters.length === 0) await allowOwnCluster(options, env);
-  const laptop =
-    masters.length === 0
-      ? await startLaptop({ dataDir, signal, workers: options.workers, masters: options.masters })
-      : undefined;
+  // A program without SKEIN_SLOT has been told to behave as it does outside a task.
+  const env = process.env["SKEIN_SLOT"] ? process.env : withoutPass(process.env);
+  // An empty option is refused, because it does not show whether the program means SKEIN_URL.
+  const hasAddress = /[^\s,]/.test(options.url ?? env["SKEIN_URL"] ?? "");
+  if (!hasAddress) await allowOwnCluster(options, env);
+  const laptop = hasAddress
+    ? undefined
+    : await startLaptop({ dataDir, signal, workers: options.workers, masters: options.masters });
   const firstMs = retryMs ?? connectMs;
   const cluster: Located = laptop
     ? {
@@ -84,7 +84,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
         token: laptop.token,
         dialer: dialerFor(laptop.token, dataDir ?? defaultDataDir()),
       }
-    : await reached(await locate(masters, options, env), firstMs, options);
+    : await reached(await locate(options, env), firstMs, options);
   const { transport, close } = nodeTransport(cluster.dialer);
   const closeAll = async () => {
     close();
@@ -144,29 +144,9 @@ function allowOwnCluster(options: ConnectOptions, env: Environment): Promise<voi
   return checkOwnCluster(options, env);
 }
 
-/** The pass of a command goes only to the address that came with it. */
-function environmentFor({ url = process.env["SKEIN_URL"] }: ConnectOptions): Environment {
-  const { env } = process;
-  return env["SKEIN_SLOT"] && url === env[passUrlName] ? env : withoutPass(env);
-}
-
-async function locate(
-  addresses: readonly string[],
-  options: ConnectOptions,
-  env: Environment,
-): Promise<Located> {
+function locate({ url, token, dataDir }: ConnectOptions, env: Environment): Promise<Located> {
   // The certificate is read for later connections too, when the program may have changed its directory.
-  const dataDir = resolve(options.dataDir ?? defaultDataDir());
-  if (mayHaveJoined(dataDir, env)) {
-    const { chooseJoined } = await import("./choose-joined.ts");
-    const wanted = { named: addresses.join(), token: options.token?.trim() || undefined, dataDir };
-    const joined = await chooseJoined(wanted, env);
-    if (joined) return joined;
-  }
-  const masters = addresses.map(urlOfAddress);
-  const token = await findToken(options, env);
-  checkTokenIsWhole(token, masters);
-  return { masters, token, dialer: dialerFor(token, dataDir) };
+  return locateCluster({ url, token, dataDir: resolve(dataDir ?? defaultDataDir()) }, env);
 }
 
 async function reached(

@@ -14,7 +14,7 @@ import {
 } from "../lib/files/whole-file.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { isSameAddress } from "./address.ts";
+import { isSameAddress } from "../client/address.ts";
 import { configDir, firstWorkerFile, hostOf, hostWorkerFile, type Environment } from "./locate.ts";
 
 export interface Joined {

@@ -1,11 +1,12 @@
-// Finds the cluster's addresses and token in the options, the environment, or the data directory.
+// The files and variables in which a machine keeps the addresses and tokens of its clusters.
 
 import { existsSync, readdirSync } from "node:fs";
 import { homedir, hostname } from "node:os";
 import { basename, join, resolve } from "node:path";
+import type { Variables } from "../client/resolver.ts";
 import { BadText, readSavedText } from "../lib/files/saved-text.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
-import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
+import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -74,51 +75,11 @@ export function dialerFor(token: string, dataDir: string): Dialer {
   return new Dialer(parts ? { pin: parts.pin } : { certificateFile: join(dataDir, "tls.pem") });
 }
 
-/** A damaged token has no pin, so it would otherwise be reported as a problem with the certificate. */
-export function checkTokenIsWhole(token: string, masters: readonly string[]): void {
-  const isDamaged = token.includes(tokenPrefix) && !parseToken(token);
-  if (!isDamaged || !masters.some((url) => url.startsWith("https:"))) return;
-  throw new SkeinError("unauthorized", "The token is malformed, so it was not sent.", {
-    hint: `Copy it again, without quotes: ${tokenPrefix} and 43 more characters.`,
-  });
-}
-
-/** Splits a comma-separated list of addresses. */
-export function parseMasters(urls: string): string[] {
-  return urls
-    .split(",")
-    .map((url) => url.trim())
-    .filter((url) => url !== "");
-}
-
-export interface TokenOptions {
-  readonly token?: string | undefined;
-  readonly dataDir?: string | undefined;
-}
-
-/**
- * Returns the given token, `$SKEIN_TOKEN`, or the content of `token` in the data directory, in that order.
- *
- * @throws SkeinError `unauthorized` if none is available
- */
-export async function findToken(
-  { token, dataDir }: TokenOptions = {},
-  env: Environment = process.env,
-): Promise<string> {
-  const given = token ?? secretVariable(env, "SKEIN_TOKEN");
-  if (given) return given.trim();
-  const file = join(dataDir ?? defaultDataDir(env), "token");
-  try {
-    return readSavedText(file).trim();
-  } catch (cause) {
-    throw new SkeinError(
-      "unauthorized",
-      `No token: SKEIN_TOKEN is not set, and ${file} is not readable.`,
-      {
-        cause,
-      },
-    );
-  }
+export function variablesOf(env: Environment): Variables {
+  return {
+    variable: (name) => env[name],
+    orFile: (name, value) => secretVariable({ ...env, [name]: value }, name),
+  };
 }
 
 /**

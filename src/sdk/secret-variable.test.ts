@@ -2,6 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { formatToken } from "../protocol/access/token.ts";
+import { locateCluster } from "./locate-cluster.ts";
 import { secretVariable } from "./locate.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "skein-variable-"));
@@ -24,4 +26,16 @@ test.each([
   [{ A_FILE: "the secret itself" }, "The file specified by A_FILE cannot be read (ENOENT)."],
 ])("an unclear secret is refused, and not shown: %#", (env, message) => {
   expect(() => secretVariable(env, "A")).toThrow(expect.objectContaining({ message }));
+});
+
+test("a command's script can use a token file for another cluster, although it has a pass", async () => {
+  const pass = { job: 1, task: 0, attempt: 1 };
+  const env = {
+    XDG_CONFIG_HOME: folder,
+    SKEIN_PASS_URL: "http://127.0.0.1:1",
+    SKEIN_TOKEN: formatToken({ secret: new Uint8Array(16), pin: undefined, pass }),
+    SKEIN_TOKEN_FILE: full,
+  };
+  const found = await locateCluster({ url: "http://127.0.0.1:2", dataDir: folder }, env);
+  expect(found.token).toBe("from a file");
 });

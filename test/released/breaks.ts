@@ -25,6 +25,9 @@ export const breaks: readonly Break[] = [
   { name: "skein incident --list", offers: /^skein incident --list$/ },
   { name: "spec.group", offers: / takes .* \.spec \.group is / },
   { name: "spec.parent" },
+  { name: "SKEIN_TOKEN_FILE" },
+  { name: "https://example.com/skein" },
+  { name: "--url" },
 
   { name: "begun", declaration: ["sdk/undone-task.d.ts", /readonly begun.*/] },
   { name: "ctx.save", declaration: ["sdk/task-context.d.ts", /readonly saved?:.*/g] },

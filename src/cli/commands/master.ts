@@ -57,7 +57,7 @@ import { isTemporaryDisk } from "../daemon/temporary-disk.ts";
 import { usageError } from "../text/errors.ts";
 import { defineMasterStop, runEnsure, takeOver } from "./master-local.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
-import { defaultDataDir, parseMasters, secretVariable } from "../../sdk/locate.ts";
+import { defaultDataDir, secretVariable } from "../../sdk/locate.ts";
 import { givenKey } from "../connection/given-key.ts";
 
 export interface MasterOptions
@@ -363,7 +363,7 @@ function settingsOf(options: MasterOptions & { readonly id: string }) {
   const { listen, nextPort, newKey, cert: certFile, key: keyFile } = options;
   const advertise = options.advertise?.split(",")[0]?.trim() || undefined;
   const place = { listen, host, port, nextPort, advertise, certFile, keyFile };
-  const join = options.join?.flatMap(parseMasters);
+  const join = options.join?.flatMap((list) => list.match(/[^\s,]+/g) ?? []);
   return {
     ...place,
     ...(options.database && { isCache: true, loopbackIfOffline: true }),

@@ -1,5 +1,5 @@
-// Finds the cluster and its token. It tries flags, then the environment, then the data directory (the project's, if
-// there is one), where running masters leave their addresses and token, and then the clusters that this machine has joined.
+// Finds the cluster of a command, and connects to it. To the order of sdk/locate-cluster.ts, it adds --database, the data directory
+// of the project, and the masters that run in a data directory.
 
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -16,15 +16,9 @@ import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { portDefault, urlOfAddress } from "../../sdk/address.ts";
-import {
-  defaultDataDir,
-  dialerFor,
-  findToken,
-  mayHaveJoined,
-  secretVariable,
-} from "../../sdk/locate.ts";
-import { checkTokenIsWhole, parseMasters, type Located } from "../../sdk/locate.ts";
+import { portDefault } from "../../client/address.ts";
+import { locateCluster } from "../../sdk/locate-cluster.ts";
+import { defaultDataDir, dialerFor, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { duration, timeSpan } from "../../protocol/text.ts";
 import type { Follower } from "./by-database.ts";
@@ -166,6 +160,11 @@ export async function findCluster(options: ClusterOptions, env: Io["env"]): Prom
       isForPeople: !options.json,
     };
   }
+  // It is probably an unset variable, and the default may be another cluster.
+  if (options.url?.trim() === "")
+    throw new SkeinError("usage", "The address is empty.", {
+      hint: "Specify one, or omit the flag.",
+    });
   // A command that is given its masters does not need to look for a project.
   const isGiven = Boolean(options.url ?? env["SKEIN_URL"]);
   const place = isGiven ? options : (await import("./project.ts")).inProject(options, env);
@@ -177,28 +176,28 @@ async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster>
   const dataDir = data ?? defaultDataDir(env);
   // --data overrides SKEIN_URL only if a master has run there. A remote worker uses --data just for its own
   // files.
-  const isOfMaster = data !== undefined && (await addressFiles()).leftAddresses(data).length > 0;
-  const named = url ?? (isOfMaster ? undefined : env["SKEIN_URL"]);
+  const prefersDataDir =
+    data !== undefined && (await addressFiles()).leftAddresses(data).length > 0;
+  let place: Pick<Cluster, "hint" | "dataDir"> = { hint: startOne };
+  const localMasters = (hasToken: boolean) => {
+    place = { ...place, dataDir };
+    return findMasters(dataDir, hasToken);
+  };
   const given = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
-  if (mayHaveJoined(dataDir, env)) {
-    const { chooseJoined } = await import("../../sdk/choose-joined.ts");
-    const wanted = { named, token: given, dataDir, onlyDataDir: data !== undefined };
-    const joined = await chooseJoined(wanted, env);
-    if (joined) return { ...joined, hint: joinAgain, listens: true };
-  }
-  const hasToken = Boolean(tokenFile ?? secretVariable(env, "SKEIN_TOKEN"));
-  const place = await findMasters(named, dataDir, hasToken);
-  // Likewise, prefer the token in --data only if a master has run there.
-  const own = isOfMaster ? await readOwn(dataDir) : undefined;
-  const token = given ?? own ?? (await findToken({ dataDir }, env));
-  checkTokenIsWhole(token, place.masters);
-  const needsKey = !parseToken(token) && isElsewhere(place);
+  const onlyDataDir = data !== undefined;
+  const found = await locateCluster(
+    { url, token: given, dataDir, onlyDataDir, prefersDataDir, localMasters },
+    env,
+  );
+  if (found.isJoined) return { ...found, hint: joinAgain, listens: true };
+  const { token } = found;
+  const needsKey = !parseToken(token) && isElsewhere(found);
   const dialer = needsKey && (await import("./given-key.ts")).dialerByKey(env);
-  if (dialer) return { ...place, token, dialer, listens: true };
+  if (dialer) return { ...found, ...place, dialer, listens: true };
   const dirs = tokenFile === undefined ? [dataDir] : [dirname(tokenFile), dataDir];
   const keyDir = dirs.find((dir) => existsSync(join(dir, "tls.pem")));
   const listens = (parseToken(token)?.pin ?? keyDir) !== undefined;
-  return { ...place, token, dialer: dialerFor(token, keyDir ?? dataDir), listens };
+  return { ...found, ...place, dialer: dialerFor(token, keyDir ?? dataDir), listens };
 }
 
 /** A command that is given its masters does not need this module. */
@@ -206,12 +205,7 @@ function addressFiles() {
   return import("../../lib/master-addresses.ts");
 }
 
-async function findMasters(
-  named: string | undefined,
-  dir: string,
-  hasToken: boolean,
-): Promise<Pick<Cluster, "masters" | "hint" | "dataDir">> {
-  if (named) return { masters: parseMasters(named).map(urlOfAddress), hint: startOne };
+async function findMasters(dir: string, hasToken: boolean): Promise<string[]> {
   const { leftAddresses, mastersDir } = await addressFiles();
   const left = leftAddresses(dir).map(({ url }) => url);
   // An application's master has an arbitrary port. After a reboot or a copy, its address may lead to any other.
@@ -220,10 +214,8 @@ async function findMasters(
     const { holdersIn } = await import("./local-masters.ts");
     if (holdersIn(dir).length === 0) throw await noLaunchedMaster(dir);
   }
-  if (left.length > 0 || hasToken) {
-    const masters = left.length > 0 ? left : [`http://127.0.0.1:${portDefault}`];
-    return { masters, hint: startOne, dataDir: dir };
-  }
+  if (left.length > 0) return left;
+  if (hasToken) return [`http://127.0.0.1:${portDefault}`];
   const message = `No cluster found: SKEIN_URL is not set, and there is no ${join(mastersDir(dir), "*", "address")}.`;
   if (existsSync(mastersDir(dir))) throw await explainLocally(dir, message);
   const hint = `${startOne} For a cluster in DATABASE_URL, add --database.`;
@@ -255,19 +247,13 @@ async function noLaunchedMaster(dir: string, cause?: unknown): Promise<SkeinErro
 }
 
 async function readTokenFile(file: string): Promise<string> {
+  const hint = "Specify a file that contains the cluster's token.";
   const bytes = await readFile(file).catch((cause: unknown) => {
-    throw new SkeinError("unauthorized", `The token file ${file} cannot be read.`, {
-      cause,
-      hint: "Specify a file that contains the cluster's token.",
-    });
+    throw new SkeinError("unauthorized", `The token file ${file} cannot be read.`, { cause, hint });
   });
-  return decodeSaved(bytes, file).trim();
-}
-
-async function readOwn(data: string): Promise<string | undefined> {
-  const file = join(data, "token");
-  const bytes = await readFile(file).catch(() => undefined);
-  return bytes && decodeSaved(bytes, file).trim();
+  const token = decodeSaved(bytes, file).trim();
+  if (token !== "") return token;
+  throw new SkeinError("unauthorized", `The token file ${file} is empty.`, { hint });
 }
 
 /** Wraps a transport to report failures during retries, and to give up early if no master ever responded. */

@@ -7,7 +7,7 @@ import type { TokenView, WhoamiView } from "../../protocol/access/token-views.ts
 import { newToken, parseToken } from "../../protocol/access/token.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { shortAddress } from "../../sdk/address.ts";
+import { shortAddress } from "../../client/address.ts";
 
 type Terms = Omit<Parameters<Client["makeToken"]>[0], "hash" | "invitation">;
 

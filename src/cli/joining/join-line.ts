@@ -2,7 +2,7 @@
 // of them may be a piece of a secret.
 
 import { parseToken, tokenPrefix } from "../../protocol/access/token.ts";
-import { urlOfAddress } from "../../sdk/address.ts";
+import { urlOfAddress } from "../../client/address.ts";
 import { usageError } from "../text/errors.ts";
 
 export type JoinLine =

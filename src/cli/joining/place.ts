@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { LockHeld } from "../../lib/files/file-lock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { shortAddress } from "../../sdk/address.ts";
+import { shortAddress } from "../../client/address.ts";
 import {
   clusterName,
   isSameCluster,

@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { urlOfAddress } from "../../sdk/address.ts";
+import { urlOfAddress } from "../../client/address.ts";
 import {
   clusterName,
   isSameCluster,

@@ -58,6 +58,11 @@ export function parseToken(text: string): TokenParts | undefined {
   return { ...parts, pass: { job, task, attempt } };
 }
 
+/** Whether `parseToken` would accept it. */
+export function isWellFormed(text: string): boolean {
+  return shape.test(text);
+}
+
 /** What `parseToken` would find, without decoding the token. A producer's bundle needs only this. */
 export function tokenTraits(text: string): { readonly hasPin: boolean; readonly isPass: boolean } {
   const [, body, numbers] = shape.exec(text) ?? [];

@@ -63,20 +63,21 @@ test("the token may come from SKEIN_TOKEN_FILE, which is read again after a refu
   const dir = mkdtempSync(join(tmpdir(), "skein-token-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   vi.stubEnv("SKEIN_TOKEN", "").stubEnv("SKEIN_TOKEN_FILE", join(dir, "token"));
-  const host = { warn() {}, closing: new AbortController().signal };
-  const finder = new GivenFinder({ app: "shop", url: "http://127.0.0.1:1" }, host);
+  const finder = new GivenFinder({ app: "shop", url: "http://127.0.0.1:1" });
   await expect(finder.find()).rejects.toThrow("SKEIN_TOKEN_FILE cannot be read");
   for (const token of ["first", "second"]) {
     writeFileSync(join(dir, "token"), `${token}\n`);
     expect(await finder.find()).toMatchObject({ token });
     finder.lost();
   }
+  vi.stubEnv("SKEIN_TOKEN", "third");
+  const second = new GivenFinder({ app: "shop", url: "http://127.0.0.1:1" });
+  await expect(second.find()).rejects.toThrow("Both SKEIN_TOKEN and SKEIN_TOKEN_FILE are set.");
 });
 
 test("a worker keeps its cluster when the application changes the variables later", async () => {
   vi.stubEnv("SKEIN_URL", "http://127.0.0.1:1").stubEnv("SKEIN_TOKEN", "secret");
-  const host = { warn() {}, closing: new AbortController().signal };
-  const finder = new GivenFinder({ app: "shop" }, host);
+  const finder = new GivenFinder({ app: "shop" });
   const first = await finder.find();
   vi.stubEnv("SKEIN_URL", "http://127.0.0.1:2").stubEnv("SKEIN_TOKEN", "");
   finder.lost();

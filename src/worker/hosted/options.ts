@@ -55,7 +55,7 @@ export function checkOptions(options: HostedWorkerOptions | undefined): void {
 }
 
 /** Other errors would quote a misplaced URL, with its password. */
-export function checkNotDatabase(setting: string, value: string): void {
+function checkNotDatabase(setting: string, value: string): void {
   if (!isPostgresUrl(value)) return;
   throw new SkeinError("invalid", `${setting} is the URL of a database.`, {
     hint: "Pass it as createWorker({ app, database }).",

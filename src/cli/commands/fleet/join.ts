@@ -5,7 +5,7 @@ import { InvalidArgumentError, type Command } from "commander";
 import { readJoinedMaster, type JoinedMaster } from "../../../lib/joined-master.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
+import { shortAddress, urlOfAddress } from "../../../client/address.ts";
 import {
   clusterName,
   rememberMasters,

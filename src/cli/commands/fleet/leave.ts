@@ -9,7 +9,7 @@ import { delay } from "../../../lib/abort.ts";
 import { isPostgresUrl, readJournalUrl } from "../../../lib/journal-file.ts";
 import { shellWord } from "../../../protocol/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { shortAddress, urlOfAddress } from "../../../sdk/address.ts";
+import { shortAddress, urlOfAddress } from "../../../client/address.ts";
 import {
   clusterName,
   isAt,

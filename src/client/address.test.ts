@@ -15,6 +15,14 @@ test.each([
   expect(urlOfAddress(shortAddress(url))).toBe(url);
 });
 
-test.each(["", "atlas:port", "atlas:99999", "ftp://atlas", "a b"])("%j is refused", (address) => {
+test.each([
+  "",
+  "atlas:port",
+  "atlas:99999",
+  "ftp://atlas",
+  "a b",
+  "atlas/skein",
+  "https://atlas/skein",
+])("%j is refused", (address) => {
   expect(() => urlOfAddress(address)).toThrow("not a valid master address");
 });

@@ -1,0 +1,53 @@
+// Finds the cluster of a command or of `connect`. What client/resolver.ts does not find in the options and the variables
+// comes from the clusters that this machine has joined, or from the data directory.
+
+import { join } from "node:path";
+import { parseAddresses } from "../client/address.ts";
+import { checkToken, resolveSettings, type ClusterSettings } from "../client/resolver.ts";
+import { BadText, readSavedText } from "../lib/files/saved-text.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { dialerFor, mayHaveJoined, variablesOf, type Environment, type Located } from "./locate.ts";
+
+export interface ClusterRequest extends ClusterSettings {
+  readonly dataDir: string;
+  /** The user has named the data directory, and so does not mean a person's clusters. */
+  readonly onlyDataDir?: boolean;
+  /** The user has named the directory of a master, which overrides the variables. */
+  readonly prefersDataDir?: boolean;
+  /** Finds the masters if no address is set, and no joined cluster applies. */
+  readonly localMasters?: (hasToken: boolean) => Promise<readonly string[]>;
+}
+
+/** @throws SkeinError `invalid`, `unauthorized`, `usage` */
+export async function locateCluster(request: ClusterRequest, env: Environment): Promise<Located> {
+  const { dataDir, prefersDataDir } = request;
+  const variables = variablesOf(prefersDataDir ? { ...env, SKEIN_URL: undefined } : env);
+  const settings = resolveSettings(request, variables);
+  const isTokenOption = Boolean(request.token?.trim());
+  if (mayHaveJoined(dataDir, env)) {
+    const { chooseJoined } = await import("./choose-joined.ts");
+    const joined = await chooseJoined({ ...request, ...settings, isTokenOption }, env);
+    if (joined) return joined;
+  }
+  const local = settings.url ? undefined : await request.localMasters?.(Boolean(settings.token));
+  const masters = local ?? parseAddresses(settings.url ?? "");
+  const file = join(dataDir, "token");
+  const own = prefersDataDir && !isTokenOption ? readIfAllowed(file) : undefined;
+  const token = own ?? settings.token ?? readIfAllowed(file);
+  if (token === undefined) {
+    const message = `No token: SKEIN_TOKEN is not set, and ${file} is not readable.`;
+    throw new SkeinError("unauthorized", message);
+  }
+  checkToken(token, masters);
+  return { masters, token, dialer: dialerFor(token, dataDir) };
+}
+
+function readIfAllowed(file: string): string | undefined {
+  try {
+    return readSavedText(file).trim();
+  } catch (error) {
+    if (error instanceof BadText)
+      throw new SkeinError("unauthorized", error.message, { hint: error.hint });
+    return undefined; // No master has run here, or this user may not read its token.
+  }
+}
