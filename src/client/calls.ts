@@ -36,6 +36,7 @@ import {
   withoutWait,
   type CallRequest,
 } from "./call-request.ts";
+import { gaveUp, noResponse, outageText } from "./call-errors.ts";
 import { isForProxy, MasterList } from "./master-list.ts";
 import { MasterVersions } from "./master-version.ts";
 import { endpoints } from "../protocol/endpoints.ts";
@@ -45,15 +46,9 @@ import { waitsRetryMs, type ErrorCode } from "../protocol/errors.ts";
 import { idleMs, positionHeader, seenHeader } from "../protocol/headers/own-headers.ts";
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { pulseHeader } from "../protocol/headers/own-headers.ts";
-import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
+import { asBlockedRoute } from "../protocol/responses.ts";
 import { isSuccess, refusalIn } from "../protocol/responses.ts";
-import {
-  asRefusal,
-  isSilence,
-  slowMasterHint,
-  type Transport,
-  type TransportResponse,
-} from "./transport.ts";
+import { asRefusal, type Transport, type TransportResponse } from "./transport.ts";
 import { LivenessMonitor, ProbeMissed } from "./liveness.ts";
 import {
   backoffMs,
@@ -353,10 +348,7 @@ export class Caller {
       const skipped = new SkeinError("unreachable", refusal.message, { hint: refusal.hint });
       return { ok: false, error: skipped, refusal: { master, error: refusal } };
     }
-    const why = error instanceof Error ? messageOf(error) : String(error);
-    const message = `${master} did not respond: ${why}`;
-    const details = { cause: error, ...hintFor(error) };
-    return { ok: false, error: new SkeinError("unreachable", message, details) };
+    return { ok: false, error: noResponse(master, error) };
   }
 
   #headersOf(request: CallRequest): Record<string, string> {
@@ -463,20 +455,6 @@ export class Caller {
   }
 }
 
-/** For a task, the address in the message of `unreachable` is only that of its worker's tunnel. */
-function outageText({ code, message, cause }: SkeinError): string {
-  if (code !== "unreachable") return message;
-  return isSilence(cause) ? "The leader did not respond in time." : "No leader can be reached.";
-}
-
-/** Overrides the default hint, which assumes that no master is running. */
-function hintFor(error: unknown): { hint: string } | undefined {
-  if (isSilence(error)) return { hint: slowMasterHint };
-  if (error instanceof ForeignResponse) return { hint: foreignResponseHint };
-  if (!(error instanceof ProbeMissed)) return undefined;
-  return { hint: "The master may be overloaded or down. Check its machine, and retry." };
-}
-
 type Read<T> = (response: TransportResponse) => Promise<T>;
 
 /** A successful response, and the master that it is from. */
@@ -503,16 +481,4 @@ type Tried<T> =
 
 function stillWorking(): Tried<never> {
   return { ok: false, error: new SkeinError("overloaded", "The first try may be in progress.") };
-}
-
-function gaveUp(error: SkeinError, tries: number, spentMs: number): SkeinError {
-  const seconds = (spentMs / 1_000).toFixed(1);
-  const message = tries === 1 ? error.message : `${error.message} (${tries} tries, ${seconds} s)`;
-  return new SkeinError(error.code, message, { hint: error.hint, ...error.details });
-}
-
-/** fetch hides what happened in `cause`. */
-function messageOf(error: Error): string {
-  const inner = error.cause instanceof Error ? `: ${error.cause.message}` : "";
-  return (error.message || error.name) + inner;
 }
