@@ -12,7 +12,7 @@ const databaseValue = /^[\s"']*[\w+:-]+:\/\/|^[\w.-]+:\S*@|^(\w+=\S*\s+)*passwor
 
 /** The commands that connect to a cluster. A test compares this with the program. */
 const connecting = [
-  "(?:app|data|hook|incident|job|queue|schedule|service|task|token) [a-z]+",
+  "(?:app|data|hook|incident|job|limit|queue|schedule|service|task|tenant|token|topic) [a-z]+",
   "worker (?:list|get|drain|cordon|uncordon|remove)",
   "master (?:list|step-down)",
   // After the flag, a number would read as the database.
