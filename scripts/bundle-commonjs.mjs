@@ -15,8 +15,6 @@ const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"
 const addons = ["bufferutil", "utf-8-validate"];
 /** These are published only as ES modules, which Jest cannot require. */
 const esmOnly = /^(?:modern-tar|p-limit|yocto-queue)$/;
-/** No runtime can replace the copy of `ws` in a bundle. */
-const bundledWs = 'export { WebSocket as InstalledWebSocket } from "ws";';
 
 /** In Jest, the errors of Node's own modules come from another realm, and fail `instanceof Error`. */
 const anyError = `export const AnyError = {
@@ -81,7 +79,7 @@ async function bundleWorker() {
     entryPoints: [join(root, "dist/worker/hosted/thread-main.js")],
     ...compact,
     external: addons,
-    plugins: [replacing({ ...replaced, "lib/http/installed-ws.js": bundledWs })],
+    plugins: [replacing(replaced)],
   });
   const threadCode = `export const threadCode = () => ({ code: ${JSON.stringify(thread)}, isSource: true });`;
   await bundleEntry("worker", "worker/hosted", {

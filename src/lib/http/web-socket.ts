@@ -5,9 +5,8 @@
 
 import { hash, randomBytes } from "node:crypto";
 import type { Socket } from "node:net";
-import type { WebSocket } from "ws";
+import { WebSocket } from "ws";
 import type { Dialer } from "../tls/dialer.ts";
-import { InstalledWebSocket } from "./installed-ws.ts";
 import { requestOnce } from "./pool.ts";
 import { errorCharsMax, headOf } from "./exchange.ts";
 
@@ -59,7 +58,7 @@ export async function openWebSocket(dialer: Dialer, request: WebSocketRequest): 
     tcp.destroy();
     throw new Error("the response is not that of a WebSocket server");
   }
-  const socket: Unconnected = Reflect.construct(InstalledWebSocket, [null, undefined, defaults]);
+  const socket: Unconnected = Reflect.construct(WebSocket, [null, undefined, defaults]);
   socket._isServer = false;
   socket.setSocket(tcp, Buffer.alloc(0), { ...defaults, maxPayload: messageBytesMax });
   return { kind: "open", socket, tcp: tcp.resume() };
