@@ -1,8 +1,10 @@
 import { GCProfiler } from "node:v8";
 import { expect, test } from "vitest";
-import { noteDroppedBuffer } from "./forced-gc.ts";
+import { collectGarbage, noteDroppedBuffer } from "./forced-gc.ts";
 
 test("the buffers of a long transfer are freed without full collections", () => {
+  // A full collection that the imports have begun would finish in place of a young one.
+  collectGarbage();
   const profiler = new GCProfiler();
   profiler.start();
   for (let n = 0; n < 8_192; n++) noteDroppedBuffer(Buffer.allocUnsafeSlow(65_536));
