@@ -6,7 +6,7 @@ import { readProc } from "../../src/worker/slots/common/process-tree.ts";
 import { descendantsOf } from "../../test/processes/tools.ts";
 import { total } from "./statistics.ts";
 
-/** A master collects its garbage only once it is idle. */
+/** V8 collects the garbage of a start only once the process has been idle for several seconds. */
 export const restMs = 11_000;
 
 /** `Pss` divides a shared page among its users, so it can be added up. `Rss` suits a single process. `Anonymous` leaves out files. */

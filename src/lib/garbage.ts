@@ -1,60 +1,11 @@
-// Asks V8 to collect garbage when the load has dropped, memory is short, or it is cheap. V8 itself collects when a
-// program allocates, so an idle master would keep the columns and inputs of its last job for minutes.
+// Starts incremental collections in three cases where V8 would let a master grow: near a memory limit, under a light
+// load, and in a thread that only passes buffers on. V8 needs no help after a burst, because it collects an idle heap.
 
-import { performance } from "node:perf_hooks";
 import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
 import * as vm from "node:vm";
 import { systemClock, type Clock } from "./clock.ts";
-import { onEveryTick, onNextTick, restTickMs } from "./deadline.ts";
+import { onInterval, onNextTick, restTickMs } from "./deadline.ts";
 import { withoutWarning } from "./experimental.ts";
-
-export interface Collectable extends Measurable {
-  /** How long the event loop has been busy since the thread began. */
-  busyMs(): number;
-}
-
-const lookMs = 5_000;
-/** Less work than this between two looks is only heartbeats and polls. */
-const workMsMin = 100;
-/** A thread that is busier than this between two looks allocates enough for V8 to collect. */
-const idleBusyMsMax = 1_000;
-/** A collection takes time in proportion to the heap, so it must be likely to free this share of it. */
-const garbageShareMin = 0.2;
-
-/**
- * Collects once the load is low and at most half of its peak since the last collection, if there is enough garbage.
- * `liveBytes` estimates the data that the program holds. Memory that has grown beyond it counts as garbage.
- */
-export function collectWhenIdle(
-  liveBytes: () => number,
-  thread: Collectable = ownThread,
-  clock: Clock = systemClock,
-): Disposable {
-  let totalMs = 0;
-  let peakMs = 0;
-  const collect = () => {
-    peakMs = 0;
-    // The work of a collection must not lead to the next one.
-    return thread.collect().finally(() => (totalMs = thread.busyMs()));
-  };
-  const check = growthCheck(
-    { sizes: () => thread.sizes(), collect },
-    {
-      least: 0,
-      bytesOf: ({ own }) => own - liveBytes(),
-      isDue: (garbage, { own }) => garbage >= garbageShareMin * own,
-    },
-  );
-  const look = () => {
-    const busyMs = thread.busyMs() - totalMs;
-    totalMs += busyMs;
-    peakMs = Math.max(peakMs, busyMs);
-    if (peakMs >= workMsMin && busyMs <= Math.min(idleBusyMsMax, peakMs / 2)) check();
-    cancel = clock.after(lookMs, look);
-  };
-  let cancel = clock.after(lookMs, look);
-  return { [Symbol.dispose]: () => cancel() };
-}
 
 export interface Measurable {
   /** The memory of the whole process, and that of this thread's objects and buffers. */
@@ -62,11 +13,14 @@ export interface Measurable {
   collect(): Promise<unknown>;
 }
 
-const nearLookMs = 200;
+const nearPollMs = 200;
 /** Below this share of the limit, a process does not get near it within a second. */
 const farShare = 0.3;
 
-/** Collects more often as the process nears `bytesMax`. V8 does not know that limit, or what other threads use. */
+/**
+ * Collects more often as the process nears `bytesMax`. V8 does not know that limit, or what other threads use.
+ * Without this, a master of 512 MiB that takes in 100,000 jobs of 1 kB peaks at 375 MiB instead of 325.
+ */
 export function collectNear(
   bytesMax: number,
   thread: Measurable = ownThread,
@@ -78,12 +32,12 @@ export function collectNear(
     // A thread that has not grown has little garbage, however near the limit is.
     isDue: (growth, { rss }) => rss > 0.6 * bytesMax && growth > bytesMax / 16,
   });
-  const look = () => {
+  const poll = () => {
     const isFar = thread.sizes().rss < farShare * bytesMax;
     check();
-    cancel = onNextTick(clock, isFar ? restTickMs : nearLookMs, look);
+    cancel = onNextTick(clock, isFar ? restTickMs : nearPollMs, poll);
   };
-  let cancel = clock.after(nearLookMs, look);
+  let cancel = clock.after(nearPollMs, poll);
   return { [Symbol.dispose]: () => cancel() };
 }
 
@@ -93,21 +47,24 @@ export interface OldGeneration {
 }
 
 const smallHeapBytesMax = 64 * 2 ** 20;
+const smallHeapPollMs = 5_000;
 
 /**
  * Collects a small heap when it has grown by half. V8 lets a heap quadruple, so under a light, steady load most of
  * it would be garbage. A small heap is collected in tens of milliseconds, which bounds the cost at about 1%.
+ * Without this, a master that runs 100 jobs per second has 127 MiB after 45 s instead of 106, and is still growing.
  */
 export function collectSmallHeap(
   thread: OldGeneration = ownOldGeneration,
   clock: Clock = systemClock,
 ): Disposable {
   const check = growthCheck(thread, {
-    least: thread.sizes().old,
+    // So the first check collects the garbage of the start, which an idle master would keep: 7 MiB.
+    least: 0,
     bytesOf: ({ old }) => old,
     isDue: (growth, { old }) => old <= smallHeapBytesMax && growth >= (old - growth) / 2,
   });
-  return { [Symbol.dispose]: onEveryTick(clock, lookMs, check) };
+  return { [Symbol.dispose]: onInterval(clock, smallHeapPollMs, check) };
 }
 
 export interface Buffering {
@@ -120,6 +77,7 @@ const deadBufferBytesMin = 8 * 2 ** 20;
 /**
  * Returns a function for a thread to call after each message. A thread that only passes bytes on allocates few
  * objects, so V8 lets its dead buffers pile up, and the C library then keeps that peak for the thread.
+ * Without this, a master that runs 100 jobs per second has 123 MiB instead of 106.
  */
 export function bufferCollector(thread: Buffering = ownBuffers): () => void {
   return growthCheck(thread, {
@@ -174,18 +132,18 @@ const ownOldGeneration: OldGeneration = {
   collect: collectInSteps,
 };
 
-const ownThread: Collectable = {
+const ownThread: Measurable = {
   sizes() {
     const { rss, heapUsed, external } = process.memoryUsage();
     return { rss, own: heapUsed + external };
   },
-  busyMs: () => performance.eventLoopUtilization().active,
   collect: collectInSteps,
 };
 
 /**
  * An eager measurement is Node's only way to start an incremental collection. `gc()` would stop the event loop
- * for the whole of it, which with a large heap takes longer than a lease.
+ * for the whole of it, which with a large heap takes longer than a lease. The function is experimental, and
+ * only its warning is suppressed.
  */
 export async function collectInSteps(): Promise<unknown> {
   return withoutWarning(() => vm.measureMemory({ execution: "eager" }));

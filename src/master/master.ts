@@ -16,7 +16,7 @@ import { databaseOf } from "../journal/postgres/database.ts";
 import { delay } from "../lib/abort.ts";
 import { processMemory } from "../lib/capacity.ts";
 import { systemClock } from "../lib/clock.ts";
-import { bytesUnpacked, roomIn } from "../core/footprint.ts";
+import { roomIn } from "../core/footprint.ts";
 import { checkLevelCap, levelsWith, lowestLevelCap } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
@@ -158,13 +158,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const shutOut = hasTls ? [] : master.loop.peek(workersNeedingTls);
   const closed = stopped.reason;
   const unfinished = () => master.loop.peek(unfinishedIn);
-  const stateBytes = () => master.loop.peek(bytesUnpacked);
-  const use = {
-    unfinished,
-    unusedMs,
-    stateBytes,
-    hasHostedWorkers: () => hasHostedWorkers(master),
-  };
+  const use = { unfinished, unusedMs, hasHostedWorkers: () => hasHostedWorkers(master) };
   return { url, address, shutOut, token, closed, ...use, stop, [Symbol.asyncDispose]: stop };
 }
 

@@ -202,7 +202,7 @@ async function runMaster(
   // Imported lazily to keep --help fast.
   const { startStoreThreads } = await import("../../master/early-threads.ts");
   await using spareThreads = startStoreThreads();
-  const { collectNear, collectSmallHeap, collectWhenIdle } = await import("../../lib/garbage.ts");
+  const { collectNear, collectSmallHeap } = await import("../../lib/garbage.ts");
   const settings = {
     ...settingsOf(options),
     journalUrlFile: given.database
@@ -238,7 +238,6 @@ async function runMaster(
   await using master = await start(all, options.launched ?? false, asked);
   if (!master) return;
   await spareThreads[Symbol.asyncDispose]();
-  using _collection = collectWhenIdle(() => master.stateBytes());
   using _small = hasV8 ? collectSmallHeap() : undefined;
   if (onReady) onReady(master);
   else reportReady(master, { ...options, dataDir }, cli);
