@@ -16,12 +16,13 @@ let droppedBytes = 0;
 /**
  * Call this for each buffer of a long transfer. Such a transfer allocates too few objects to fill the young generation,
  * so V8 would free its buffers with a full collection for every 15 MB, whose cost grows with all the jobs in the heap.
+ * Without this, an upload of 400 MiB costs a master 2.0 s of CPU instead of 0.9, and 55 MiB more.
  */
 export function noteDroppedBuffer({ length }: Uint8Array): void {
   droppedBytes += length;
   if (droppedBytes < droppedBytesMax) return;
   droppedBytes = 0;
-  // Bun has another engine.
+  // Bun ignores the type, and would stop for a full collection: 125 ms with a million objects.
   if (process.versions["bun"] === undefined) exposedGc()({ type: "minor" });
 }
 

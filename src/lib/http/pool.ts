@@ -1,7 +1,15 @@
 // Skein's HTTP client for Node. It writes each request directly to a socket that a dialer has returned (D5).
 //
-// Node's own client cannot promise that, because proxy agents, mocks and tracers patch it and replace the agent that
-// checks the pin. undici could, but costs each process over 7 MB and 50 ms.
+// No client with a public API keeps that promise inside an application, even if it is given the dialer's sockets:
+//
+// - nock and msw replace `http.request` and `ClientRequest`, and then get the token without any dial.
+// - node:http and undici publish each request with its headers on a diagnostics channel, which cannot be turned off.
+//   OpenTelemetry copies the token from undici's into a span, if the application records that header.
+//
+// undici also cannot send `Expect: 100-continue`, on which uploads to peers rely. Its Client, bundled alone, adds 16 MiB
+// and 30 ms of CPU to a process that sends one request, and the entire package adds 22 MiB and 80 ms (undici 8.14).
+//
+// The pool's own rules:
 //
 // - A request takes effect at most once. It is resent only if a standby behind a router asks for that (D21), and any
 //   other retry is up to its caller.

@@ -1,5 +1,8 @@
 // Parses HTTP/1.1 responses (RFC 9112). It is strict: where two readers could disagree about
 // the end of a response, the next caller on the connection might get the rest of it.
+//
+// Node exposes its parser only through its client, which pool.ts cannot use. http-parser-js 0.5 accepts 8 of 11 malformed
+// responses from this file's tests, such as one with a line feed in a header's value.
 
 export interface ResponseHead {
   readonly status: number;

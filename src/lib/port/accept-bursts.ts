@@ -1,11 +1,13 @@
 // Lets a busy server keep up with new connections.
 //
-// Since libuv 1.45, Node accepts one connection per listening descriptor in each iteration of its event loop.
+// Node 26 (libuv 1.52) accepts one connection per listening descriptor in each iteration of its event loop.
 // A saturated leader whose iterations take 250 ms therefore accepts four connections per second, while it
 // serves hundreds of requests on the open ones. Clients time out in the backlog and reconnect, which makes the
 // backlog longer. So a server whose backlog does not drain listens on duplicates of its descriptor too.
 //
-// Node has no dup(2), but a descriptor that is sent to another process arrives as a duplicate.
+// Node has no dup(2), but a descriptor that is sent to another process arrives as a duplicate. No public API replaces
+// this. With `reusePort`, a second master could bind the same port, and macOS does not support it. A second `Server` would
+// not count toward the first one's connection limit, or delay its `close`, so the duplicates use the native handle.
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";

@@ -71,8 +71,9 @@ export function dialLocal(local: string, signal?: AbortSignal): Promise<Socket> 
 }
 
 /**
- * nock 15 and msw 3 replace every new socket with one that invents its address and certificate, and so cannot be
- * verified. They exempt their own connections through this global, and Skein's are exempted in the same way.
+ * nock 15 and msw 3 patch `Socket.prototype.connect`, and give every socket an invented address and certificate, which
+ * cannot be verified. An application's tests could then not reach a master with a pin. Neither library has a public way
+ * to exempt a socket, so this uses the private global with which they exempt their own.
  */
 export function unmocked<S extends Socket>(open: () => S): S {
   const exemption: { run?(open: () => S): S } | undefined = Reflect.get(

@@ -1,5 +1,8 @@
 // Reads and writes JSON without rounding its numbers. JSON.parse turns 1234567890123456789 into
-// 1234567890123456800, and a reviver, which sees the digits, overflows the stack on deep values and loses the order of keys.
+// 1234567890123456800.
+//
+// A reviver sees the digits, and `JSON.rawJSON` writes them. But in Node 26 both overflow the stack before the 10,000 levels
+// that a value may have, and a reviver loses the order of keys such as "2025".
 
 /** A value that is encoded already. */
 export class JsonText {
@@ -152,7 +155,7 @@ function* piecesOf(
   yield isList ? "]" : "}";
 }
 
-/** JSON.stringify is recursive, and overflows the stack not far beyond this depth. */
+/** JSON.stringify is recursive for some values, such as those with integer keys, and overflows not far beyond this depth. */
 const stringifyDepthMax = 2_000;
 
 /** Whether JSON.stringify can safely write the value of this text again. */
