@@ -2,9 +2,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import protobuf from "protobufjs";
 import { EtcdConnection } from "../../src/journal/etcd/connection.ts";
 import { methods, range, statusAnswer } from "../../src/journal/etcd/messages.ts";
-import { bytesField, fieldsOf, numberField } from "../../src/journal/etcd/protobuf.ts";
+import { bytesField, numberField } from "../../src/journal/etcd/protobuf.fixture.ts";
 import { systemClock as clock } from "../../src/lib/clock.ts";
 
 const [etc = "", action, target] = process.argv.slice(2);
@@ -22,11 +23,7 @@ async function act(): Promise<void> {
   // A linearizable read succeeds only if this member has a leader and has caught up.
   await call(methods.range, range({ key: "any" }));
   const status = statusAnswer(await call(methods.status));
-  const listed = fieldsOf(await call(methods.members)).filter(({ field }) => field === 2);
-  const members = listed.map(({ bytes }) => {
-    const of = (number: number) => fieldsOf(bytes).find(({ field }) => field === number);
-    return { id: of(1)?.value ?? 0n, address: new URL(String(of(3)?.bytes)).hostname };
-  });
+  const members = membersOf(await call(methods.members));
   const leader = members.find(({ id }) => id.toString(16) === status.leader)?.address;
   if (action === "leader") console.log(leader);
   else if (action === "lead") {
@@ -37,6 +34,17 @@ async function act(): Promise<void> {
     if (old) await call("/etcdserverpb.Cluster/MemberRemove", numberField(1, old.id));
     await call("/etcdserverpb.Cluster/MemberAdd", bytesField(1, `https://${target}:2380`));
   }
+}
+
+function membersOf(response: Buffer) {
+  const { root } = protobuf.parse(`syntax = "proto3";
+    message Member { uint64 id = 1; repeated string urls = 3; }
+    message List { repeated Member members = 2; }`);
+  const type = root.lookupType("List");
+  const listed: { id: bigint; urls: [string] }[] = type.toObject(type.decode(response), {
+    longs: BigInt,
+  })["members"];
+  return listed.map(({ id, urls: [url] }) => ({ id, address: new URL(url).hostname }));
 }
 
 for (;;) {

@@ -9,7 +9,14 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createClient } from "../../src/client/index.ts";
 import { encodeBatch, newBatchId } from "../../src/journal/batch.ts";
 import { openJournal } from "../../src/journal/engines.ts";
-import { methods, opDelete, opRange, txn, txnAnswer } from "../../src/journal/etcd/messages.ts";
+import {
+  methods,
+  opDelete,
+  opRange,
+  txn,
+  txnAnswer,
+  type Operation,
+} from "../../src/journal/etcd/messages.ts";
 import { endOfSqliteJournal } from "../../src/journal/sqlite/end.ts";
 import { silentLog as log } from "../../src/lib/log.ts";
 import { startMaster, type MasterOptions } from "../../src/master/master.ts";
@@ -35,7 +42,7 @@ let etcd: EtcdCluster;
 function oldCluster() {
   const dataDir = unpackData("0.1.0", scratch);
   const [key, end, url] = [`${dataDir}/`, `${dataDir}0`, etcd.url(dataDir)];
-  const call = async (op: Buffer) =>
+  const call = async (op: Operation) =>
     txnAnswer(await etcd.call(0, methods.txn, txn({ success: [op] })));
   const move = (to = url, onStep: (step: MoveStep) => void = () => {}) =>
     moveJournal({ dataDir, url: to, log, onStep });

@@ -1,7 +1,7 @@
 // The etcdctl operations that tests need.
 
 import { methods, credentials, tokenAnswer } from "../../src/journal/etcd/messages.ts";
-import { bytesField, messageField, numberField } from "../../src/journal/etcd/protobuf.ts";
+import { bytesField, messageField, numberField } from "../../src/journal/etcd/protobuf.fixture.ts";
 import type { EtcdCluster } from "../tools/etcd.ts";
 
 const auth = "/etcdserverpb.Auth";

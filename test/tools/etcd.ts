@@ -15,7 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { SecureContextOptions } from "node:tls";
 import { EtcdConnection } from "../../src/journal/etcd/connection.ts";
 import { methods, statusAnswer, type Status } from "../../src/journal/etcd/messages.ts";
-import { numberField } from "../../src/journal/etcd/protobuf.ts";
+import { numberField } from "../../src/journal/etcd/protobuf.fixture.ts";
 import { systemClock } from "../../src/lib/clock.ts";
 import { freePorts } from "../../src/lib/port/free-ports.fixture.ts";
 import { findEtcd, howToGetEtcd } from "./find-etcd.ts";

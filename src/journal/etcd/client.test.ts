@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { EngineUnavailable } from "../unavailable.ts";
 import { clientOf, denied, etcdLike, header, healthy, type Answer } from "./etcd-like.fixture.ts";
 import { headerOf, methods } from "./messages.ts";
-import { bytesField } from "./protobuf.ts";
+import { bytesField } from "./protobuf.fixture.ts";
 
 const ask = Buffer.from([0x0a, 1, 0x78]);
 const stale = { code: 16, message: "etcdserver: invalid auth token" };

@@ -7,7 +7,7 @@ import { emptyHead } from "../journal.ts";
 import { clientOf, denied, etcdLike, header, healthy } from "./etcd-like.fixture.ts";
 import { encodeHead, encodeId, JournalKeys } from "./keys.ts";
 import { methods } from "./messages.ts";
-import { bytesField, messageField, numberField } from "./protobuf.ts";
+import { bytesField, messageField, numberField } from "./protobuf.fixture.ts";
 
 const keys = new JournalKeys("/skein/");
 

@@ -7,7 +7,7 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 import { JournalHalt } from "../halt.ts";
 import { EtcdClient } from "./client.ts";
 import { frame } from "./frames.ts";
-import { messageField, numberField, bytesField } from "./protobuf.ts";
+import { messageField, numberField, bytesField } from "./protobuf.fixture.ts";
 import { etcdLogins } from "./url.ts";
 
 export type Answer =

@@ -5,13 +5,18 @@ import type { EtcdClient } from "./client.ts";
 import { clientOf, etcdLike, healthy } from "./etcd-like.fixture.ts";
 import { FileWatch } from "./file-watch.ts";
 import type { Status } from "./messages.ts";
-import { bytesField, numberField } from "./protobuf.ts";
+import { bytesField, numberField } from "./protobuf.fixture.ts";
 
 it("tells when etcd's file nears its quota, counting free pages, and how to make it smaller", async () => {
   let file = 50;
   let alarm = "";
   const { port } = await etcdLike(() =>
-    Buffer.concat([healthy, numberField(3, file), numberField(9, 10), bytesField(8, alarm)]),
+    Buffer.concat([
+      healthy,
+      numberField(3, file),
+      numberField(9, 10),
+      ...(alarm ? [bytesField(8, alarm)] : []),
+    ]),
   );
   const client = clientOf(port);
   const watch = new FileWatch(client, systemClock);

@@ -3,17 +3,13 @@ import { describe, expect, it } from "vitest";
 import { encodeBatch } from "../batch.ts";
 import { headOf } from "../chain.ts";
 import { decodeHead, encodeHead, JournalKeys } from "./keys.ts";
-import { fieldsOf } from "./protobuf.ts";
+import type { Compare } from "./messages.ts";
 
 const keys = new JournalKeys("/skein/");
 
 /** Compares values as etcd does: byte by byte, with a prefix sorting first. */
-function holds(compare: Buffer, stored: Buffer): boolean {
-  const fields = fieldsOf(compare);
-  const result = fields.find(({ field }) => field === 1)?.value ?? 0n;
-  const given = fields.find(({ field }) => field === 7)?.bytes ?? Buffer.alloc(0);
-  const order = stored.compare(given);
-  return result === 1n ? order === 1 : result === 2n ? order === -1 : order === 0;
+function holds({ result, value = Buffer.alloc(0) }: Compare, stored: Buffer): boolean {
+  return stored.compare(value) === { LESS: -1, EQUAL: 0, GREATER: 1 }[result];
 }
 
 const count = fc.oneof(fc.integer({ min: 0, max: 3 }), fc.maxSafeInteger().map(Math.abs));

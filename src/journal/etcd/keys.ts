@@ -20,7 +20,7 @@
 import type { EncodedBatch } from "../journal.ts";
 import { JournalHalt } from "../halt.ts";
 import { emptyHead, type Head } from "../journal.ts";
-import { valueIs } from "./messages.ts";
+import { valueIs, type Compare } from "./messages.ts";
 
 const idMark = "skein journal 1 ";
 const headBytes = 64;
@@ -53,7 +53,7 @@ export class JournalKeys {
   }
 
   /** The comparisons that must hold for this batch to be appended. */
-  fence({ index, term, previousHash }: EncodedBatch): Buffer[] {
+  fence({ index, term, previousHash }: EncodedBatch): Compare[] {
     const place = Buffer.concat([u64(index - 1), Buffer.from(previousHash, "hex")]);
     const above = Buffer.concat([place, u64(term + 1)]);
     return [valueIs(this.head, ">", place), valueIs(this.head, "<", above)];

@@ -1,7 +1,6 @@
-// The messages of etcd's gRPC API that we use, and the numbers of their fields (etcd's rpc.proto,
-// kv.proto; the same from 3.4 on).
+// Builds the requests to etcd's gRPC API, and reads its responses.
 
-import { bytesField, fieldsOf, messageField, numberField, type ProtobufField } from "./protobuf.ts";
+import { decode, encode, type Responses } from "./protobuf.ts";
 
 export const methods = {
   range: "/etcdserverpb.KV/Range",
@@ -26,61 +25,66 @@ export interface RangeAsk {
 }
 
 /** Linearizable: `serializable` is never set. */
-export function range({ key, end = "", limit = 0, keysOnly = false }: RangeAsk): Buffer {
-  return Buffer.concat([
-    bytesField(1, key),
-    bytesField(2, end),
-    numberField(3, limit),
-    numberField(8, keysOnly ? 1 : 0),
-  ]);
+export const range = (ask: RangeAsk): Buffer => encode("RangeRequest", rangeRequest(ask));
+
+function rangeRequest({ key, end = "", limit = 0, keysOnly = false }: RangeAsk) {
+  return { key: bytesOf(key), rangeEnd: bytesOf(end), limit, keysOnly };
 }
 
-export const opRange = (ask: RangeAsk): Buffer => messageField(1, range(ask));
-export const opPut = (key: Bytes, value: Bytes): Buffer =>
-  messageField(2, bytesField(1, key), bytesField(2, value));
-export const opDelete = (key: Bytes, end: Bytes): Buffer =>
-  messageField(3, bytesField(1, key), bytesField(2, end));
+export const opRange = (ask: RangeAsk) => ({ range: rangeRequest(ask) });
+export const opPut = (key: Bytes, value: Bytes) => ({
+  put: { key: bytesOf(key), value: bytesOf(value) },
+});
+export const opDelete = (key: Bytes, end: Bytes) => ({
+  deleteRange: { key: bytesOf(key), rangeEnd: bytesOf(end) },
+});
+export type Operation = ReturnType<typeof opRange | typeof opPut | typeof opDelete>;
 
-const comparisons = { "=": 0, ">": 1, "<": 2 } as const;
+export interface Compare {
+  readonly result: "EQUAL" | "GREATER" | "LESS";
+  readonly target: "VALUE" | "CREATE";
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array;
+  readonly rangeEnd?: Uint8Array;
+}
+
+const comparisons = { "=": "EQUAL", ">": "GREATER", "<": "LESS" } as const;
 
 /** Holds if the key exists and its value satisfies the bytewise comparison. */
-export function valueIs(key: Bytes, comparison: keyof typeof comparisons, value: Bytes): Buffer {
-  const [result, target] = [numberField(1, comparisons[comparison]), numberField(2, 3)];
-  return Buffer.concat([result, target, bytesField(3, key), bytesField(7, value)]);
+export function valueIs(key: Bytes, comparison: keyof typeof comparisons, value: Bytes): Compare {
+  const result = comparisons[comparison];
+  return { result, target: "VALUE", key: bytesOf(key), value: bytesOf(value) };
 }
 
 /** Holds if the key, or the range up to `end`, does not exist (its create revision is 0). */
-export function isAbsent(key: Bytes, end: Bytes = ""): Buffer {
-  return Buffer.concat([numberField(2, 1), bytesField(3, key), bytesField(64, end)]);
+export function isAbsent(key: Bytes, end: Bytes = ""): Compare {
+  return { result: "EQUAL", target: "CREATE", key: bytesOf(key), rangeEnd: bytesOf(end) };
 }
 
 export interface TxnAsk {
-  readonly compare?: readonly Buffer[];
-  readonly success: readonly Buffer[];
-  readonly failure?: readonly Buffer[];
+  readonly compare?: readonly Compare[];
+  readonly success: readonly Operation[];
+  readonly failure?: readonly Operation[];
 }
 
-export function txn({ compare = [], success, failure = [] }: TxnAsk): Buffer {
-  return Buffer.concat([
-    ...compare.map((one) => messageField(1, one)),
-    ...success.map((one) => messageField(2, one)),
-    ...failure.map((one) => messageField(3, one)),
-  ]);
-}
+export const txn = (ask: TxnAsk): Buffer => encode("TxnRequest", ask);
 
 /** Sets `physical`, so the member responds only after it has freed the space. */
 export function compaction(revision: number): Buffer {
-  return Buffer.concat([numberField(1, revision), numberField(2, 1)]);
+  return encode("CompactionRequest", { revision, physical: true });
 }
 
 /** Watches for puts, starting at the current revision. */
 export function watchKey(key: Bytes): Buffer {
-  const withoutDeletes = messageField(5, Buffer.from([1]));
-  return messageField(1, bytesField(1, key), withoutDeletes);
+  return encode("WatchRequest", { create: { key: bytesOf(key), filters: ["NODELETE"] } });
 }
 
 export function credentials(name: string, password: string): Buffer {
-  return Buffer.concat([bytesField(1, name), bytesField(2, password)]);
+  return encode("AuthenticateRequest", { name, password });
+}
+
+function bytesOf(value: Bytes): Uint8Array {
+  return typeof value === "string" ? Buffer.from(value) : value;
 }
 
 // ---- responses
@@ -93,12 +97,14 @@ export interface Header {
 }
 
 /** Every etcd response starts with a header. */
-export function headerOf(answer: Buffer): Header {
-  const fields = fieldsOf(bytesOf(fieldsOf(answer), 1));
+export const headerOf = (answer: Buffer): Header => headerIn(decode("AnyResponse", answer));
+
+function headerIn({ header }: Responses["AnyResponse"]): Header {
+  const { clusterId = 0n, memberId = 0n, revision = 0n } = header ?? {};
   return {
-    clusterId: idOf(fields, 1),
-    memberId: idOf(fields, 2),
-    revision: numberOf(fields, 3),
+    clusterId: clusterId.toString(16),
+    memberId: memberId.toString(16),
+    revision: Number(revision),
   };
 }
 
@@ -111,14 +117,6 @@ export interface RangeAnswer {
   readonly values: readonly KeyValue[];
 }
 
-function rangeAnswer(answer: Buffer): RangeAnswer {
-  const values = manyOf(fieldsOf(answer), 2).map((one) => {
-    const parts = fieldsOf(one);
-    return { key: bytesOf(parts, 1), value: bytesOf(parts, 5) };
-  });
-  return { values };
-}
-
 export interface TxnAnswer {
   readonly header: Header;
   /** Whether all compares held, so that `success` was done and not `failure`. */
@@ -128,11 +126,11 @@ export interface TxnAnswer {
 }
 
 export function txnAnswer(answer: Buffer): TxnAnswer {
-  const fields = fieldsOf(answer);
+  const response = decode("TxnResponse", answer);
   return {
-    header: headerOf(answer),
-    succeeded: numberOf(fields, 2) === 1,
-    ranges: manyOf(fields, 3).map((one) => rangeAnswer(bytesOf(fieldsOf(one), 1))),
+    header: headerIn(response),
+    succeeded: response.succeeded,
+    ranges: response.responses.map((one) => ({ values: one.range?.kvs ?? [] })),
   };
 }
 
@@ -152,53 +150,28 @@ export interface Status {
 }
 
 export function statusAnswer(answer: Buffer): Status {
-  const fields = fieldsOf(answer);
+  const status = decode("StatusResponse", answer);
   return {
-    header: headerOf(answer),
-    version: textOf(fields, 2),
-    leader: idOf(fields, 4),
-    isLearner: numberOf(fields, 10) === 1,
-    bytes: numberOf(fields, 3),
-    bytesInUse: numberOf(fields, 9),
-    quota: numberOf(fields, 12),
-    errors: manyOf(fields, 8).map((one) => one.toString()),
+    header: headerIn(status),
+    version: status.version,
+    leader: status.leader.toString(16),
+    isLearner: status.isLearner,
+    bytes: Number(status.dbSize),
+    bytesInUse: Number(status.dbSizeInUse),
+    quota: Number(status.dbSizeQuota),
+    errors: status.errors,
   };
 }
 
 /** The number of voting members. */
 export function membersAnswer(answer: Buffer): number {
-  return manyOf(fieldsOf(answer), 2).filter((one) => numberOf(fieldsOf(one), 5) === 0).length;
+  return decode("MemberListResponse", answer).members.filter(({ isLearner }) => !isLearner).length;
 }
 
-export function tokenAnswer(answer: Buffer): string {
-  return textOf(fieldsOf(answer), 2);
-}
+export const tokenAnswer = (answer: Buffer): string => decode("AuthenticateResponse", answer).token;
 
 /** Returns the reason if etcd cancelled the watch. */
 export function watchEnded(answer: Buffer): string | undefined {
-  const fields = fieldsOf(answer);
-  const canceled = numberOf(fields, 4) === 1;
-  return canceled ? `etcd cancelled the watch: ${textOf(fields, 6)}` : undefined;
-}
-
-const nothing: Buffer = Buffer.alloc(0);
-
-function manyOf(fields: readonly ProtobufField[], wanted: number): Buffer[] {
-  return fields.filter(({ field }) => field === wanted).map(({ bytes }) => bytes);
-}
-
-function bytesOf(fields: readonly ProtobufField[], wanted: number): Buffer {
-  return fields.find(({ field }) => field === wanted)?.bytes ?? nothing;
-}
-
-function textOf(fields: readonly ProtobufField[], wanted: number): string {
-  return bytesOf(fields, wanted).toString();
-}
-
-function numberOf(fields: readonly ProtobufField[], wanted: number): number {
-  return Number(fields.find(({ field }) => field === wanted)?.value ?? 0n);
-}
-
-function idOf(fields: readonly ProtobufField[], wanted: number): string {
-  return (fields.find(({ field }) => field === wanted)?.value ?? 0n).toString(16);
+  const { canceled, cancelReason } = decode("WatchResponse", answer);
+  return canceled ? `etcd cancelled the watch: ${cancelReason}` : undefined;
 }

@@ -1,97 +1,89 @@
-// The subset of protobuf that etcd's messages need: varints and length-delimited fields.
-//
-// A message is written and read as a list of fields. `messages.ts` defines the field numbers. Numbers are
-// read as bigints, because etcd's ids use all 64 bits.
+// Encodes and decodes the messages of etcd's gRPC API that Skein uses.
 
-const varintType = 0;
-const bytesType = 2;
+import { createRequire } from "node:module";
+import type { Root, Type } from "protobufjs";
 
-/** A field that is zero or empty is the same as one that is absent, and is left out. */
-export function numberField(field: number, value: number | bigint): Buffer {
-  if (value === 0 || value === 0n) return nothing;
-  return Buffer.concat([varint((field << 3) | varintType), varint(value)]);
-}
+/** The field numbers are those of etcd's rpc.proto and kv.proto, which are the same from 3.4 on. */
+const schema = `
+  syntax = "proto3";
 
-export function bytesField(field: number, value: Uint8Array | string): Buffer {
-  const bytes = typeof value === "string" ? Buffer.from(value) : value;
-  if (bytes.length === 0) return nothing;
-  return Buffer.concat([varint((field << 3) | bytesType), varint(bytes.length), bytes]);
-}
+  message RangeRequest { bytes key = 1; bytes range_end = 2; int64 limit = 3; bool keys_only = 8; }
+  message PutRequest { bytes key = 1; bytes value = 2; }
+  message DeleteRangeRequest { bytes key = 1; bytes range_end = 2; }
+  message RequestOp { RangeRequest range = 1; PutRequest put = 2; DeleteRangeRequest delete_range = 3; }
+  message Compare {
+    enum Result { EQUAL = 0; GREATER = 1; LESS = 2; }
+    enum Target { VERSION = 0; CREATE = 1; VALUE = 3; }
+    Result result = 1; Target target = 2; bytes key = 3; bytes value = 7; bytes range_end = 64;
+  }
+  message TxnRequest { repeated Compare compare = 1; repeated RequestOp success = 2; repeated RequestOp failure = 3; }
+  message CompactionRequest { int64 revision = 1; bool physical = 2; }
+  message WatchCreateRequest {
+    enum Filter { NOPUT = 0; NODELETE = 1; }
+    bytes key = 1; repeated Filter filters = 5;
+  }
+  message WatchRequest { WatchCreateRequest create = 1; }
+  message AuthenticateRequest { string name = 1; string password = 2; }
 
-/** Encodes a nested message, even if it is empty. */
-export function messageField(field: number, ...parts: readonly Uint8Array[]): Buffer {
-  const size = parts.reduce((sum, { length }) => sum + length, 0);
-  return Buffer.concat([varint((field << 3) | bytesType), varint(size), ...parts]);
-}
+  message Header { uint64 cluster_id = 1; uint64 member_id = 2; int64 revision = 3; }
+  message AnyResponse { Header header = 1; }
+  message KeyValue { bytes key = 1; bytes value = 5; }
+  message RangeResponse { repeated KeyValue kvs = 2; }
+  message ResponseOp { RangeResponse range = 1; }
+  message TxnResponse { Header header = 1; bool succeeded = 2; repeated ResponseOp responses = 3; }
+  message StatusResponse {
+    Header header = 1; string version = 2; int64 db_size = 3; uint64 leader = 4; repeated string errors = 8;
+    int64 db_size_in_use = 9; bool is_learner = 10; int64 db_size_quota = 12;
+  }
+  message Member { bool is_learner = 5; }
+  message MemberListResponse { repeated Member members = 2; }
+  message AuthenticateResponse { string token = 2; }
+  message WatchResponse { bool canceled = 4; string cancel_reason = 6; }`;
 
-export interface ProtobufField {
-  readonly field: number;
-  /** 0n unless it is a varint. */
-  readonly value: bigint;
-  /** A view of the input. Empty for a varint. */
-  readonly bytes: Buffer;
-}
-
-/** Returns the fields of a message in order. Throws if the bytes are malformed. */
-export function fieldsOf(message: Buffer): ProtobufField[] {
-  const fields: ProtobufField[] = [];
-  let at = 0;
-  const number = (): bigint => {
-    const [value, next] = readVarint(message, at);
-    at = next;
-    return value;
+/** A response as it is decoded. An absent message is null, and any other absent field is zero or empty. */
+export interface Responses {
+  readonly AnyResponse: {
+    readonly header: Readonly<Record<"clusterId" | "memberId" | "revision", bigint>> | null;
   };
-  while (at < message.length) {
-    const tag = Number(number());
-    const field = tag >>> 3;
-    const type = tag & 7;
-    if (type === varintType) fields.push({ field, value: number(), bytes: nothing });
-    else {
-      const size = type === bytesType ? Number(number()) : (fixedSizes.get(type) ?? -1);
-      if (size < 0 || at + size > message.length) throw cut(message);
-      fields.push({ field, value: 0n, bytes: message.subarray(at, at + size) });
-      at += size;
-    }
-  }
-  return fields;
+  readonly TxnResponse: Responses["AnyResponse"] & {
+    readonly succeeded: boolean;
+    readonly responses: readonly {
+      readonly range: { readonly kvs: readonly Readonly<Record<"key" | "value", Buffer>>[] } | null;
+    }[];
+  };
+  readonly StatusResponse: Responses["AnyResponse"] & {
+    readonly version: string;
+    readonly dbSize: bigint;
+    readonly leader: bigint;
+    readonly errors: readonly string[];
+    readonly dbSizeInUse: bigint;
+    readonly isLearner: boolean;
+    readonly dbSizeQuota: bigint;
+  };
+  readonly MemberListResponse: { readonly members: readonly { readonly isLearner: boolean }[] };
+  readonly AuthenticateResponse: { readonly token: string };
+  readonly WatchResponse: { readonly canceled: boolean; readonly cancelReason: string };
 }
 
-const nothing: Buffer = Buffer.alloc(0);
-/** Types that etcd does not use today: skipped over as bytes. */
-const fixedSizes: ReadonlyMap<number, number> = new Map([
-  [1, 8],
-  [5, 4],
-]);
-
-function varint(value: number | bigint): Buffer {
-  const bytes: number[] = [];
-  let rest = BigInt(value);
-  while (rest > 0x7fn) {
-    bytes.push(Number(rest & 0x7fn) | 0x80);
-    rest >>= 7n;
-  }
-  bytes.push(Number(rest));
-  return Buffer.from(bytes);
+/** A field of type `bytes` must be given as bytes, because the library reads a string as base64. */
+export function encode(name: `${string}Request`, request: object): Buffer {
+  const type = typeNamed(name);
+  const bytes = type.encode(type.fromObject(request)).finish();
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-function readVarint(bytes: Buffer, start: number): readonly [value: bigint, next: number] {
-  let small = 0;
-  for (let at = start; at < start + 4; at++) {
-    const byte = bytes[at];
-    if (byte === undefined) throw cut(bytes);
-    small |= (byte & 0x7f) << (7 * (at - start));
-    if (byte < 0x80) return [BigInt(small), at + 1];
-  }
-  let value = BigInt(small);
-  for (let at = start + 4; at < start + 10; at++) {
-    const byte = bytes[at];
-    if (byte === undefined) throw cut(bytes);
-    value |= BigInt(byte & 0x7f) << BigInt(7 * (at - start));
-    if (byte < 0x80) return [BigInt.asUintN(64, value), at + 1];
-  }
-  throw cut(bytes);
+/** Throws if the bytes are malformed. The fields of type `bytes` are views of them. */
+export function decode<Name extends keyof Responses>(name: Name, bytes: Buffer): Responses[Name] {
+  const type = typeNamed(name);
+  // The library derives no static types from a schema.
+  return type.toObject(type.decode(bytes), { defaults: true, longs: BigInt }) as Responses[Name];
 }
 
-function cut(bytes: Buffer): Error {
-  return new Error(`${bytes.length} bytes are not a protobuf message`);
+const require = createRequire(import.meta.url);
+let root: Root | undefined;
+
+/** Every master imports this file, but only one on etcd should pay for loading the library. */
+function typeNamed(name: string): Type {
+  root ??= (require("protobufjs") as typeof import("protobufjs")).parse(schema).root;
+  return root.lookupType(name);
 }

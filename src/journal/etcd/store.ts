@@ -19,7 +19,7 @@ import { EtcdRefusal } from "./errors.ts";
 import { decodeHead, decodeId, decodeSlot, encodeHead, encodeId, encodeSlot } from "./keys.ts";
 import { JournalKeys, type BatchSlot } from "./keys.ts";
 import { compaction, isAbsent, methods, opDelete, opPut, opRange, txn } from "./messages.ts";
-import { txnAnswer, valueIs, type RangeAnswer, type TxnAsk } from "./messages.ts";
+import { txnAnswer, valueIs, type Operation, type RangeAnswer, type TxnAsk } from "./messages.ts";
 
 /** A trim deletes this many keys per transaction, which takes etcd a few milliseconds. */
 const trimSlice = 512;
@@ -152,11 +152,11 @@ export class EtcdStore {
   }
 
   /** The operations that read the journal id and the head. */
-  #preamble(): Buffer[] {
+  #preamble(): Operation[] {
     return [opRange({ key: this.#keys.journal }), opRange({ key: this.#keys.head })];
   }
 
-  async #read(ops: readonly Buffer[]) {
+  async #read(ops: readonly Operation[]) {
     const seen = this.#seen;
     const ask = txn({ success: [...this.#preamble(), ...ops] });
     const answer = await this.#client.call(methods.txn, ask, { linear: "read" });
