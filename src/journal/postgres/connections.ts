@@ -63,33 +63,18 @@ function appendCaller(connection: Connection, server: Server): Database["callApp
   const { schema } = server;
   const name = sql`${schema}.append`;
   const direct = new WeakMap<Client, Predicate | undefined>();
-  return (values) => {
-    let isOnTrial = false;
-    const append = async (client: Client): Promise<boolean> => {
+  return (values) =>
+    connection.use(async (client) => {
       if (!direct.has(client)) {
-        const oid = isOnTrial ? undefined : await findFunction(client, name, callMs);
-        isOnTrial = oid !== undefined;
-        direct.set(client, oid === undefined ? undefined : await openPredicate(client, oid, name));
-        isOnTrial = false;
+        const oid = await findFunction(client, name, callMs);
+        direct.set(client, oid === undefined ? undefined : openPredicate(client, oid, name));
       }
       const call = direct.get(client);
       if (call) return call(values);
       // A row without columns is the shortest response, and a call in FROM would take longer to plan and run.
       const statement = sql`select where ${name}(${values})`;
       return (await send(client, schema, { opening: limited(callMs), statement }))?.length === 1;
-    };
-    return connection.use(append).catch(async (error: unknown) => {
-      if (!isOnTrial || !(error instanceof DatabaseFailure)) throw error;
-      // A failed trial has destroyed its connection before the batch was sent. The next one uses statements.
-      const isAppended = await connection.use(append);
-      server.warn(
-        `A trial function call to PostgreSQL at ${server.address} failed`,
-        error.why,
-        "Commits take two round trips until the master reconnects. If this recurs, check any tracer in the master, and the version of `pg`.",
-      );
-      return isAppended;
     });
-  };
 }
 
 /** A replica refuses `read write`, so nothing stale is read. The rest overrides the role's defaults. */

@@ -6,8 +6,13 @@
 // Not every pooler supports it, so it is used only on a connection that has a backend to itself. A pooler must invent
 // the process id that it reports at login, because it has no such backend.
 //
-// The driver does not support it either, so this file relies on the driver's internals. An update or a tracer may
-// change those, so each connection begins with a trial call.
+// The driver does not support the message, so this file uses the driver's internals, and package.json pins its version.
+// The alternatives are worse:
+//
+// - Bound parameters, which are the driver's public API, put every batch and its secrets into the server's log under
+//   `log_statement` or `log_min_duration_statement`. Only a superuser may turn that off.
+// - With COPY alone, a commit of 400 bytes took 0.9 ms instead of 0.5 ms, on loopback and PostgreSQL 15. A job of five
+//   steps took 25% longer, and 30% more of the master's CPU. A remote database adds its latency a second time.
 
 import type { Duplex } from "node:stream";
 import type { Client } from "pg";
@@ -21,8 +26,6 @@ const responseType = "V".charCodeAt(0);
 /** The type and the length of a message. */
 const headBytes = 5;
 const formats = { text: 0, binary: 1 } as const;
-/** The built-in function behind `=` for integers. Its oid is the same in every version. */
-export const int4eqOid = 65;
 
 /**
  * Returns a function's oid, or undefined if it must be called in a statement. No statement precedes a call, so this
@@ -41,18 +44,17 @@ export async function findFunction(
   return [results].flat().at(-1)?.rows[0]?.[0] ?? undefined;
 }
 
-/**
- * Prepares the calls of a function that returns a boolean. Call this at most once per connection. If the trial fails,
- * the connection is unusable.
- */
-export async function openPredicate(client: Client, oid: number, name: Sql): Promise<Predicate> {
+/** Prepares the calls of a function that returns a boolean. Call this at most once per connection. */
+export function openPredicate(client: Client, oid: number, name: Sql): Predicate {
   const Query = queryClassOf(client);
   const { stream } = client.connection;
   let result: boolean | undefined;
   divertResponses(stream, (message) => (result = message.at(-1) === 1));
   // Tracers expect a real query. They show its text, which is never sent.
-  const call = (text: string, message: Buffer) =>
+  const text = `select ${name.sql}(...)`;
+  return (values) =>
     new Promise<boolean>((resolve, reject) => {
+      const message = callMessage(oid, values);
       result = undefined;
       // The result precedes the commit, which may still fail.
       const query = new Query(text, (error) => {
@@ -62,9 +64,6 @@ export async function openPredicate(client: Client, oid: number, name: Sql): Pro
       });
       client.query(Object.assign(query, { submit: () => void stream.write(message) }));
     });
-  if (!(await call("select int4eq(...)", callMessage(int4eqOid, [1, 1]))))
-    throw new Error("the function call returned a wrong result");
-  return (values) => call(`select ${name.sql}(...)`, callMessage(oid, values));
 }
 
 function callMessage(oid: number, values: readonly Argument[]): Buffer {

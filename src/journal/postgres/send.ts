@@ -10,7 +10,7 @@
 import type { Client, Connection, QueryResult } from "pg";
 import { dataMark, type Sql } from "./sql.ts";
 
-/** The driver's types omit these. */
+/** The driver has no public API for COPY. `pg-copy-streams` cannot return the rows of the statement that follows. */
 interface CopyConnection extends Connection {
   sendCopyFromChunk(chunk: Buffer): void;
   endCopyFrom(): void;

@@ -1,7 +1,6 @@
 /** A relay in front of PostgreSQL that checks the order of messages, and can hold back the data of one append. */
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
-import { int4eqOid } from "../../../src/journal/postgres/function-call.ts";
 
 /** The server awaits the data. The client hears nothing more, and the server does not learn that it left. */
 export interface HeldAppend {
@@ -44,8 +43,7 @@ export async function appendRelay(port: number) {
         if (invitation !== (isCall ? readyForQuery : copyInResponse)) outOfTurn.push(type);
         if (type !== copyData) invitation = undefined;
       }
-      // A connection's trial call is not an append.
-      if (hold && type === functionCall && message.readUInt32BE(5) !== int4eqOid) held = [];
+      if (hold && type === functionCall) held = [];
       if (held) held.push(message);
       else server.write(message);
       if (hold && type === query && message.includes(".append(")) held = [message];

@@ -10,7 +10,12 @@ import { Client, type Query } from "pg";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { fill, nextBatch, patiently } from "../../../src/journal/batches.fixture.ts";
 import { JournalHalt } from "../../../src/journal/halt.ts";
-import { emptyHead, EngineUnavailable, openJournal } from "../../../src/journal/index.ts";
+import {
+  emptyHead,
+  encodeBatch,
+  EngineUnavailable,
+  openJournal,
+} from "../../../src/journal/index.ts";
 import { openPostgresJournal, withPostgres } from "../../../src/journal/postgres.ts";
 import { databaseOf } from "../../../src/journal/postgres/database.ts";
 import { OutboxTable } from "../../../src/journal/postgres/outbox.ts";
@@ -86,12 +91,12 @@ function protectionOf(query: string, host = "localhost", port = postgres.port): 
   ).catch(String);
 }
 
-/** Passes each query of the driver to `change` first, as a tracer or another version could. */
-function interceptQueries(change: (query: unknown, client: Client) => void): void {
+/** Passes each query of the driver to `change` first, as a tracer does. */
+function interceptQueries(change: (query: unknown) => void): void {
   const original: unknown = Reflect.get(Client.prototype, "query");
   if (typeof original !== "function") throw new TypeError("the driver has no query method");
   Reflect.set(Client.prototype, "query", function (this: Client, ...args: unknown[]): unknown {
-    change(args[0], this);
+    change(args[0]);
     return Reflect.apply(original, this, args);
   });
   onTestFinished(() => void Reflect.set(Client.prototype, "query", original));
@@ -199,6 +204,30 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
       ]);
     });
 
+    test("leaves none of its bytes in the server's log, even if it fails", async () => {
+      const { journal, schema } = await opened({ port: port() });
+      for (const setting of ["log_statement = 'all'", "log_min_duration_statement = 0"])
+        await postgres.query(`alter system set ${setting}`);
+      onTestFinished(async () => {
+        await postgres.query("alter system reset all");
+        await postgres.query("select pg_reload_conf()");
+      });
+      await postgres.query("select pg_reload_conf()");
+      const bytes = Buffer.from("hunter2".repeat(20));
+      const rest = { journalId: journal.journalId, format: 1, time: 0, wall: 0, bytes };
+      const first = encodeBatch({ ...nextBatch(journal, emptyHead), ...rest });
+      expect(await journal.append(0, first)).toEqual({ kind: "appended" });
+      const second = encodeBatch({ ...nextBatch(journal, await journal.head()), ...rest });
+      await postgres.query(`alter table ${schema}.batches rename to away`);
+      expect(await journal.append(1, second)).toMatchObject({ kind: "unknown" });
+      await until(() => postgres.log.includes(`"${schema}.batches" does not exist`));
+      expect(postgres.log).toContain("duration:");
+      // The encoding in base64 depends on the offset.
+      for (const part of [0, 1, 2].map((at) => bytes.subarray(at, at + 9)))
+        for (const encoding of ["utf8", "hex", "base64"] as const)
+          expect(postgres.log).not.toContain(part.toString(encoding));
+    });
+
     test("whose commit fails is not acknowledged", async () => {
       const { journal, schema } = await opened({ port: port() });
       await postgres.query(
@@ -252,23 +281,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
       if (isFunctionCall(query)) callbacks.push(typeof Reflect.get(query, "callback"));
     });
     expect((await fill((await opened()).journal, { count: 2 })).head.index).toBe(2);
-    expect(callbacks).toEqual(["function", "function", "function"]);
-  });
-
-  test.for<[string, (query: Query, client: Client, clock: HandClock) => void]>([
-    ["throws", () => expect.unreachable()],
-    ["sends the query's text instead", (query) => Reflect.deleteProperty(query, "submit")],
-    ["never responds", (query, _, clock) => Reflect.set(query, "submit", () => clock.pass(5_000))],
-  ])("if the driver %s at a function call, appends succeed as statements", async ([, change]) => {
-    using relay = await appendRelay(postgres.port);
-    const { journal, clock } = await opened({ port: relay.port });
-    interceptQueries((query, client) => isFunctionCall(query) && change(query, client, clock));
-    const { head, result } = await fill(journal, { count: 1 });
-    expect(result).toEqual({ kind: "appended" });
-    relay.sent.length = 0;
-    expect(await journal.append(1, nextBatch(journal, head))).toEqual({ kind: "appended" });
-    expect(relay.sent.join("")).toBe("Qdc");
-    expect(journal.warnings).toMatchObject([{ text: expect.stringContaining("function call") }]);
+    expect(callbacks).toEqual(["function", "function"]);
   });
 
   test.for([
