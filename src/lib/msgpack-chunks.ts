@@ -1,4 +1,8 @@
 // Writes and reads one large MessagePack document in chunks, without ever holding all of its bytes.
+//
+// This uses the library's private members, because its public API encodes only entire values, and streams only
+// asynchronously and at the top level. A snapshot is one map of long lists, so its bytes would have to fit in memory
+// beside the state.
 
 import { ExactDecoder, ExactEncoder } from "./msgpack.ts";
 

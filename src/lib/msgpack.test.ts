@@ -1,7 +1,7 @@
 import { decode, encode } from "@msgpack/msgpack";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { BoundedDecoder, ExactDecoder, ExactEncoder, isFragile, QuickEncoder } from "./msgpack.ts";
+import { BoundedDecoder, ExactDecoder, ExactEncoder, isFragile } from "./msgpack.ts";
 import { anyText, oddNumber } from "./odd-values.fixture.ts";
 
 const again = (value: unknown) => new ExactDecoder().decode(new ExactEncoder().encode(value));
@@ -12,17 +12,6 @@ test("any UTF-16 string comes back unchanged, as a value and as a key", async ()
     expect(again([text, { [`${key}.`]: text }])).toStrictEqual([text, { [`${key}.`]: text }]);
   });
   await fc.assert(property, settings);
-});
-
-test("the quick encoder writes the library's bytes", async () => {
-  const ascii = fc.constantFrom(31, 32, 255, 256, 1_024, 1_025).map((length) => "x".repeat(length));
-  const item = fc.oneof(fc.jsonValue(), anyText, ascii, fc.uint8Array(), fc.constant(new Date(7)));
-  const property = fc.property(fc.array(item), (value) => {
-    expect(
-      Buffer.compare(new QuickEncoder({ initialBufferSize: 1 }).encode(value), encode(value)),
-    ).toBe(0);
-  });
-  await fc.assert(property, { numRuns: 300 });
 });
 
 test("a bounded decoder has its entire budget for each message, and rejects trailing bytes", () => {

@@ -6,14 +6,15 @@
 // bytes each (WTF-8). These classes do the same for long strings.
 //
 // The library has no option for this, so the classes override private methods, and package.json pins its version.
+// No other release or library can read what is stored either. 3.1.6 also replaces the lone surrogates of short strings,
+// and rejects the keys `constructor` and `prototype`, which a label may have. `msgpackr` 2.1 replaces all lone
+// surrogates, drops the sign of -0, and reads a 64-bit integer as a bigint.
 
 import { Decoder, Encoder, type DecoderOptions, type EncoderOptions } from "@msgpack/msgpack";
 
 /** Up to these sizes, the library uses its own UTF-8 routines, which are lossless. */
 const exactUnitsMax = 50;
 const exactBytesMax = 200;
-/** A longer string is copied faster by native code. */
-const loopUnitsMax = 1_024;
 const halfPair = /(\p{Cs})/u;
 const byteOrderMark = "\ufeff";
 
@@ -29,14 +30,10 @@ interface Cursor {
   pos: number;
 }
 interface EncoderInside extends Cursor, Pick<Encoder, "encode" | "encodeSharedRef"> {
-  ensureBufferSizeToWrite(bytes: number): void;
   encodeString(text: string): void;
   encodeNumber(value: number): void;
   encodeNumberAsFloat(value: number): void;
   encodeMap(map: object, depth: number): void;
-  encodeObject(value: unknown, depth: number): void;
-  encodeArray(items: readonly unknown[], depth: number): void;
-  encodeBinary(bytes: Uint8Array): void;
   doEncode(value: unknown, depth: number): void;
   writeU8(value: number): void;
   writeU32(value: number): void;
@@ -56,46 +53,8 @@ interface DecoderInside extends Cursor, Pick<Decoder, "decode"> {
 const OpenEncoder = Encoder as unknown as new (options?: EncoderOptions) => EncoderInside;
 const OpenDecoder = Decoder as unknown as new (options?: DecoderOptions) => DecoderInside;
 
-/** Writes the same bytes as the library, with fewer calls for what most messages consist of. */
-export class QuickEncoder extends OpenEncoder {
-  override encodeString(text: string): void {
-    if (text.length > loopUnitsMax || !this.#encodeAscii(text)) super.encodeString(text);
-  }
-
-  /** A fast path for ASCII, with one pass instead of three. A small job consists mostly of ids, labels and hashes. */
-  #encodeAscii(text: string): boolean {
-    const { length } = text;
-    this.ensureBufferSizeToWrite(3 + length);
-    const { bytes } = this;
-    let at = this.pos;
-    if (length >= 32) bytes[at++] = length >= 256 ? 0xda : 0xd9;
-    if (length >= 256) bytes[at++] = length >> 8;
-    bytes[at++] = length >= 32 ? length & 0xff : 0xa0 + length;
-    for (let i = 0; i < length; i++) {
-      const unit = text.charCodeAt(i);
-      if (unit > 0x7f) return false;
-      bytes[at++] = unit;
-    }
-    this.pos = at;
-    return true;
-  }
-
-  /** The library offers every object to its extensions, although the only one is for dates. */
-  override encodeObject(value: unknown, depth: number): void {
-    if (Array.isArray(value)) this.encodeArray(value, depth);
-    else if (value instanceof Uint8Array) this.encodeBinary(value);
-    else if (value?.constructor === Object) this.encodeMap(value, depth);
-    else super.encodeObject(value, depth);
-  }
-
-  override writeU8(value: number): void {
-    if (this.pos === this.bytes.length) this.ensureBufferSizeToWrite(1);
-    this.bytes[this.pos++] = value;
-  }
-}
-
 /** Use this only for data that Skein itself reads back. Other programs may reject WTF-8. */
-export class ExactEncoder extends QuickEncoder {
+export class ExactEncoder extends OpenEncoder {
   override encodeString(text: string): void {
     super.encodeString(text);
     if (text.length <= exactUnitsMax || !halfPair.test(text)) return;
@@ -134,7 +93,8 @@ const keptBytesMax = 4 * 1024;
 
 /**
  * Decodes messages from an untrusted sender. The library allocates whatever a header announces, so five bytes could
- * take 256 MiB. This calls `onExceeded`, which must throw, before one message would take more than `heapBytesMax`.
+ * take 256 MiB. Its options bound each list, but not their sum. This calls `onExceeded`, which must throw, before one
+ * message would take more than `heapBytesMax`.
  */
 export class BoundedDecoder extends ExactDecoder {
   readonly #onExceeded: () => never;

@@ -4,131 +4,172 @@
 // Only the journal decides anything. A message is a notification, evidence, or a go-ahead (for a trim or a
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
-import type { Ages, NamedAlert } from "./model/alerts.ts";
+import { z } from "zod";
+import { limits } from "./limits.ts";
+import { pastLimits } from "./limits/past.ts";
 import type { ArchiveGaps } from "./masters/archive-gaps.ts";
-import type { Incarnation, PayloadHash } from "./ids.ts";
+import {
+  hash,
+  incarnation,
+  message,
+  name,
+  shortText,
+  text,
+  textMax,
+  textUpTo,
+  versions,
+  whole,
+  type Valid,
+} from "./message-schema.ts";
+import type { Ages, NamedAlert } from "./model/alerts.ts";
 import type { FeatureLevels } from "./model/cluster.ts";
 
 export const peerProtocol = { min: 1, max: 1 } as const;
 
+/** Larger than any cluster needs, but small enough that one message cannot stall the receiver. */
+const itemsMax = 100_000;
+const addressesMax = 16;
+const abort = true;
+const hashes = z.array(hash).max(itemsMax);
+const levels: z.ZodType<FeatureLevels> = versions;
+
 /** Identifies the sender. */
-export interface PeerIdentity {
-  readonly id: string;
-  readonly incarnation: Incarnation;
-  readonly version: string;
+const identity = z.object({
+  id: name,
+  incarnation,
+  version: shortText,
   /** The release of the time zone data in the sender's Node, such as "2025c". */
-  readonly tzdata?: string | undefined;
+  tzdata: shortText.optional(),
   /** The feature levels that the sender can read and write. */
-  readonly levels: FeatureLevels;
-  readonly journalId: string;
+  levels,
+  journalId: shortText,
   /** The sender's wall clock at the time of sending. */
-  readonly wall: number;
-}
+  wall: z.number(),
+});
+export type PeerIdentity = Valid<typeof identity>;
+
+/** The sender is exiting or following another leader. This is handled like a dropped connection. */
+const goodbye = message("goodbye", { reason: text });
 
 // ── standby to leader ────────────────────────────────────────────────────────────────────
 
 /** The first message on a connection. */
-export interface PeerHello extends PeerIdentity {
-  readonly kind: "hello";
-  readonly protocol: readonly [min: number, max: number];
-  readonly addresses: readonly string[];
-}
-
-/** The standby's progress. It is sent after hello, on every change, and at least twice a second. */
-export interface PeerStanding {
-  readonly kind: "standing";
-  readonly applied: number;
-  /** The index up to which the standby's archive is on disk. */
-  readonly watermark: number;
-  /** The index of the newest snapshot that was verified by loading it, or 0. */
-  readonly snapshot: number;
-  /** The index of a batch whose digest differs from the standby's even after recomputing it, or 0. */
-  readonly doubts: number;
-  /** The standby's wall clock at the time of sending. */
-  readonly wall: number;
-  /** The standby's own alerts, until the journal has them and they are over. */
-  readonly troubles: readonly PeerAlert[];
-  /** Absent if the archive is complete. */
-  readonly gaps?: ArchiveGaps | undefined;
-  /** The limits of the standby's process and of its heap. */
-  readonly memoryBytes: number;
-  readonly heapBytes: number;
-  /** Absent if the standby could not take over. */
-  readonly reach?: WorkerReach | undefined;
-  /** The first batch of a loss that the journal has not recorded (X30). */
-  readonly lost?: number | undefined;
-}
+const hello = message("hello", {
+  ...identity.shape,
+  protocol: versions,
+  addresses: z.array(z.url({ abort }).max(textMax, { abort })).max(addressesMax),
+});
+export type PeerHello = Valid<typeof hello>;
 
 /** The workers that can reach a master (L8). */
-export interface WorkerReach {
-  readonly workers: number;
+const reach = z.object({
+  workers: whole,
   /** How many of them the journal shows as silent or lost, or does not know. */
-  readonly unserved: number;
-}
+  unserved: whole,
+});
+export type WorkerReach = Valid<typeof reach>;
+
+const alertText = textUpTo(pastLimits.alertTextMax);
 
 /** An alert about its sender. It has ages instead of times, because the clocks may differ. */
 export type PeerAlert = Pick<NamedAlert, "name" | "level" | "text" | "hint" | "facts"> & Ages;
+const alert: z.ZodType<PeerAlert> = z.object({
+  name: shortText,
+  level: z.enum(["warn", "bad"]),
+  text: alertText,
+  hint: alertText.nullable(),
+  facts: z
+    .record(text, z.union([text, z.number(), z.boolean()]))
+    .refine((all) => JSON.stringify(all).length <= pastLimits.alertTextMax, {
+      abort,
+      error: "too long",
+    })
+    .exactOptional(),
+  firstMs: whole,
+  lastMs: whole,
+});
+
+const gaps: z.ZodType<ArchiveGaps> = z.object({
+  missing: z.array(z.object({ first: whole, last: whole })).max(itemsMax),
+  repair: z.enum(["running", "pending", "impossible"]),
+  error: text.optional(),
+});
+
+/** The standby's progress. It is sent after hello, on every change, and at least twice a second. */
+const standing = message("standing", {
+  applied: whole,
+  /** The index up to which the standby's archive is on disk. */
+  watermark: whole,
+  /** The index of the newest snapshot that was verified by loading it, or 0. */
+  snapshot: whole,
+  /** The index of a batch whose digest differs from the standby's even after recomputing it, or 0. */
+  doubts: whole,
+  /** The standby's wall clock at the time of sending. */
+  wall: whole,
+  /** The standby's own alerts, until the journal has them and they are over. */
+  troubles: z.array(alert).max(limits.alertsMax),
+  /** Absent if the archive is complete. */
+  gaps: gaps.optional(),
+  /** The limits of the standby's process and of its heap. */
+  memoryBytes: whole,
+  heapBytes: whole,
+  /** Absent if the standby could not take over. */
+  reach: reach.optional(),
+  /** The first batch of a loss that the journal has not recorded (X30). */
+  lost: whole.optional(),
+});
+export type PeerStanding = Valid<typeof standing>;
 
 /** Answers `fetch`, fully or in part: these payloads are fsynced on the standby as of index `applied`. */
-export interface PeerHave {
-  readonly kind: "have";
-  readonly hashes: readonly PayloadHash[];
-  readonly applied: number;
-}
+const have = message("have", { hashes, applied: whole });
 
-/** The sender is exiting or following another leader. This is handled like a dropped connection. */
-export interface PeerGoodbye {
-  readonly kind: "goodbye";
-  readonly reason: string;
-}
-
-export type FromStandby = PeerHello | PeerStanding | PeerHave | PeerGoodbye;
+export const fromStandby = [hello, standing, have, goodbye];
+export type FromStandby = Valid<(typeof fromStandby)[number]>;
 
 // ── leader to standby ────────────────────────────────────────────────────────────────────
 
 /** Answers hello, and is sent again whenever `leads` changes. */
-export interface PeerWelcome extends PeerIdentity {
-  readonly kind: "welcome";
+const welcome = message("welcome", {
+  ...identity.shape,
   /** The negotiated protocol version. */
-  readonly protocol: number;
+  protocol: whole,
   /** Whether the sender leads in `term`. */
-  readonly leads: boolean;
+  leads: z.boolean(),
   /** The term of the last `elected` entry that the sender applied. */
-  readonly term: number;
-}
+  term: whole,
+});
+export type PeerWelcome = Valid<typeof welcome>;
 
 /** The journal has grown to this index. It is also sent twice a second as a heartbeat. */
-export interface PeerAppended {
-  readonly kind: "appended";
-  readonly index: number;
+const appended = message("appended", {
+  index: whole,
   /**
    * True if the batch is a renewal that has just been stored. The leader then sends false as it begins to append anything
    * but another renewal. Heartbeats leave it out.
    */
-  readonly isIdle?: boolean | undefined;
+  isIdle: z.boolean().optional(),
   /** The keys of the open alerts that the leader no longer finds, if there are any. */
-  readonly stopped?: readonly string[] | undefined;
-}
+  stopped: z.array(text).max(itemsMax).optional(),
+});
+export type PeerAppended = Valid<typeof appended>;
 
 /**
  * Asks the standby to copy these payloads and answer with `have`. It must apply index `after` first: a
  * payload freed by an earlier entry may have been stored again, and that entry would delete the new copy. The
  * request is repeated until it is answered.
  */
-export interface PeerFetch {
-  readonly kind: "fetch";
-  readonly hashes: readonly PayloadHash[];
-  readonly after: number;
-}
+const fetch = message("fetch", { hashes, after: whole });
+export type PeerFetch = Valid<typeof fetch>;
 
 /** The two masters are incompatible, and the connection is closed. */
-export interface PeerRefuse {
-  readonly kind: "refuse";
+const refuse = message("refuse", {
   /** An error code from errors.ts. */
-  readonly code: string;
-  readonly message: string;
-}
+  code: shortText,
+  message: text,
+});
+export type PeerRefuse = Valid<typeof refuse>;
 
-export type ToStandby = PeerWelcome | PeerAppended | PeerFetch | PeerRefuse | PeerGoodbye;
+export const toStandby = [welcome, appended, fetch, refuse, goodbye];
+export type ToStandby = Valid<(typeof toStandby)[number]>;
 
 export type PeerMessage = FromStandby | ToStandby;

@@ -10,6 +10,8 @@ import { protocolVersion, protocolVersionMin } from "./messages.ts";
 import { endReasons } from "./model.ts";
 import { encodeOutcomes, encodeStored } from "./outcome-block.ts";
 import { encodeRecord } from "./outcome-stream.ts";
+import { all as fromMaster } from "./session/from-master.ts";
+import { all as fromWorker } from "./session/from-worker.ts";
 import { ByteWriter } from "./varint.ts";
 
 const beside = (name: string): string => readFileSync(new URL(name, import.meta.url), "utf8");
@@ -99,16 +101,13 @@ describe("protocol/README.md", () => {
     expect(isReferenceLine(bytesShown("reference-stored"))).toBe(true);
   });
 
-  it("its tables hold every message of messages.ts, and no others", () => {
+  it("its tables hold every message of a session, and no others", () => {
     const [, worker = "", master = ""] =
       /## Messages of a worker\n([^]*?)## Messages of a master\n([^]*?)### Refusals/.exec(readme) ??
       [];
     const rows = [worker, master].flatMap((text) => [...text.matchAll(/^\| `(\w+)` \|/gm)]);
-    const kinds = [...beside("messages.ts").matchAll(/readonly kind: "(\w+)"/g)];
-    const names = (matches: readonly RegExpExecArray[]) =>
-      matches.map(([, name]) => name).toSorted();
-    // A `start` is a `run` that the worker has expanded.
-    expect(names(rows)).toEqual(names(kinds).filter((name) => name !== "start"));
+    const kinds = [...fromWorker, ...fromMaster].map(({ shape }) => shape.kind.value);
+    expect(rows.map(([, name]) => name).toSorted()).toEqual(kinds.toSorted());
   });
 
   it("its table of end reasons is that of model.ts", () => {

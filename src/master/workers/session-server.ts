@@ -17,7 +17,7 @@ import type { WorkerConnection } from "./session-ports.ts";
 import type { WorkerSessions } from "./sessions.ts";
 import { bearerOf } from "../access/bearer.ts";
 import { namedByBlocks } from "../deciding/loop/admission.ts";
-import { MessageError } from "../access/sockets/message-fields.ts";
+import { MessageError } from "../access/sockets/check-message.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import { PayloadGate } from "../masters/payloads/payload-gate.ts";
 import { remoteOf, type ServeSocket } from "../access/sockets/upgrades.ts";

@@ -42,7 +42,7 @@ export type NamedFile = z.infer<typeof namedFileSchema>;
 
 export const namedFilesSchema = z.strictObject({
   host: z.string(),
-  files: z.array(namedFileSchema),
+  files: z.array(namedFileSchema).readonly(),
 });
 export type NamedFiles = z.infer<typeof namedFilesSchema>;
 

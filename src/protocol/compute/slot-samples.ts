@@ -15,7 +15,7 @@ export const measuredSchema = z.object({ cpu: whole, memory: whole });
 export type Measured = z.infer<typeof measuredSchema>;
 
 /** The busiest of the shared slots with one key. The last two fields are about all of them. */
-const sampleSchema = z.object({
+export const sampleSchema = z.object({
   key: z.string().max(256),
   attempts: whole,
   cores: z.number().min(0),
@@ -24,11 +24,6 @@ const sampleSchema = z.object({
   ranOutOfMemory: z.boolean(),
 });
 export type SlotSample = z.infer<typeof sampleSchema>;
-
-export const loadUseSchema = z.object({
-  measured: measuredSchema.optional(),
-  shared: z.array(sampleSchema).max(samplesMax).optional(),
-});
 
 /** Tasks with the same key share slots. */
 export function sampleKey({

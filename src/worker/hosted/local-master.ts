@@ -142,7 +142,7 @@ export function isUnderTest(env: NodeJS.ProcessEnv, globals: object, loaded: unk
     runnerCommand.test(env["npm_lifecycle_script"] ?? "") ||
     defines("describe", "it") ||
     defines("suite", "test") ||
-    // `node x.test.js` sets no variable.
+    // `node x.test.js` sets no variable, and only this undocumented list shows that it has loaded the runner.
     (Array.isArray(loaded) && loaded.includes("NativeModule test"))
   );
 }

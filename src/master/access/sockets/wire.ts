@@ -1,11 +1,12 @@
 // Framing on a WebSocket, for worker sessions and between masters. A frame is the MessagePack array [n, ack,
 // messages]. Incoming frames are validated, and outgoing messages are batched per turn of the event loop.
 
+import { Encoder } from "@msgpack/msgpack";
 import { WebSocket } from "ws";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
-import { BoundedDecoder, QuickEncoder } from "../../../lib/msgpack.ts";
+import { BoundedDecoder } from "../../../lib/msgpack.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { MessageError } from "./message-fields.ts";
+import { MessageError } from "./check-message.ts";
 
 export interface WireOptions<Sent, Received> {
   readonly remote: string;
@@ -21,7 +22,7 @@ export interface WireOptions<Sent, Received> {
 /** With more than this unsent, the other side is not reading and is disconnected. */
 const unsentBytesMax = 64 * 1024 * 1024;
 const weightDefault = 256;
-const encoder = new QuickEncoder();
+const encoder = new Encoder();
 
 export class Wire<Sent, Received> {
   readonly remote: string;

@@ -5,6 +5,7 @@ import { asError } from "../../../lib/as-error.ts";
 import { stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { hasTagKey } from "../../../protocol/data/sent-value.ts";
 import { mustKeepSpelling, parseSpelled } from "../../../protocol/data/spellings.ts";
+import { hasMoreValues } from "../../../lib/has-more-values.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { MemoryClaim } from "./request-memory.ts";
@@ -97,16 +98,6 @@ export function parseBody<Body>(schema: z.ZodType<Body>, value: unknown): Body {
 
 /** zod describes every wrong value, with up to 2 kB each. A smaller body cannot have a wide object either. */
 const explainedValuesMax = limits.objectKeysMax;
-
-function hasMoreValues(value: unknown, max: number): boolean {
-  const all = [value];
-  for (const one of all) {
-    if (typeof one !== "object" || one === null) continue;
-    for (const part of Array.isArray(one) ? one : Object.values(one))
-      if (all.push(part) > max) return true;
-  }
-  return false;
-}
 
 /**
  * A compiled schema stops at the first wrong value, and does not say which it is. `z.validate` would then run the

@@ -43,10 +43,8 @@ function formsOfField(forms: readonly Schema[], key: string): Schema[] {
 function formsOf(schema: Schema): Schema[] {
   if (schema instanceof z.ZodUnion) return schema.options.flatMap(formsOf);
   if (schema instanceof z.ZodPipe) return formsOf(schema.in);
-  const { def } = schema._zod;
-  return "innerType" in def && def.innerType instanceof z.ZodType
-    ? formsOf(def.innerType)
-    : [schema];
+  const inner = schema instanceof z.ZodType && "innerType" in schema.def && schema.def.innerType;
+  return inner instanceof z.ZodType ? formsOf(inner) : [schema];
 }
 
 function tooWide(name: string, keys: number): SkeinError {

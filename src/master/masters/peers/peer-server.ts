@@ -4,7 +4,7 @@ import { asError } from "../../../lib/as-error.ts";
 import type { Log } from "../../../lib/log.ts";
 import { may } from "../../../protocol/access/may.ts";
 import type { FromStandby, ToStandby } from "../../../protocol/peer-messages.ts";
-import { MessageError } from "../../access/sockets/message-fields.ts";
+import { MessageError } from "../../access/sockets/check-message.ts";
 import { checkFromStandby } from "./peer-checks.ts";
 import type { Peers } from "./peers.ts";
 import { remoteOf, type ServeSocket } from "../../access/sockets/upgrades.ts";

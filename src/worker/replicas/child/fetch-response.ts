@@ -33,7 +33,7 @@ function isResponse(value: unknown): value is AnyResponse {
 
 /** Sending empties a response of srvx, and the next caller would get a 200 in place of a 403. */
 async function copyOf(response: AnyResponse): Promise<FastResponse> {
-  // Only this way of copying keeps a short body from becoming a stream.
+  // The method is internal to srvx. Its public ways of copying turn a short body into a stream, without a length.
   const { _withHeaders: copy } = response as Partial<FastResponse>;
   if (copy) return copy.call(response, response.headers);
   const { status, statusText, body } = response;

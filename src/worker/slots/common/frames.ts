@@ -1,8 +1,9 @@
 // Length-prefixed MessagePack frames over a pipe, in both directions.
 
-import { ExactDecoder, QuickEncoder } from "../../../lib/msgpack.ts";
+import { Encoder } from "@msgpack/msgpack";
+import { ExactDecoder } from "../../../lib/msgpack.ts";
 
-let encoder = new QuickEncoder();
+let encoder = new Encoder();
 const decoder = new ExactDecoder();
 
 /** An encoder never shrinks its buffer, so it is replaced after a frame larger than this. */
@@ -16,7 +17,7 @@ export function encodeSlotFrame(messages: readonly unknown[]): Uint8Array {
   const frame = Buffer.allocUnsafe(4 + body.length);
   frame.writeUInt32BE(body.length);
   frame.set(body, 4);
-  if (body.length > encoderBytesMax) encoder = new QuickEncoder();
+  if (body.length > encoderBytesMax) encoder = new Encoder();
   return frame;
 }
 

@@ -173,6 +173,7 @@ function marksOf(value: object, isError: boolean): string[] {
     .flatMap((key) => Symbol.keyFor(key) ?? []);
 }
 
+/** `instanceof ZodError` reads this private field. The class is the user's, so a replay has no other way to pass. */
 function zodTraitsOf(error: object): string[] | undefined {
   const traits = fieldOf(Object.getOwnPropertyDescriptor(error, "_zod")?.value, "traits");
   return traits instanceof Set ? Array.from(traits, String) : undefined;
