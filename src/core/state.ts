@@ -94,6 +94,8 @@ export interface State {
   readonly batching: Batching<BatchLine>;
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
+  /** Derived from `userKeys`, for deletions. Nearly every job here has one key, which needs no set. */
+  readonly userKeysByJob: Map<JobNumber, string | Set<string>>;
   readonly payloads: Map<PayloadHash, PayloadUse>;
   readonly store: StoreList;
   /** Retired jobs whose stored inputs and results the archive still references, in order of retirement. */
@@ -952,6 +954,7 @@ function createDerived() {
     wallTimers: createTimers(),
     nameTimers: createTimers(),
     copiesWanted: 0,
+    userKeysByJob: new Map(),
     wakeChecks: new Map(),
     underway: new Set(),
     outgrown: new Set(),

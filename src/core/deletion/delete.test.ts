@@ -101,6 +101,25 @@ test("retention never cancels a job", () => {
   expect(cluster.letters(job)).toBe("a");
 });
 
+test("a deletion frees all keys of its job and no other, also after a snapshot", () => {
+  const { cluster } = setUp();
+  const keyOf = (key: string) => ({ kind: "user", key, fingerprint: "a" }) as const;
+  const [job] = ["a", "other"].map((key) =>
+    cluster.submit({ key: keyOf(key), spec: { unique: key, overlap: "skip" } }),
+  );
+  if (!job) throw new Error("no job");
+  for (const key of ["b", "c"])
+    cluster.trySubmit({ key: keyOf(key), spec: { unique: "a", overlap: "skip" } });
+  expect(cluster.state.userKeys.size).toBe(4);
+  expect(decodeState(encodeState(cluster.state)).userKeysByJob).toEqual(
+    cluster.state.userKeysByJob,
+  );
+  cluster.end(job);
+  remove(cluster, job);
+  expect([...cluster.state.userKeys.keys()]).toEqual(["other"]);
+  expect([...cluster.state.userKeysByJob.values()]).toEqual(["other"]);
+});
+
 test("a user's key is free afterwards, and a client's resend does not bring the job back", () => {
   const { cluster } = setUp();
   const own = { kind: "user", key: "order 7", fingerprint: "a" } as const;

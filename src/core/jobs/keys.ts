@@ -66,8 +66,11 @@ export function rememberKey(state: State, key: RequestKey, job: number, skipped 
   if (key.kind === "user") {
     const expires = state.time + limits.userKeyMs;
     const answer = skipped ? { job, fingerprint, skipped, expires } : { job, fingerprint, expires };
-    if (!state.userKeys.has(key.key)) countUserKey(state, key.key, 1);
+    const earlier = state.userKeys.get(key.key);
+    if (earlier) unindexUserKey(state, key.key, earlier.job);
+    else countUserKey(state, key.key, 1);
     state.userKeys.set(key.key, answer);
+    indexUserKey(state, key.key, job);
     addTimer(state.timers, { at: expires, kind: "key", key: key.key });
     return;
   }
@@ -103,6 +106,31 @@ export function applyKeysForgotten(state: State, entry: KeysForgotten): void {
     if (client) countClient(state, name, client, -1);
     state.clients.delete(name);
   }
-  for (const key of entry.userKeys) if (state.userKeys.delete(key)) countUserKey(state, key, -1);
+  for (const key of entry.userKeys) {
+    const known = state.userKeys.get(key);
+    if (!known) continue;
+    state.userKeys.delete(key);
+    unindexUserKey(state, key, known.job);
+    countUserKey(state, key, -1);
+  }
   for (const key of entry.rateKeys ?? []) forgetKeyRate(state, key);
+}
+
+/** Sorted, because a state that was loaded from a snapshot may have indexed them in another order. */
+export function userKeysOf({ userKeysByJob }: State, job: number): string[] {
+  const keys = userKeysByJob.get(job) ?? [];
+  return typeof keys === "string" ? [keys] : [...keys].sort();
+}
+
+export function indexUserKey({ userKeysByJob }: State, key: string, job: number): void {
+  const keys = userKeysByJob.get(job);
+  if (keys instanceof Set) keys.add(key);
+  else userKeysByJob.set(job, keys === undefined ? key : new Set([keys, key]));
+}
+
+function unindexUserKey({ userKeysByJob }: State, key: string, job: number): void {
+  const keys = userKeysByJob.get(job);
+  if (!(keys instanceof Set)) return void userKeysByJob.delete(job);
+  keys.delete(key);
+  if (keys.size === 1) for (const last of keys) userKeysByJob.set(job, last);
 }
