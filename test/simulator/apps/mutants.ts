@@ -3,6 +3,12 @@
 
 import { one, type Mutant } from "../mutants.ts";
 
+const ignoredRetry = {
+  file: "src/master/api/jobs/retry-named.ts",
+  find: "if (retriedBy === undefined) return",
+  replace: "if (true) return",
+};
+
 export const appMutants: readonly Mutant[] = [
   one(
     "deploy: a job with steps resumes on an older version",
@@ -33,12 +39,25 @@ export const appMutants: readonly Mutant[] = [
     6_000_002,
   ),
   one(
-    "retry: one that comes twice makes a second job",
-    "src/master/api/jobs/retry-named.ts",
-    "if (retriedBy === undefined) return",
-    "if (true) return",
-    6_000_008,
+    "retry: one that comes twice is refused instead of getting the first",
+    ignoredRetry.file,
+    ignoredRetry.find,
+    ignoredRetry.replace,
+    6_500_008,
   ),
+  {
+    // Either check alone prevents a second job. The verdict's is for the retries that 0.11.0 has left without a mark.
+    name: "retry: one that comes twice makes a second job",
+    patches: [
+      ignoredRetry,
+      {
+        file: "src/master/lineage/verdict.ts",
+        find: "if (!retry) return undefined;",
+        replace: "if (true) return undefined;",
+      },
+    ],
+    seed: 6_500_001,
+  },
   one(
     "retry: the new job lacks the steps and events of the old one",
     "src/core/jobs/create.ts",

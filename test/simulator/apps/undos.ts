@@ -1,5 +1,6 @@
 // What a seed with undos adds: an operator who cancels jobs and retries undos, and the function of an undo.
 
+import type { ApiContext } from "../../../src/master/api/http/handler.ts";
 import { handleCancelJob } from "../../../src/master/api/jobs/cancel.ts";
 import { handleRetryJob } from "../../../src/master/api/jobs/retry.ts";
 import { undoneName } from "../../../src/protocol/apps/undos.ts";
@@ -44,8 +45,31 @@ export class SimUndos {
     this.#send(({ context }) =>
       cancels
         ? handleCancelJob(context, { ...call, body: {} })
-        : handleRetryJob(context, { ...call, body: { force: true } }),
+        : this.#retry(context, call.params.job),
     );
+  }
+
+  /** A request for an undo that has a retry is not refused, and gets that retry (I3). */
+  async #retry(context: ApiContext, job: string): Promise<void> {
+    const retryNow = () =>
+      context.master.loop.peek(({ jobs, jobNumbers }) => {
+        const retry = jobs.get(jobNumbers.get(job) ?? 0)?.retriedBy;
+        return jobNumbers.has(retry ?? "") ? retry : undefined;
+      });
+    const first = retryNow();
+    // The retry may be deleted meanwhile, or be lost with its batch.
+    const expect = (answer: string) =>
+      this.#apps.world.check(
+        !first || answer === first || retryNow() !== first,
+        `I3: a request to retry job ${job} gets ${answer} instead of its retry ${first}`,
+      );
+    const call = { ...callOf("POST"), params: { job }, body: { force: true } };
+    try {
+      expect((await handleRetryJob(context, call)).id);
+    } catch (error) {
+      if (error instanceof SkeinError && error.code === "conflict") expect("a conflict");
+      throw error;
+    }
   }
 
   #send(route: Route<unknown>): void {
