@@ -69,16 +69,8 @@ async function* inputsOf(
   }
 }
 
-/** The part of a task without records. It takes ownership of `line`. */
-export function partOfInput(line: Uint8Array, pieces: readonly string[]): RetryPart {
-  return Object.assign(partOf([line], pieces, line), { steps: [], size: line.length });
-}
-
-function partOf(
-  lines: readonly Uint8Array[],
-  pieces: readonly string[],
-  bytes: Uint8Array = new Uint8Array(Buffer.concat(lines)),
-): PartInput {
+function partOf(lines: readonly Uint8Array[], pieces: readonly string[]): PartInput {
+  const bytes = new Uint8Array(Buffer.concat(lines));
   const payloads = withFiles(
     [...lines.filter(isReferenceLine).flatMap(storedIn), ...pieces],
     bytes,

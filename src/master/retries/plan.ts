@@ -36,8 +36,6 @@ export interface RetryPlan {
   /** The tasks that run again, ascending. */
   readonly tasks: Uint32Array;
   readonly origin: Origin | undefined;
-  /** The input of the only task, if it was read together with all else that the retry needs. */
-  readonly input?: Uint8Array;
   /** The `invoked` records of the children that the new job will retry. */
   readonly invokes: readonly StepRecord[];
   /** The same for the submitted children that it can claim, including those that have succeeded (F2). */
@@ -153,7 +151,10 @@ function firstRunOf({ id, spec: { firstRun, childOf, labels } }: Source): string
 }
 
 /** The spec of the retry. Its hidden label is the stored marker that `retriesChildren` reads. */
-export function plannedSpec(given: JobSpec, plan: RetryPlan): JobSpec {
+export function plannedSpec(
+  given: JobSpec,
+  plan: Pick<RetryPlan, "source" | "origin" | "invokes" | "firstRun" | "releases">,
+): JobSpec {
   const { source, origin, invokes, firstRun, releases } = plan;
   const { origin: _origin, childOf: _childOf, releases: _releases, ...spec } = given;
   const { [stepsLabel.name]: label, ...others } = spec.needs.required;

@@ -21,13 +21,14 @@ export const unusedMsMax = 3_600_000;
 /** Masters since 0.12.0 add this word to the `LinkWay`. They also serve each `JobRoute`. */
 export const jobsWord = "jobs";
 
-/** The reads and changes of one named job, and the counts of a queue. A retry may wait for minutes, and stays on HTTP. */
+/** The reads and changes of one named job, and the counts and short lists of a queue. A retry may wait for minutes, and stays on HTTP. */
 export type JobRoute =
   | "namedJob"
   | "changeNamedJob"
   | "cancelNamedJob"
   | "sendNamedEvent"
-  | "jobCounts";
+  | "jobCounts"
+  | "jobs";
 export type LinkedRoute = "enqueue" | "attemptSteps" | "waitJobs" | JobRoute;
 
 /** The routes whose requests are POSTs to a constant path. */
@@ -47,6 +48,9 @@ export const jobPathPattern =
 /** Any other query, such as one for a past moment, stays on HTTP. */
 const countsPathPattern =
   /^\/v1\/jobs:counts\?strong=true&filter=[^&?]+&phases=true(?:&atLeast=\d{1,15})?$/;
+/** A page of more than 20 jobs would hold up the link's other responses, and HTTP compresses it. */
+const shortListPathPattern =
+  /^\/v1\/jobs\?strong=true&filter=[^&?]+&values=true(?:&cursor=[^&?]+)?&limit=(?:1?\d|20)(?:&sort=created)?(?:&atLeast=\d{1,15})?$/;
 /** A longer path might not fit into a head. */
 const pathLengthMax = 1_024;
 
@@ -61,6 +65,7 @@ export function linkedRouteOf(path: string, method = "POST"): LinkedRoute | unde
 export function jobRouteOf(path: string, method = "POST"): JobRoute | undefined {
   if (path.length > pathLengthMax) return undefined;
   if (method === "GET" && countsPathPattern.test(path)) return "jobCounts";
+  if (method === "GET" && shortListPathPattern.test(path)) return "jobs";
   const rest = jobPathPattern.exec(path)?.[3];
   if (rest === undefined) return undefined;
   if (rest === "") return method === "PATCH" ? "changeNamedJob" : undefined;

@@ -114,7 +114,6 @@ function archiveOf(apps: SimApps, { master, process }: MasterLife) {
     jobHeads: (query) => read((archive) => archive.jobHeads(query)),
     mayBeLinked: (job, id) => read((archive) => archive.mayBeLinked(job, id)),
     sharesCallerId: (job, caller) => read((archive) => archive.sharesCallerId(job, caller)),
-    isLone: (job) => read((archive) => archive.isLone(job)),
     isPlainFailure: (job) => read((archive) => archive.isPlainFailure(job)),
     plainFailure: (job) => read((archive) => archive.plainFailure(job)),
     jobRows: (jobs) => read((archive) => archive.jobRows(jobs)),

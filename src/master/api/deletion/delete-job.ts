@@ -88,7 +88,7 @@ export async function deleteWithKin(
   const job = await currentHead(context, asked);
   if (spares?.(job)) return { jobs: 0, kin: [] };
   const { cleanup, removed } = await checkWithKin(context, job, filtered);
-  await noteDeletion(context, job);
+  const note = await noteDeletion(context, job, { defersOwn: filtered !== undefined });
   const ask = async (step: "cancel" | "remove", kin: readonly Member[]) => {
     const among = new Set(kin.map(({ number }) => number));
     if (kin.length > deletedAtOnce) await checkAll(master, kin, { among, cleanup });
@@ -104,6 +104,7 @@ export async function deleteWithKin(
         actor,
         phase,
         cleanup,
+        note: step === "remove" && jobs.some(({ number }) => number === asked) ? note : undefined,
       } as const;
       // The first request itself changes the phase.
       phase = undefined;
@@ -137,13 +138,15 @@ export async function checkWithKin(context: ApiContext, job: JobHead, filtered?:
     isGone(number) ||
     master.loop.peek(({ deleting }) => deleting.has(number));
   const { refusal, removed } = verdict(lineage, { kind: "cleanup", isSelected });
-  const own = new Set(removed.map(({ number }) => number));
-  const cleanup = { ...filtered, above: ancestorsOf(lineage).map((one) => one.job.id) };
-  // Unsettled work is checked first, because it is reported as a failure, and the other reasons are not.
-  await checkAll(master, removed, {
-    among: { has: (one) => own.has(one) || isGone(one) },
-    cleanup,
-  });
+  const above = ancestorsOf(lineage).map((one) => one.job.id);
+  const cleanup: Cleanup = { above, cancels: filtered.cancels, gone: filtered.gone };
+  // Unsettled work takes precedence, because it is reported as a failure, and the other reasons are not. If nothing else
+  // refuses the job, only a dry run needs this check, because the core makes it too.
+  if (refusal || filtered.gone) {
+    const own = new Set(removed.map(({ number }) => number));
+    const among = { has: (one: number) => own.has(one) || isGone(one) };
+    await checkAll(master, removed, { among, cleanup });
+  }
   if (refusal) throw new KeptWithRelative(refusal.message);
   return { lineage, removed, cleanup };
 }

@@ -16,7 +16,6 @@ import { currentHead, isNotFound, lackingPart, type CurrentHead } from "../jobs/
 import { holdingIdOf } from "../jobs/retry-named.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { checkWithKin, deleteWithKin, KeptWithRelative } from "./delete-job.ts";
-import { deleteIfLone } from "./delete-lone.ts";
 
 export async function handleDeleteJobs(
   context: ApiContext,
@@ -42,7 +41,6 @@ export async function handleDeleteJobs(
   const deleteOne = async (job: Match) => {
     skipped.delete(job.id);
     await holdingIdOf(context, job, async () => {
-      if (await deleteIfLone(context, job, bearer)) return;
       // A job may start after this check. The core then refuses, and the next round spares it.
       const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
       const filtered = { cancels: !hadEnded(job), matched };

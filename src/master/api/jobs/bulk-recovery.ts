@@ -74,12 +74,6 @@ export async function withFindings(
   };
 }
 
-/** What `withFindings` would report about a plain failure. */
-export function plainItem(job: Match, item: BulkItem): BulkItem {
-  const { number, callerId, tenant, isOrdered, concurrencyKey: heldKey } = job;
-  return Object.assign(item, { number, callerId, tenant }, isOrdered && { heldKey });
-}
-
 /** It asks the tasks, because retention may remove the job of an undo before the job that it has undone. */
 async function hasUndo(
   master: ApiContext["master"],

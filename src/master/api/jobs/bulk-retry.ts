@@ -13,17 +13,17 @@ import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { findHeadInScope } from "./app-scope.ts";
-import { hasRetry, plainItem, withFindings } from "./bulk-recovery.ts";
+import { hasRetry, withFindings } from "./bulk-recovery.ts";
 import { changeAll, countOwn, filterAll, fittingJobs, isUndo, joined, namesValue } from "./bulk.ts";
-import { planned, refusedItem, tried, type Eligible } from "./bulk.ts";
+import { partJobs, planned, refusedItem, tried, type Eligible } from "./bulk.ts";
 import { liveStates, matchOf, type Match } from "./list.ts";
 import { jobIsGone } from "../../storage/store-error.ts";
 import { findHead } from "./lookup.ts";
 import { requireOwnJob } from "./owner.ts";
-import { checkRetry, retry, retryPlain } from "./retry.ts";
+import { checkPlain, loadPlain, retryPlain, type PlainJob } from "./plain-retries.ts";
+import { checkRetry, retry } from "./retry.ts";
 import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
-import { retryInOrder } from "./retrying/in-order.ts";
-import { mayBePlain } from "./retrying/plain-retry.ts";
+import { retryInOrder, type Retry } from "./retrying/in-order.ts";
 import type { PlaceInOrder } from "./retrying/submit-retry.ts";
 
 const held: Eligible = { states: liveStates, terms: [fieldIs("asks", "true")] };
@@ -33,7 +33,7 @@ const noRetry = fieldIs("replaced", "false");
 type RetryCall = Call<"retryJobs">;
 
 export async function handleRetryJobs(context: ApiContext, call: RetryCall): Promise<BulkView> {
-  const { bearer: actor, body, request } = call;
+  const { body, request } = call;
   if (body.overtakenUndos) throw removed("overtakenUndos");
   const thisTry = new BulkTry(context, call);
   const { fitting, refused, note, upTo, next, after } = await select(context, call, thisTry);
@@ -47,28 +47,36 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
     return { ...planned([...refused, ...items]), note, upTo, next, after: start };
   }
   const behind = await outOfOrder(context, call, oldestFirst, thisTry);
+  const items = await retryAll(context, call, oldestFirst, { thisTry, behind });
+  const earlier = thisTry.hasBegun ? await earlierRetries(context, request, items) : [];
+  return { ...thisTry.conclude([...refused, ...earlier, ...items]), note, next, after };
+}
+
+/** `behind` has the items of the jobs that are refused for their order. */
+async function retryAll(
+  context: ApiContext,
+  { bearer: actor, body, request }: RetryCall,
+  oldestFirst: readonly Match[],
+  { thisTry, behind }: { thisTry: BulkTry; behind: ReadonlyMap<string, BulkItem> },
+): Promise<BulkItem[]> {
   const { traceparent: trace } = request.headers;
+  const keysOf = (id: string) => bulkKeyOf(request, id);
+  const causesResend = ({ code }: Pick<SkeinError, "code">) => thisTry.causesResend(code);
   // These jobs have stopped matching since they were listed, and count for the request that retried them.
   const retriedByOthers = new Set<string>();
   const retryOne = async (job: Match, place: PlaceInOrder) => {
     const onAlreadyRetried = () => void retriedByOthers.add(job.id);
-    const own = { actor, keyOf: bulkKeyOf(request, job.id), trace, place, onAlreadyRetried };
-    const holdBack = (error: unknown): never => {
-      // The resend will retry this job, and newer ones must not get ahead of it.
-      if (error instanceof SkeinError && thisTry.causesResend(error.code)) place.leave(error);
-      throw error;
-    };
-    const { term, mayBe } = await mayBePlain(context.master, job);
-    const plain = mayBe && (await context.master.archive.plainFailure(job.number));
-    if (plain) {
-      const act = () => retryPlain(context, plain, own, term).then((id) => ({ job: id }), holdBack);
-      return plainItem(job, await tried(job, act));
-    }
     if (await hasRetry(context, job)) return onAlreadyRetried() ?? {};
     if (isWaking(job)) {
       await propose(context.master, { kind: "wakeUndo", job: job.number });
       return { job: job.id, isUndo: true } as const;
     }
+    const own = { actor, keyOf: keysOf(job.id), trace, place, onAlreadyRetried };
+    const holdBack = (error: unknown): never => {
+      // The resend will retry this job, and newer ones must not get ahead of it.
+      if (error instanceof SkeinError && causesResend(error)) place.leave(error);
+      throw error;
+    };
     return withFindings(context, job, body, (how) =>
       retry(context, job.number, { ...how, ...own }).then(
         ({ id, warnings }) => ({ job: id, warnings }),
@@ -76,16 +84,27 @@ export async function handleRetryJobs(context: ApiContext, call: RetryCall): Pro
       ),
     );
   };
-  const sequence = new Sequence(({ code }) => thisTry.causesResend(code));
-  const all = await retryInOrder(
-    context,
-    oldestFirst,
-    sequence,
-    async (job, place) => behind.get(job.id) ?? tried(job, () => retryOne(job, place)),
-  );
-  const items = all.filter(({ id }) => !retriedByOthers.has(id));
-  const earlier = thisTry.hasBegun ? await earlierRetries(context, request, items) : [];
-  return { ...thisTry.conclude([...refused, ...earlier, ...items]), note, next, after };
+  const prepare = async (jobs: readonly Match[]) => {
+    const loaded = await loadPlain(context.master, jobs);
+    const retries: Retry<BulkItem>[] = [];
+    let run: PlainJob[] | undefined;
+    for (const [i, job] of jobs.entries()) {
+      const [plain, refusal] = [loaded[i], behind.get(job.id)];
+      if (!plain || refusal) {
+        run = undefined;
+        retries.push(async (place) => [refusal ?? (await tried(job, () => retryOne(job, place)))]);
+      } else if (run) run.push(plain);
+      else {
+        const own = (run = [plain]);
+        retries.push((place) =>
+          retryPlain(context, own, { actor, trace, keysOf, causesResend }, place),
+        );
+      }
+    }
+    return retries;
+  };
+  const items = await retryInOrder(context, oldestFirst, new Sequence(causesResend), prepare);
+  return items.filter(({ id }) => !retriedByOthers.has(id));
 }
 
 /** An unfinished undo is retried by ending its backoff. */
@@ -99,16 +118,23 @@ async function checkAll(
   jobs: readonly Match[],
   thisTry: BulkTry,
 ): Promise<BulkItem[]> {
-  const { master } = context;
-  const items = await changeAll(jobs, async (job) => {
-    const { mayBe } = await mayBePlain(master, job);
-    if (mayBe && (await master.archive.isPlainFailure(job.number)))
-      return plainItem(job, { id: job.id, ok: true });
-    return withFindings(context, job, { ...body, dryRun: true }, async (how) => {
+  const items: BulkItem[] = [];
+  const check = (job: Match) =>
+    withFindings(context, job, { ...body, dryRun: true }, async (how) => {
       const warnings = await checkRetry(context, job.number, how);
       return warnings.length > 0 ? { warnings } : {};
     });
-  });
+  for (let from = 0; from < jobs.length; from += partJobs) {
+    const part = jobs.slice(from, from + partJobs);
+    const plain = await checkPlain(context.master, part);
+    const others = (
+      await changeAll(
+        part.filter((_, i) => !plain[i]),
+        check,
+      )
+    ).values();
+    items.push(...plain.flatMap((item) => item ?? others.next().value ?? []));
+  }
   // Without its undos and its key, a job would seem to have none.
   const failure = thisTry.failureIn(items);
   if (failure) throw failure;
@@ -217,9 +243,8 @@ async function selectByIds(
   return { fitting, refused, note: others > 0 ? note : undefined };
 }
 
-function withoutRetried(context: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
-  return filterAll(
-    jobs,
-    async (job) => job.isUnretried || (!job.retriedBy && !(await hasRetry(context, job))),
-  );
+async function withoutRetried(context: ApiContext, jobs: readonly Match[]): Promise<Match[]> {
+  const inDoubt = jobs.filter((job) => !job.isUnretried && !job.retriedBy);
+  const open = new Set(await filterAll(inDoubt, async (job) => !(await hasRetry(context, job))));
+  return jobs.filter((job) => job.isUnretried || open.has(job));
 }

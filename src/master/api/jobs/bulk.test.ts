@@ -158,7 +158,6 @@ describe.each([
     const alone = await outcomeOf(() => {
       // Every job then gets all checks.
       vi.spyOn(world.archive, "isPlainFailure").mockResolvedValue(false);
-      vi.spyOn(world.archive, "isLone").mockResolvedValue(false);
       return inParts(verb, body, 1);
     });
     expect(together.items.filter(({ ok }) => ok).length).toBeGreaterThan(2);

@@ -24,7 +24,7 @@ import type { JobsPage, JobsQuery } from "../../storage/archive/archive.ts";
 import { checkErrorGroup } from "../../storage/archive/job-summaries.ts";
 import { isTrait, searchWords, traitsOf } from "../../storage/archive/job-traits.ts";
 import { readState } from "../../deciding/loop/propose.ts";
-import type { ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, LinkedCall } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { indexedJobs } from "./indexed-jobs.ts";
 import { findJob, seeJob, type CurrentHead } from "./lookup.ts";
@@ -36,7 +36,7 @@ export const liveStates = jobStates.filter((state) => !isEndState(state));
 
 export async function handleJobs(
   context: ApiContext,
-  call: Call<"jobs">,
+  call: LinkedCall<"jobs">,
 ): Promise<ListPage<JobView>> {
   const { master, clock, searches } = context;
   const { query } = call;
@@ -110,8 +110,6 @@ export type Match = Pick<
   readonly isUnretried?: boolean;
   /** Its size, if it was found in the archive. */
   readonly bytes?: number | undefined;
-  readonly createdWall?: number;
-  readonly callKey?: string | undefined;
 };
 
 export interface MatchRange {
@@ -186,7 +184,7 @@ export function matchOf(head: CurrentHead): Match {
   const { id, number, task, tasks, by, callerId, retriedBy, phase, state } = head;
   if (state === null) return { id, number, task, tasks, by, callerId, stage: phase };
   const mayHaveParent = Boolean(head.childOf ?? head.undoOf ?? head.retryOf);
-  const { concurrencyKey, isOrdered, tenant, isCancelledLate, bytes, createdWall, callKey } = head;
+  const { concurrencyKey, isOrdered, tenant, isCancelledLate, bytes } = head;
   // Only the archive, which alone knows the size, marks a replaced job.
   const isMarked = bytes !== undefined && head.code === "app" && tasks === 1;
   const isUnretried = isMarked && !retriedBy && !head.replacedBy;
@@ -194,7 +192,6 @@ export function matchOf(head: CurrentHead): Match {
   return {
     id, number, task, tasks, by, callerId, retriedBy, stage: state,
     mayHaveParent, concurrencyKey, isOrdered, tenant, isCancelledLate, isUnretried, bytes,
-    createdWall, callKey,
   };
 }
 

@@ -23,6 +23,8 @@ const queuesMax = 200;
 /** Up to this many unfinished jobs are found by the archive instead of a scan. */
 const lookUpMax = 1_000;
 
+const notReplaced = { ...fieldIs("replaced", "true"), not: true };
+
 export async function handleJobCounts(
   context: ApiContext,
   { query }: LinkedCall<"jobCounts">,
@@ -33,7 +35,13 @@ export async function handleJobCounts(
   // Millions of jobs may wait, so the archive counts those if it can, and the loop matches only the others.
   const isKnown = ended.terms.length === terms.length && master.archive.lacks.length === 0;
   const byKind = await readState(master, (state) => statesByKind(state, terms));
-  const stored = await context.searches.run(() => master.archive.jobCounts(ended.terms));
+  // A count by kinds costs less than a second round trip.
+  const [stored, unreplaced] = await context.searches.run(() =>
+    Promise.all([
+      master.archive.jobCounts(ended.terms),
+      byKind && master.archive.jobCounts([...ended.terms, notReplaced]),
+    ]),
+  );
   const isFew = isKnown && stored.unfinished <= lookUpMax;
   const among = byKind ? undefined : await (isFew ? fewJobs : indexedJobs)(context, terms);
   const counts = {
@@ -56,7 +64,9 @@ export async function handleJobCounts(
   for (const state of endStates) counts[state] = ended.states.includes(state) ? stored[state] : 0;
   for (const state of jobStates) if (!states.includes(state)) counts[state] = 0;
   const total = jobStates.reduce((sum, state) => sum + counts[state], 0);
-  const stillFailed = await countStillFailed(context, ended.terms, counts.failed);
+  const stillFailed = unreplaced
+    ? Math.min(counts.failed, unreplaced.failed)
+    : await countStillFailed(context, ended.terms, counts.failed);
   return { total, states: counts, stillFailed, ...(phases && { phases }) };
 }
 
@@ -67,8 +77,7 @@ export async function countStillFailed(
   failed: number,
 ): Promise<number> {
   if (failed === 0) return 0;
-  const replaced = { ...fieldIs("replaced", "true"), not: true };
-  const counts = await searches.run(() => master.archive.jobCounts([...terms, replaced]));
+  const counts = await searches.run(() => master.archive.jobCounts([...terms, notReplaced]));
   return Math.min(failed, counts.failed);
 }
 

@@ -127,24 +127,47 @@ test("a request gets the same response, log line and metric as over HTTP", async
   expect(created()).toEqual(["known"]);
 });
 
-test("a queue's counts are the same as over HTTP, and an app sees only its own jobs", async () => {
+test.each([
+  ["counts", "/v1/jobs:counts", "phases=true"],
+  ["short lists", "/v1/jobs", "values=true&limit=20"],
+])(
+  "a queue's %s are the same as over HTTP, and an app sees only its own jobs",
+  async (_what, route, query) => {
+    const { send } = await open();
+    await send(order("a"));
+    const [viewer, app] = [
+      await holder(world, "viewer", "vic"),
+      await holder(world, "app", "other"),
+    ];
+    const cases: [filter: string, by: Holder, status: number, total?: number][] = [
+      ["task:order", viewer, 200, 1],
+      ["task:order", app, 200, 0],
+      ["task:order", web, 403],
+      ["task:order", stranger(), 401],
+      ["colour:red", viewer, 400],
+    ];
+    for (const [filter, by, status, total] of cases) {
+      const path = `${route}?strong=true&filter=${filter}&${query}&atLeast=1`;
+      const linked = await send("", { by, method: "GET", path });
+      const plain = await world.call("GET", path, by);
+      expect([linked.status, plain.status, linked.json["total"]]).toEqual([status, status, total]);
+      if (status === 200) expect(linked.json).toEqual(plain.json);
+    }
+  },
+);
+
+test("an app sees a retired job only if it is its own", async () => {
   const { send } = await open();
   await send(order("a"));
-  const [viewer, app] = [await holder(world, "viewer", "vic"), await holder(world, "app", "other")];
-  const cases: [filter: string, by: Holder, status: number, total?: number][] = [
-    ["task:order", viewer, 200, 1],
-    ["task:order", app, 200, 0],
-    ["task:order", web, 403],
-    ["task:order", stranger(), 401],
-    ["colour:red", viewer, 400],
-  ];
-  for (const [filter, by, status, total] of cases) {
-    const path = `/v1/jobs:counts?strong=true&filter=${filter}&phases=true&atLeast=1`;
-    const linked = await send("", { by, method: "GET", path });
-    const plain = await world.call("GET", path, by);
-    expect([linked.status, plain.status, linked.json["total"]]).toEqual([status, status, total]);
-    if (status === 200) expect(linked.json).toEqual(plain.json);
-  }
+  const { json } = await world.post("/v1/tasks/order/jobs/a/cancel", {});
+  world.retire(String(json["id"]));
+  vi.spyOn(world.archive, "mayHave").mockReturnValue(true);
+  const read = async (app: unknown) => {
+    const by = await holder(world, "app", String(app));
+    return (await send("", { by, method: "GET", path: "/v1/tasks/order/jobs/a?strong=true" }))
+      .status;
+  };
+  expect([await read(json["app"]), await read("other")]).toEqual([200, 403]);
 });
 
 test("a read or a change of one job gets the same response as over HTTP", async () => {

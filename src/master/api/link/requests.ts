@@ -165,6 +165,7 @@ function handle(
     case "cancelNamedJob":
     case "sendNamedEvent":
     case "jobCounts":
+    case "jobs":
       return handleForJob(options, name, { bearer, bytes, claim, request });
   }
 }

@@ -20,7 +20,7 @@ export async function handleNamedJob(
   context: ApiContext,
   call: LinkedCall<"namedJob">,
 ): Promise<JobView> {
-  const { number, row } = await findByCaller(context, call, true);
+  const { number, row } = await findByCaller(context, call, "row");
   context.watch.touch(number);
   return viewJob(context, call, number, row?.retired ? row : undefined);
 }

@@ -1,5 +1,6 @@
 // Finds a named job by its task and its caller's id, first in the state and then in the archive (I1).
 
+import { appOfJob } from "../../../core/apps/scope.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { Job, State } from "../../../core/state.ts";
@@ -8,22 +9,22 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobState } from "../../../protocol/model.ts";
 import { addressOf, messageOfJob } from "../../../protocol/model/topics.ts";
 import { readState } from "../../deciding/loop/propose.ts";
-import type { JobRow } from "../../storage/archive/archive.ts";
+import type { CallerDetail, CallerJob } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { isNotFound, lackingPart } from "../jobs/lookup.ts";
 import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
+import { specOfRow } from "../jobs/view.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { checkNameScope, isInScope } from "../jobs/app-scope.ts";
 
-export interface FoundJob {
+/** Only a job that was found in the archive may have a detail. */
+export interface FoundJob extends Pick<CallerJob, CallerDetail> {
   readonly number: number;
   /** The id that Skein made. */
   readonly id: string;
   readonly state: JobState;
   readonly callKey?: string | undefined;
-  /** With `withRows`, a job that was found in the archive may have this. */
-  readonly row?: JobRow | undefined;
 }
 
 /**
@@ -46,10 +47,10 @@ export async function findNamedJob(
 export async function findByCaller(
   context: ApiContext,
   { bearer, params }: { readonly bearer: Bearer; readonly params: CallerRef },
-  withRows = false,
+  detail?: CallerDetail,
 ): Promise<FoundJob> {
   const caller = { task: params.task, id: checkCallerId(params.id) };
-  const find = async () => (await findVisible(context, bearer, [caller], withRows))[0];
+  const find = async () => (await findVisible(context, bearer, [caller], detail))[0];
   const found = await find();
   if (found) return found;
   const outside = checkNameScope(context, bearer.scope, caller.task);
@@ -70,11 +71,12 @@ export async function findVisible(
   context: ApiContext,
   { scope }: Bearer,
   callers: readonly CallerRef[],
-  withRows = false,
+  detail?: CallerDetail,
 ): Promise<(FoundJob | undefined)[]> {
-  const all = await findAll(context.master, callers, withRows);
+  const all = await findAll(context.master, callers, detail);
   if (!scope) return all;
   const visible = all.map(async (job) => {
+    if (job?.row) return appOfJob(specOfRow(job.row)) === scope.app ? job : undefined;
     try {
       return job && (await isInScope(context, scope, job.number)) ? job : undefined;
     } catch (error) {
@@ -89,7 +91,7 @@ export async function findVisible(
 export async function findAll(
   master: Master,
   callers: readonly CallerRef[],
-  withRows = false,
+  detail?: CallerDetail,
 ): Promise<(FoundJob | undefined)[]> {
   const live = await readState(master, (state) =>
     callers.map(({ task, id }) => {
@@ -99,7 +101,7 @@ export async function findAll(
   );
   const rest = callers.filter((caller, i) => !live[i] && master.archive.mayHave(caller));
   if (rest.length === 0) return live;
-  const archived = await findArchived(master, rest, withRows);
+  const archived = await findArchived(master, rest, detail);
   return callers.map((caller, i) => live[i] ?? archived.get(caller));
 }
 
@@ -111,7 +113,7 @@ export function foundOf(job: Job): FoundJob {
 export async function findArchived<Caller extends CallerRef>(
   master: Master,
   callers: readonly Caller[],
-  withRows = false,
+  detail?: CallerDetail,
 ): Promise<Map<Caller, FoundJob>> {
   const found = new Map<Caller, FoundJob>();
   if (callers.length === 0) return found;
@@ -119,7 +121,7 @@ export async function findArchived<Caller extends CallerRef>(
   const asked = callers.map(({ task, id }) => ({ task, id }));
   // The archive keeps a deleted job until its attempts have stopped, and until the batch that says so is durable.
   const deleting = await readState(master, deletingNow);
-  const rows = await master.archive.callerJobs(asked, withRows).catch((cause: unknown) => {
+  const rows = await master.archive.callerJobs(asked, detail).catch((cause: unknown) => {
     throw new SkeinError(
       "stalled",
       "The archive cannot determine whether a job with this id exists.",

@@ -23,7 +23,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Waiter } from "../../deciding/watched-waits.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { leadProof } from "../http/final-answers.ts";
+import { confirmLead, leadProof } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call, type LinkedCall } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { EndStream } from "../jobs/end-stream.ts";
@@ -88,8 +88,13 @@ export async function findNamedWaits(
   waits: readonly NamedWait[],
 ): Promise<(stream: EndStream) => void> {
   const { master } = context;
-  const isConfirmed = await confirmForWaits(context, bearer, waits);
-  const all = await findVisible(context, bearer, waits);
+  const confirming = confirmForWaits(context, bearer, waits);
+  // The results of many jobs are read at the pace of their reader instead (E1).
+  const finding = findVisible(context, bearer, waits, waits.length === 1 ? "outcome" : undefined);
+  // The refusal of a master that no longer leads takes precedence.
+  finding.catch(() => {});
+  const isConfirmed = await confirming;
+  const all = await finding;
   return (stream) => {
     const mayBlock = master.loop.peek(
       (state) => state.orderedKeys.size + state.outstanding.size > 0,
@@ -115,15 +120,20 @@ export async function findNamedWaits(
  * Returns a function that says whether the lead is confirmed. Until then, the client must use the route for one job.
  */
 async function confirmForWaits(
-  { master, reads }: ApiContext,
+  context: ApiContext,
   bearer: Bearer,
   waits: readonly NamedWait[],
 ): Promise<() => boolean> {
+  const { master } = context;
   // A leader that has lost its journal must fail the request, so that the client tries another master.
   const isHealthy = master.loop.leads && master.leadership.newsAgeMs() <= limits.leaseMs;
   const mayDefer = isHealthy && waits.every((job) => job.waits !== false);
   if (mayDefer && ifNoneHasEnded(master, bearer, waits).length > 0) return leadProof(master);
-  await reads.ready({ strong: true });
+  // The lookup runs meanwhile, so a lead in a later term would not vouch for it.
+  await confirmLead(
+    context,
+    master.loop.peek(({ term }) => term),
+  );
   return () => true;
 }
 
@@ -188,7 +198,7 @@ function ifNoneHasEnded(
 /** Without `read`, a stored result gives "null". */
 async function resultJson(
   master: Master,
-  { id: jobId, number, state }: FoundJob,
+  { id: jobId, number, state, outcome: found }: FoundJob,
   { plain, encoded }: { plain?: "true" | undefined; encoded?: "true" | "too" | undefined },
   read?: (stored: StoredPayload) => Promise<Buffer>,
 ): Promise<string> {
@@ -197,7 +207,7 @@ async function resultJson(
   const recent = master.hub.recent(number).at(-1);
   const outcome = recent
     ? outcomeItem(decodeOutcomes(recent.block), 0)
-    : (await master.archive.task(number, 0)).outcome;
+    : (found ?? (await master.archive.task(number, 0)).outcome);
   if (!outcome) throw gone(jobId, "is not in this master's archive");
   if (state !== "succeeded") return JSON.stringify({ jobId, state, error: outcomeError(outcome) });
   const unusable = unusableOf(outcome);

@@ -49,3 +49,15 @@ test("a delete does not call a job gone that the other leader may have made", as
   const { json } = await world.call("DELETE", "/v1/jobs/0123456789abcdef");
   expect(json).toMatchObject({ code: "stalled" });
 });
+
+test("a wait does not get the result of a job that the other leader may have retried", async () => {
+  const old = { number: 1, id: "0123456789abcdef", state: "failed" } as const;
+  const lookup = Promise.withResolvers<void>();
+  vi.spyOn(world.archive, "callerJobs").mockImplementation(() =>
+    afterElections([old])().finally(lookup.resolve),
+  );
+  const head = await world.journal.head();
+  vi.spyOn(world.journal, "head").mockReturnValue(lookup.promise.then(() => head));
+  const { json } = await world.post("/v1/jobs:wait", { jobs: [{ task: "order", id: "7" }] });
+  expect(json).toMatchObject({ code: "stalled" });
+});

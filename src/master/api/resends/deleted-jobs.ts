@@ -31,13 +31,18 @@ const deletionShare = 0.75;
 
 /**
  * Call this before the deletion, with the lock of the caller's id. It also notes the earlier jobs with that id, because
- * this one may be all that keeps their resends from finding the id free. @throws SkeinError `overloaded`
+ * this one may be all that keeps their resends from finding the id free. With `defersOwn`, it returns the job's own note,
+ * which must then be stored with the removal. @throws SkeinError `overloaded`
  */
-export async function noteDeletion(parts: Parts, job: JobHead): Promise<void> {
+export async function noteDeletion(
+  parts: Parts,
+  job: JobHead,
+  { defersOwn = false } = {},
+): Promise<RequestKey | undefined> {
   const { master } = parts;
   const since = oldestResendable(parts);
-  if (!job.callerId || job.createdWall < since) return;
-  if (hasOwnKey(job) && job.idReusedBy) return;
+  if (!job.callerId || job.createdWall < since) return undefined;
+  if (hasOwnKey(job) && job.idReusedBy) return undefined;
   const caller = { task: job.task, id: job.callerId };
   const wanted = new Map<string, EndState | null>();
   if (!hasOwnKey(job)) wanted.set(job.id, job.state);
@@ -50,22 +55,13 @@ export async function noteDeletion(parts: Parts, job: JobHead): Promise<void> {
     for await (const heads of pagesOf(master.archive, { terms }))
       for (const head of heads) if (!hasOwnKey(head)) wanted.set(head.id, head.state);
   }
-  for (const [id, state] of wanted) {
-    const key = newNote(master, caller, { id, state: state ?? "cancelled" });
+  const noteOf = (id: string) =>
+    newNote(master, caller, { id, state: wanted.get(id) ?? "cancelled" });
+  for (const id of wanted.keys()) {
+    const key = defersOwn && id === job.id ? undefined : noteOf(id);
     if (key) await propose(master, { kind: "pinKey", key, job: 0 });
   }
-}
-
-interface LoneJob extends DeletedJob, Pick<JobHead, "task" | "createdWall"> {
-  readonly callerId: string | undefined;
-  readonly callKey: string | undefined;
-}
-
-/** Returns the key that `noteDeletion` would journal for a job whose caller's id no earlier job has had. */
-export function noteOfLone(parts: Parts, job: LoneJob): RequestKey | undefined {
-  if (!job.callerId || hasOwnKey(job) || job.createdWall < oldestResendable(parts))
-    return undefined;
-  return newNote(parts.master, { task: job.task, id: job.callerId }, job);
+  return defersOwn && wanted.has(job.id) ? noteOf(job.id) : undefined;
 }
 
 /** The enqueue of a job that was created before this time is no longer resent. */

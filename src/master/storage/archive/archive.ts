@@ -109,8 +109,6 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   mayBeLinked(job: JobNumber, id: JobId): Promise<boolean>;
   /** Whether any other job has, or has had, this caller's id. */
   sharesCallerId(job: JobNumber, caller: CallerRef): Promise<boolean>;
-  /** See `isLone`. False says nothing. */
-  isLone(job: JobNumber): Promise<boolean>;
   /** See `isPlainFailure`. False says nothing. */
   isPlainFailure(job: JobNumber): Promise<boolean>;
   /** Returns the job with its input if `isPlainFailure` holds. */
@@ -122,7 +120,7 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   /** For each caller's id, its newest job, unless that has given the id up. */
   callerJobs(
     callers: readonly CallerRef[],
-    withRows?: boolean,
+    detail?: CallerDetail,
   ): Promise<readonly (CallerJob | null)[]>;
   /** Filters `ids` to the retired single-task jobs whose task ended on this worker. The result may be incomplete. */
   endedBy(worker: string, ids: readonly JobId[]): Promise<readonly JobId[]>;
@@ -406,10 +404,13 @@ export interface JobRow {
   readonly json: string;
 }
 
+/** What the caller will read next. An archive adds it to each job if a second call would cost a round trip. */
+export type CallerDetail = "row" | "outcome";
+
 export interface CallerJob extends Pick<JobRow, "number" | "id" | "state"> {
   readonly callKey?: string | undefined;
-  /** With `withRows`, an archive adds this if a second call would cost a round trip. */
   readonly row?: JobRow | undefined;
+  readonly outcome?: TaskRecord["outcome"];
 }
 
 export interface JobsQuery {

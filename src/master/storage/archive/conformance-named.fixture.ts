@@ -60,6 +60,13 @@ export const namedCases: readonly ArchiveCase[] = [
         deepEqual(found && Buffer.from(found.input), isPlain ? Buffer.from(bytes) : undefined);
         const [stored] = (await archive.job(job)).map(({ json }) => decodeJob(json));
         if (!found) continue;
+        if (own.callerId) {
+          const caller = [{ task: found.job.task, id: own.callerId }];
+          const [withRow] = await archive.callerJobs(caller, "row");
+          deepEqual([withRow?.row], await archive.job(job));
+          const [withOutcome] = await archive.callerJobs(caller, "outcome");
+          equal(withOutcome?.outcome?.code, code);
+        }
         // A kind's key depends on the order of the fields.
         equal(JSON.stringify({ ...stored, ...found.job }), JSON.stringify(stored));
         equal(found.job.callerId, stored?.callerId);
@@ -112,39 +119,6 @@ export const namedCases: readonly ArchiveCase[] = [
       equal(await archive.jobHead(idOf(70_000)), undefined);
       equal((await linked())[0], false);
       equal(await archive.sharesCallerId(1, { task, id: "a" }), false);
-    },
-  },
-  {
-    name: "a job is lone if it has ended, and has no relative and no predecessor with its caller's id",
-    async run({ open }) {
-      await using archive = await open();
-      const idOf = (job: number) => job.toString(16).padEnd(16, "f");
-      const owns = [
-        { callerId: "a" },
-        { callerId: "b" },
-        { callerId: "b" },
-        {},
-        { undoOf: { job: idOf(4), task: 0 } },
-        {},
-      ];
-      const events = owns.flatMap((own, i) => {
-        const made = { id: idOf(i + 1), own };
-        return [jobEvent(i + 1, made), endEvent(i + 1, "failed", made)];
-      });
-      const reuse = { kind: "idReused", job: 2, by: idOf(3) } as const;
-      archive.add(1, noon, [...events, reuse, jobEvent(7, { id: idOf(7) })]);
-      equal(await archive.mayBeLinked(4, idOf(4)), true);
-      const jobs = [1, 2, 3, 4, 5, 6, 7, 8];
-      const lone = async () => {
-        const found = await Promise.all(jobs.map((job) => archive.isLone(job)));
-        return jobs.filter((_, i) => found[i]);
-      };
-      deepEqual(await lone(), [1, 6]);
-      archive.add(2, noon, [
-        { kind: "retried", job: 6, by: "e" },
-        { kind: "deleted", job: 2 },
-      ]);
-      deepEqual(await lone(), [1, 3]);
     },
   },
   {

@@ -24,6 +24,7 @@ import {
   type TimelinePage,
   type TimelineQuery,
   type TimelineSpan,
+  type CallerDetail,
   type CallerJob,
 } from "./archive.ts";
 import { headOfJson, type JobHead } from "./job-head.ts";
@@ -41,7 +42,6 @@ import {
   type ActivityQuery,
   type QueueActivity,
 } from "./queue-activity.ts";
-import { isLone } from "./lone-job.ts";
 import { isPlainFailure, type PlainFailure } from "./plain-failure.ts";
 import { bytesOfRecords } from "./step-records.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
@@ -275,15 +275,6 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       .map(({ row }) => row.number);
   }
 
-  async isLone(job: number): Promise<boolean> {
-    const head = await this.jobHead(job);
-    const isLinked = await this.mayBeLinked(job, head?.id ?? "");
-    return isLone(head, {
-      mayBeLinked: () => isLinked,
-      hasPredecessor: (caller) => this.#jobsWith(caller).some((other) => other < job),
-    });
-  }
-
   async isPlainFailure(job: number): Promise<boolean> {
     const row = this.#jobs.get(job)?.row;
     const [stepped, { outcome }] = await Promise.all([
@@ -324,16 +315,23 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     return true;
   }
 
-  async callerJobs(callers: readonly CallerRef[]): Promise<(CallerJob | null)[]> {
+  async callerJobs(
+    callers: readonly CallerRef[],
+    detail?: CallerDetail,
+  ): Promise<(CallerJob | null)[]> {
     const rows = [...this.#jobs.values()].map(({ row }) => row);
-    return callers.map(({ task, id }) => {
+    const found = callers.map(async ({ task, id }) => {
       const row = rows.findLast((one) => {
         const { callerId, retriedBy, idReusedBy } = decodeJob(one.json);
         return one.task === task && callerId === id && (retriedBy ?? idReusedBy) === undefined;
       });
-      const callKey = row && decodeJob(row.json).spec.callKey;
-      return row ? { number: row.number, id: row.id, state: row.state, callKey } : null;
+      if (!row) return null;
+      const { number, state } = row;
+      const job = { number, id: row.id, state, callKey: decodeJob(row.json).spec.callKey };
+      if (detail !== "outcome") return detail ? { ...job, row } : job;
+      return { ...job, outcome: (await this.#outcomes.task(number, 0)).outcome };
     });
+    return Promise.all(found);
   }
 
   async endedBy(worker: string, ids: readonly string[]): Promise<readonly string[]> {

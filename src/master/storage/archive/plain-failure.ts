@@ -1,4 +1,4 @@
-// Recognizes the failed jobs whose retry depends on nothing but their own row (api/jobs/retrying/plain-retry.ts).
+// Recognizes the failed jobs whose retry depends on nothing but their own row (api/jobs/plain-retries.ts).
 
 import { endReasons } from "../../../protocol/model.ts";
 import type { JobHead } from "./job-head.ts";

@@ -28,19 +28,25 @@ interface Group {
   bytes: number;
 }
 
-type RetryOne<Item> = (job: Match, place: PlaceInOrder) => Promise<Item>;
+/** Retries one or more consecutive jobs, which share a place in the order. */
+export type Retry<Item> = (place: PlaceInOrder) => Promise<readonly Item[]>;
+/** Is called with the locks of the jobs, and returns their retries in order. */
+type Prepare<Item> = (jobs: readonly Match[]) => Promise<readonly Retry<Item>[]>;
+
+/** The first jobs of a group are submitted while the archive reads the later ones. */
+const preparedAtOnce = 128;
 
 export async function retryInOrder<Item>(
   context: ApiContext,
   all: readonly Match[],
   sequence: Sequence,
-  retryOne: RetryOne<Item>,
+  prepare: Prepare<Item>,
 ): Promise<Item[]> {
   const items: Item[] = [];
   const nextPlace = createLine(sequence);
   for (let from = 0; from < all.length; from += partJobs) {
     for (const { jobs, locks } of await groupsOf(context, all.slice(from, from + partJobs))) {
-      const retryAll = () => retryGroup(jobs, nextPlace, retryOne);
+      const retryAll = () => retryGroup(jobs, nextPlace, prepare);
       items.push(...(await context.idLocks.holding([...locks], retryAll)));
     }
   }
@@ -86,13 +92,28 @@ function createLine(sequence: Sequence): () => PlaceInOrder {
 async function retryGroup<Item>(
   jobs: readonly Match[],
   nextPlace: () => PlaceInOrder,
-  retryOne: RetryOne<Item>,
+  prepare: Prepare<Item>,
 ): Promise<Item[]> {
-  const retries = jobs.map((job) => {
-    const place = nextPlace();
-    return retryOne(job, place).finally(place.leave);
-  });
-  // The locks must outlast all of them, even if one throws.
-  await Promise.allSettled(retries);
-  return Promise.all(retries);
+  const slices = Array.from({ length: Math.ceil(jobs.length / preparedAtOnce) }, (_, i) =>
+    prepare(jobs.slice(i * preparedAtOnce, (i + 1) * preparedAtOnce)),
+  );
+  // A slice may be rejected before the loop awaits it.
+  const prepared = Promise.allSettled(slices);
+  const retries: Promise<readonly Item[]>[] = [];
+  const settled: Promise<unknown>[] = [prepared];
+  try {
+    for (const slice of slices) {
+      for (const retry of await slice) {
+        const place = nextPlace();
+        const items = retry(place);
+        const leave = () => place.leave();
+        retries.push(items);
+        settled.push(items.then(leave, leave));
+      }
+    }
+  } finally {
+    // The locks must outlast all of them, even if one throws.
+    await Promise.all(settled);
+  }
+  return (await Promise.all(retries)).flat();
 }

@@ -13,7 +13,7 @@ import { checkNotDeleted } from "../lookup.ts";
 import { securePayloads } from "../named-payloads.ts";
 import { inputFieldsOf, withStoredFields } from "../stored-fields.ts";
 import { piecesOf } from "../submit-body.ts";
-import { partOfInput, partsOf, type RetryPart } from "../../../retries/parts.ts";
+import { partsOf, type RetryPart } from "../../../retries/parts.ts";
 import { plannedSpec, type RetryPlan } from "../../../retries/plan.ts";
 
 /** The most parts sent with the submit. Those of ordinary size fit easily into one batch. */
@@ -45,9 +45,7 @@ export async function submitRetry(
   const files = code.kind === "function" ? [code.bundle, ...pieces] : pieces;
   if (files.length > 0)
     await securePayloads(master, files, { code, environment, retryOf: source.id });
-  const first: FirstParts = plan.input
-    ? { items: [partOfInput(plan.input, pieces)], done: true }
-    : await firstOf(partsOf(master, plan, pieces));
+  const first = await firstOf(partsOf(master, plan, pieces));
   // Drop task-by-task dependencies: the tasks are renumbered, and their upstream tasks have ended.
   const whole = source.spec.after.filter(({ mode }) => mode === "all");
   // A dependency that was pruned from the archive has ended too.
@@ -55,7 +53,7 @@ export async function submitRetry(
   for (const part of first.items) if (namesPayloads(part)) await secure(master, plan, part);
   const parts = await withFields(master, request.spec, first.items);
   // The core does not know a job that has gone meanwhile. Its retry would lack the steps, and keep deleted data.
-  if (!plan.input) await checkNotDeleted(context, source.number);
+  await checkNotDeleted(context, source.number);
   // If this master fails between two parts, the retry must not succeed without the rest.
   const ifClientGone = first.done ? request.spec.ifClientGone : "cancel";
   const spec = { ...plannedSpec(request.spec, plan), after, ifClientGone };

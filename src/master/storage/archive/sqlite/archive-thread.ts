@@ -8,7 +8,6 @@
 //   in between.
 // - Reads see the open transaction, so only snapshots and trims wait for a commit.
 
-import { isLone } from "../lone-job.ts";
 import { isNeededChild } from "../needed-children.ts";
 import type { Pruning } from "./job-table.ts";
 import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
@@ -180,14 +179,6 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     return readable().store.jobs.hashes.mayBeLinked(job, id);
   },
   sharesCallerId: (job, caller) => withJobsWritten().callers.isShared(job, caller),
-  isLone(job) {
-    const { store, callers } = withJobsWritten();
-    const head = store.jobs.lacksOld ? undefined : store.jobs.head(job);
-    return isLone(head, {
-      mayBeLinked: (id) => store.jobs.hashes.mayBeLinked(job, id),
-      hasPredecessor: (caller) => callers.isShared(job, caller, job),
-    });
-  },
   isPlainFailure: (job) => readable().store.plainRow(job) !== undefined,
   plainFailure(job) {
     const { store, reads } = readable();
@@ -201,11 +192,15 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   jobRows: (jobs) => jobs.flatMap((job) => readable().store.jobs.byNumber(job)),
   tenantJobs: async (query) => (await withAllJobs()).lists.ofTenant(query),
-  async callerJobs(asked, withRows) {
-    const { callers, store } = withJobsWritten();
+  async callerJobs(asked, detail) {
+    const { callers, store, reads } = withJobsWritten();
     const found = await callers.find(asked);
-    if (!withRows) return found;
-    return found.map((job) => job && { ...job, row: store.jobs.byNumber(job.number)[0] });
+    if (!detail) return found;
+    const detailOf = (job: number) =>
+      detail === "row"
+        ? { row: store.jobs.byNumber(job)[0] }
+        : { outcome: reads.task(job, 0).outcome };
+    return found.map((job) => job && Object.assign(job, detailOf(job.number)));
   },
   idFilter: () => withJobsWritten().callers.filter(),
   endedBy: (worker, ids) => withJobsWritten().store.jobs.endedBy(worker, ids),

@@ -40,9 +40,9 @@ export class CallerIndex {
     return found;
   }
 
-  /** Whether another job with a number of at most `upTo` has, or has had, this caller's id. */
-  isShared(job: number, { task, id }: CallerRef, upTo = Number.MAX_SAFE_INTEGER): boolean {
-    return this.#statements.other.get(hashOfCallerId(id), job, task, id, upTo) !== undefined;
+  /** Whether another job has, or has had, this caller's id. */
+  isShared(job: number, { task, id }: CallerRef): boolean {
+    return this.#statements.other.get(hashOfCallerId(id), job, task, id) !== undefined;
   }
 
   /** The filter is sized for all jobs, because counting those with an id would take a second pass. */
@@ -80,8 +80,8 @@ function prepareAll({ db }: ArchiveConnection) {
     ),
     other: prepare(
       `SELECT 1 FROM spans CROSS JOIN hashes ON ${inHashes("span", "?1")} AND ${numberOfKey} <> ?2 ` +
-        `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE span <= ?5 >> 16 AND number <= ?5 ` +
-        `AND ${task} = ?3 AND own ->> '$.callerId' = ?4`,
+        `CROSS JOIN job_rows ON number = ${numberOfKey} ` +
+        `WHERE ${task} = ?3 AND own ->> '$.callerId' = ?4`,
     ),
     after: prepare(
       `SELECT number, ${task}, own ->> '$.callerId' FROM job_rows WHERE number > ? ORDER BY number LIMIT ${sliceRows}`,

@@ -66,7 +66,7 @@ const packItemsMax = 512;
 const gatherMs = 1_000;
 
 /** The jobs of a part take several messages, so that this thread works on one while the archive's reads the next. */
-const readsPerMessage = 64;
+const readsPerMessage = 128;
 
 class SqliteArchive implements ArchiveFile {
   readonly #file: ArchiveOptions;
@@ -119,7 +119,6 @@ class SqliteArchive implements ArchiveFile {
   readonly mayBeLinked = this.#gathered("mayBeLinked");
   readonly sharesCallerId = this.#gathered("sharesCallerId");
   readonly isPlainFailure = this.#gathered("isPlainFailure");
-  readonly isLone = this.#gathered("isLone");
   readonly #plainRow = this.#gathered("plainFailure");
   readonly jobRows = this.#remote("jobRows");
   readonly tenantJobs = this.#remote("tenantJobs");

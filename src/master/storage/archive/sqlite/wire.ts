@@ -35,7 +35,6 @@ export type GatheredRead =
   | "jobHead"
   | "mayBeLinked"
   | "sharesCallerId"
-  | "isLone"
   | "isPlainFailure"
   | "plainFailure"
   | "endedInOrder"
