@@ -4,7 +4,8 @@
 // A bundle has its own copy of every class. So a short command must not import a user's module directly:
 // `instanceof` would not recognize its errors. `skein map` bundles a module first, with another copy anyway.
 import { mkdir, rm, writeFile } from "node:fs/promises";
-import { basename, join } from "node:path";
+import { createRequire, isBuiltin } from "node:module";
+import { basename, dirname, join } from "node:path";
 import { build } from "esbuild";
 import { bundleCommonjs } from "./bundle-commonjs.mjs";
 import { bundle, compact, includedModules, root } from "./bundle-file.mjs";
@@ -42,6 +43,8 @@ const folder = join(cli, "bundles");
 /** With --database, a command loads the modules. Only the master's bundle has these. */
 const forDatabase = /\/(by-database|look-up|database-flag)\.js$/;
 
+// The other bundles contain this one.
+await bundleFrames();
 const commands = await shortCommands();
 await rm(folder, { recursive: true, force: true });
 await mkdir(folder);
@@ -112,6 +115,24 @@ const require = process.getBuiltinModule("node:module").createRequire(__filename
     entryPoints: [join(root, "dist", `${entry}.js`)],
     external: installed,
     banner: { js },
+  });
+}
+
+/** Replaces the module that imports `ws` for links. src/link/frames.ts says why. */
+function bundleFrames() {
+  const contents = `export function loadFrames() {
+  return { Receiver: require("./lib/receiver.js"), Sender: require("./lib/sender.js") };
+}`;
+  return bundle(join(root, "dist/link/frames.js"), {
+    stdin: { contents, resolveDir: dirname(createRequire(import.meta.url).resolve("ws")) },
+    format: "esm",
+    banner: {},
+    ...compact,
+    define: { "process.env.WS_NO_BUFFER_UTIL": "true", "process.env.WS_NO_UTF_8_VALIDATE": "true" },
+    edit: (text) =>
+      text.replace(/\brequire\(['"](\w+)['"]\)/g, (call, name) =>
+        isBuiltin(name) ? `process.getBuiltinModule("node:${name}")` : call,
+      ),
   });
 }
 

@@ -4,8 +4,6 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import { Socket, type AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Agent, getGlobalDispatcher, interceptors, Pool, setGlobalDispatcher } from "undici";
-import type { Dispatcher } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocketServer } from "ws";
 import { createClient } from "../src/client/client.ts";
@@ -17,7 +15,7 @@ import { SharedPort } from "../src/lib/port/shared-port.ts";
 import { certificateFor, newKey, pinOf } from "../src/lib/tls/certificate.ts";
 import { Dialer } from "../src/lib/tls/dialer.ts";
 import { unpinnedSockets } from "../src/lib/tls/opening.ts";
-import { Channel, heartbeatMs, type LinkRequest } from "../src/link/channel.ts";
+import { heartbeatMs, LinkPool, type LinkRequest } from "../src/link/link-pool.ts";
 import { Link } from "../src/link/link.ts";
 import { nodeTransport } from "../src/link/node-transport.ts";
 import { openRequestsMax } from "../src/master/api/link/link-server.ts";
@@ -34,6 +32,7 @@ import {
   pulseHeader,
   pulseMs,
 } from "../src/protocol/headers/own-headers.ts";
+import { served } from "../src/protocol/responses.fixture.ts";
 import { linkHeader, unusedMsMax } from "../src/protocol/routes/link.ts";
 import { StepLink } from "../src/sdk/flows/step-link.ts";
 import { AttemptTransports } from "../src/worker/hosted/attempt-transports.ts";
@@ -87,11 +86,11 @@ function enqueueRequest(onSent: (id: number) => void = () => {}): LinkRequest {
 
 const noOwner = { clockMs: 0, onChange() {}, onResponse() {} };
 
-function openChannel(): Channel {
-  const channel = new Channel(place.url);
-  onTestFinished(() => channel.close());
-  channel.offered();
-  return channel;
+function openPool(): LinkPool {
+  const pool = new LinkPool(place.url);
+  onTestFinished(() => pool.close());
+  pool.offered();
+  return pool;
 }
 
 /** Repeats a call until it has bypassed HTTP. */
@@ -164,12 +163,13 @@ test.for(Object.entries(senders))(
   },
 );
 
-test("a master of 0.11.0 gets the calls about one job over HTTP", async () => {
+test("a master of 0.11.0 gets the token in every request, and the calls about one job over HTTP", async () => {
   vi.spyOn(world.api.links, "header").mockReturnValue(`${linkHeader}: direct`);
   const jobs = await linked(createProducer(place));
   await jobs.enqueue("echo", 1, { id: "a" });
   await jobs.job("echo", "a").view();
   expect([overHttp, relay.seen.upgrades]).toEqual([1, 1]);
+  expect(relay.tokens).toEqual([place.token, place.token]);
 });
 
 const waitedFor = () => world.master.hub.size;
@@ -381,32 +381,37 @@ test("producers that are created per request share one link", async () => {
   expect([overHttp, relay.seen.upgrades]).toEqual([0, 1]);
 });
 
-function useDispatcher(dispatcher: Dispatcher): void {
-  const before = getGlobalDispatcher();
-  setGlobalDispatcher(dispatcher);
-  onTestFinished(() => setGlobalDispatcher(before));
-}
+test("a producer sends every request through the option fetch, although the process has a link", async () => {
+  await linked(createProducer(place));
+  const own = vi.fn((url: string, init: RequestInit) => fetch(url, init));
+  const jobs = createProducer({ ...place, fetch: own });
+  for (const id of upTo(3)) await jobs.enqueue("echo", 1, { id });
+  await jobs.job("echo", "n0").view();
+  expect([own.mock.calls.length, overHttp]).toEqual([4, 4]);
+});
 
-const customizations: Record<string, () => unknown> = {
-  "a dispatcher of its own": () => useDispatcher(new (class Proxying extends Agent {})()),
-  "TLS options": () => useDispatcher(new Agent({ connect: { minVersion: "TLSv1.3" } })),
-  "an interceptor": () => useDispatcher(new Agent().compose(interceptors.retry())),
-  "a factory of its own": () => useDispatcher(new Agent({ factory: (origin) => new Pool(origin) })),
-  "a replacement": () => vi.stubGlobal("fetch", fetch.bind(globalThis)),
-};
+test("a producer does not bypass a mock of fetch to reach a real cluster", async () => {
+  vi.stubGlobal("fetch", async () => served({ items: [{ created: true }] }));
+  const jobs = createProducer(place);
+  for (const id of upTo(3)) await jobs.enqueue("echo", 1, { id });
+  expect([created(), relay.seen.connections]).toEqual([[], 0]);
+});
 
-test.for(Object.entries(customizations))(
-  "a producer does not bypass a fetch that has %s",
-  async ([, customize]) => {
-    const jobs = await linked(createProducer(place));
-    customize();
-    for (const id of upTo(3)) await jobs.enqueue("echo", 1, { id });
-    expect(overHttp).toBe(3);
-  },
-);
+test("a link carries a token only when it differs from that of the previous request", async () => {
+  const jobs = await linked(createProducer(place));
+  const { text: token } = await holder(world, "viewer", "reports");
+  const viewer = createProducer({ ...place, token });
+  const sent = vi.spyOn(Link.prototype, "request");
+  relay.tokens.length = 0;
+  for (const id of upTo(2)) await jobs.enqueue("echo", 1, { id });
+  for (const _ of upTo(2))
+    await expect(viewer.enqueue("echo")).rejects.toMatchObject({ code: "forbidden" });
+  await jobs.enqueue("echo");
+  expect([sent.mock.calls.length, relay.tokens]).toEqual([5, [token, place.token]]);
+});
 
 test("a load balancer that keeps choosing standbys does not put the link off for long", async () => {
-  const [links, start] = [new Channel(place.url), performance.now()];
+  const [links, start] = [new LinkPool(place.url), performance.now()];
   onTestFinished(() => links.close());
   const now = vi.spyOn(performance, "now");
   const refusal = vi.spyOn(world.api.links, "refusal");
@@ -436,8 +441,24 @@ test("a link responds to a close frame with the same status", async () => {
   expect([status, link.state]).toEqual([4_001, "closed"]);
 });
 
-test("a request does not follow one that is in flight on another channel", async () => {
-  const [one, other] = [openChannel(), openChannel()];
+test.for([
+  ["has no head", "{}"],
+  ["is too long", Buffer.alloc(16 * 1024 * 1024 + 1)],
+] as const)("a link closes at a response that %s", async ([, response]) => {
+  const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
+  onTestFinished(() => server.close());
+  server.on("connection", (socket) => socket.on("error", () => {}).send(response));
+  await once(server, "listening");
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const error = await new Promise((resolve) => {
+    const onChange = (link: Link, cause?: Error) => link.state === "closed" && resolve(cause);
+    void new Link({ ...noOwner, onChange }, origin, "Bearer a");
+  });
+  expect(error).toMatchObject({ message: "the response is malformed" });
+});
+
+test("a request does not follow one that is in flight to another address", async () => {
+  const [one, other] = [openPool(), openPool()];
   await Promise.all([one.send(enqueueRequest()), other.send(enqueueRequest())]);
   let after = 0;
   const first = one.send(enqueueRequest((sent) => (after = sent)));
@@ -447,23 +468,22 @@ test("a request does not follow one that is in flight on another channel", async
   expect([(await first)?.status, (await accepted)?.status]).toEqual([200, 200]);
 });
 
-test("a channel resends its open messages in order on the next link, but only once", async () => {
-  // The clock of the channel stands still, so a slow machine cannot outlast the reconnect.
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
-  onTestFinished(() => void vi.useRealTimers());
-  const channel = openChannel();
-  await channel.send(enqueueRequest());
+test("a channel resends its open messages in order on the next link, and then over HTTP", async () => {
+  const jobs = await linked(createProducer({ ...place, callTimeout: "1m" }));
+  const [resume, sent] = [relay.pause(), vi.spyOn(Link.prototype, "request")];
+  const calls = [];
+  for (const id of upTo(3)) {
+    calls.push(jobs.enqueue("echo", 1, { id }));
+    await nextTurn();
+  }
+  expect(sent).toHaveBeenCalledTimes(3);
   relay.cutAt = () => (relay.seen.cuts === 0 ? 1 : undefined);
-  let after: number | undefined;
-  const sent = upTo(3).map(async (id) => {
-    const order = { after, onSent: (own: number) => void (after = own) };
-    const body = JSON.stringify({ jobs: [{ task: "echo", id }] });
-    return (await channel.send({ ...enqueueRequest(), body, order }))?.status;
-  });
-  expect([await Promise.all(sent), created()]).toEqual([[200, 200, 200], upTo(3)]);
+  resume();
+  await Promise.all(calls);
+  expect([created(), relay.seen.upgrades, overHttp]).toEqual([upTo(3), 2, 0]);
   relay.cutAt = () => 1;
-  await expect(channel.send(enqueueRequest())).rejects.toThrow();
-  expect([relay.seen.upgrades, overHttp]).toEqual([3, 0]);
+  await jobs.enqueue("echo", 1, { id: "n3" });
+  expect([created(), overHttp]).toEqual([upTo(4), 1]);
 });
 
 test.for(["rejects", "swallows"] as const)(
@@ -587,7 +607,7 @@ test("a wait gets heartbeats on a link, and over HTTP only if it accepts them", 
   const { jobId } = await createProducer(place).enqueue("echo", 1, { id: "a" });
   const [path, body] = ["/v1/jobs:wait?wait=25000", '{"jobs":[{"task":"echo","id":"a"}]}'];
   const headers = { authorization: `Bearer ${place.token}`, "content-type": "application/json" };
-  const first = await openChannel().send({ path, headers, body, signal: undefined });
+  const first = await openPool().send({ path, headers, body, signal: undefined });
   const accepting = (accept: string) =>
     fetch(place.url + path, { method: "POST", headers: { ...headers, accept }, body });
   const [pulsed, plain] = [await accepting(pulsedLinesType), await accepting("*/*")];
@@ -611,8 +631,8 @@ test("a link is not trusted after a long pause, as in a thawed function", async 
 test("heartbeats keep an idle link open at both ends, until it has been unused for an hour", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"] });
   onTestFinished(() => void vi.useRealTimers());
-  const [channel, closed] = [openChannel(), vi.spyOn(Link.prototype, "close")];
-  await channel.send(enqueueRequest());
+  const [pool, closed] = [openPool(), vi.spyOn(Link.prototype, "close")];
+  await pool.send(enqueueRequest());
   for (let beats = 0; beats < 10; beats++) {
     const { pings } = relay.seen;
     while (relay.seen.pings < pings + 2 && closed.mock.calls.length === 0) {
@@ -621,7 +641,7 @@ test("heartbeats keep an idle link open at both ends, until it has been unused f
     }
     world.clock.pass(heartbeatMs);
   }
-  expect([(await channel.send(enqueueRequest()))?.status, relay.seen.upgrades]).toEqual([200, 1]);
+  expect([(await pool.send(enqueueRequest()))?.status, relay.seen.upgrades]).toEqual([200, 1]);
   vi.advanceTimersByTime(unusedMsMax + heartbeatMs);
   expect(closed).toHaveBeenCalled();
 });

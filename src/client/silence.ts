@@ -8,6 +8,9 @@
 // asked for a new connection, but opens one in the place of an aborted one. Node's transport keeps waiting on the same
 // new connection instead. All calls of a process share one budget of duplicates per address (duplicate-budget.ts).
 //
+// This serves every route of the client, and so is not part of the channel, which resends only what has failed. Over
+// HTTP each try has its own timer, because workerd drops a timer when the request that started it ends.
+//
 // A stream that has begun is not duplicated. It carries heartbeats, and its reader reopens it after `idleMs` of silence.
 
 import type { SkeinError } from "../protocol/errors.ts";

@@ -46,9 +46,9 @@ export interface RequestOrder {
   /** The transport calls this once it has sent the request in such a way that another can follow it. */
   readonly onSent: (id: number) => void;
   /** Returns the body for a duplicate, which may take effect even if the first try is rejected. */
-  readonly nextBody?: () => string;
+  readonly nextBody?: (() => string) | undefined;
   /** Called with the error of each duplicate that has failed without deciding the request. */
-  readonly onDuplicateFailed?: (error: SkeinError) => void;
+  readonly onDuplicateFailed?: ((error: SkeinError) => void) | undefined;
 }
 
 export interface TransportResponse {

@@ -1,6 +1,8 @@
 // Opens the WebSocket of a link (RFC 6455, section 4). No redirect is followed.
 //
-// It writes to the socket itself, because node:http must not see a token (D5), and lib/http is too large for a producer.
+// It writes to the socket itself, because `ws` would use node:http, which must not see a token (D5),
+// and lib/http is too large for a producer.
+//
 // Node's modules are not imported, because a bundler may choose Node's entry point for a runtime that lacks them.
 
 import type { Socket } from "node:net";

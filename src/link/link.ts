@@ -1,24 +1,18 @@
-// One connection of a channel, from its handshake until it closes (I12). It has no timer, and remembers no request.
+// One connection of a pool, from its handshake until it closes (I12). It has no timer, and remembers no request.
 //
 // - It does not keep the process alive, except between a request and `rest`.
 // - It opens only when a pong has shown that frames pass, because some proxies only accept the upgrade.
 
 import type { Socket } from "node:net";
-import { jobsWord, type ResponseHead } from "../protocol/routes/link.ts";
-import {
-  binaryFrame,
-  closeFrame,
-  encodeFrame,
-  frameReader,
-  pingFrame,
-  pongFrame,
-} from "./frames.ts";
+import { jobsWord, linkMessage, sameTokenWord } from "../protocol/routes/link.ts";
+import type { RequestHead, ResponseHead } from "../protocol/routes/link.ts";
+import { loadFrames, type FrameSender } from "./frames.ts";
 import { handshake, type Connect, type Upgraded } from "./handshake.ts";
 
 export interface LinkOwner {
   /** It advances in ticks, so the time in which the event loop was blocked does not count as silence. */
   readonly clockMs: number;
-  /** Called when the link opens or closes, and when it is heard after a silence. */
+  /** Called when the link opens, retires or closes, and when it is heard after a silence. */
   onChange(link: Link, error?: Error): void;
   onResponse(link: Link, head: ResponseHead, text: string): void;
 }
@@ -29,7 +23,10 @@ const acceptMs = 1_000;
 /** An attempt's pass may end while the link opens, and a load balancer may choose a standby. */
 const retryableStatuses = [401, 503];
 /** A longer response closes the link, and the request is then resent over HTTP. */
-const responseBytesMax = 16 * 1024 * 1024;
+const responseLimits = { maxPayload: 16 * 1024 * 1024, maxFragments: 16 * 1024 };
+const binaryMessage = { binary: true, fin: true, mask: true };
+/** `ws` reports this code for a close frame without one. It must not be sent. */
+const noStatusCode = 1_005;
 
 export class Link {
   /** A retired link takes no more requests, and closes after its last response. */
@@ -56,6 +53,11 @@ export class Link {
   /** The socket that the dial has created last. */
   #dialed: Socket | undefined;
   #socket: Socket | undefined;
+  #sender: FrameSender | undefined;
+  /** A master of 0.11.0 needs the token in every request. */
+  #takesSameToken = false;
+  /** The authorization of the last request. */
+  #authorization: string | undefined;
   readonly #createdWall = Date.now();
 
   constructor(owner: LinkOwner, origin: string, authorization: string, connect?: Connect) {
@@ -85,15 +87,31 @@ export class Link {
     return this.state === "opening" && this.#owner.clockMs - this.#dialedAt >= openMs;
   }
 
-  request(message: string): void {
+  request({ id, method, path, headers, after }: RequestHead, body: string): void {
+    const { authorization, ...others } = headers;
+    const isSame = this.#takesSameToken && authorization === this.#authorization;
+    this.#authorization = authorization;
+    const head: RequestHead = {
+      id,
+      method: method === "POST" ? undefined : method,
+      path,
+      headers: isSame ? others : headers,
+      sameToken: isSame || undefined,
+      after,
+    };
+    this.#send(linkMessage(head, body));
     this.#socket?.ref();
     this.isHeardSinceSend = false;
-    this.tell(message);
   }
 
-  /** Sends a message that gets no response. */
-  tell(message: string): void {
-    this.#write(binaryFrame, message);
+  /** Abandons a wait. */
+  cancel(id: number): void {
+    this.#send(linkMessage({ cancel: id }, ""));
+  }
+
+  retire(): void {
+    this.state = "retired";
+    this.#owner.onChange(this);
   }
 
   rest(): void {
@@ -102,7 +120,7 @@ export class Link {
 
   ping(): void {
     this.pingedAt ??= this.#owner.clockMs;
-    this.#write(pingFrame, "");
+    this.#sender?.ping("", true);
   }
 
   close(error?: Error): void {
@@ -113,8 +131,9 @@ export class Link {
     this.#owner.onChange(this, error);
   }
 
-  #write(opcode: number, payload: string | Buffer): void {
-    this.#socket?.write(encodeFrame(opcode, payload));
+  /** `ws` would write a string and its frame's header separately. */
+  #send(message: string): void {
+    this.#sender?.send(Buffer.from(message), binaryMessage);
   }
 
   #listen({ socket, words }: Upgraded): void {
@@ -122,14 +141,22 @@ export class Link {
     this.#socket = socket;
     this.isDirect = words.includes("direct");
     this.servesJobs = words.includes(jobsWord);
-    const read = frameReader(responseBytesMax, (opcode, payload) => this.#take(opcode, payload));
+    this.#takesSameToken = words.includes(sameTokenWord);
+    const { Receiver, Sender } = loadFrames();
+    const sender = (this.#sender = new Sender(socket));
+    const receiver = new Receiver(responseLimits)
+      .on("message", (message: Buffer) => this.#respond(message.toString()))
+      .on("ping", (payload: Buffer) => sender.pong(payload, true))
+      .on("pong", () => this.#open())
+      .on("error", (cause) => this.close(malformed(cause)))
+      .on("conclude", (code: number) => {
+        // RFC 6455 requires a close frame in response, which echoes the status code.
+        sender.close(code === noStatusCode ? undefined : code, undefined, true);
+        this.close();
+      });
     socket.on("data", (chunk: Buffer) => {
       this.#hear();
-      try {
-        read(chunk);
-      } catch (cause) {
-        this.close(new Error("the response is malformed", { cause }));
-      }
+      receiver.write(chunk);
     });
     socket.on("error", (error) => this.close(error));
     socket.on("end", () => this.close()).on("close", () => this.close());
@@ -146,26 +173,32 @@ export class Link {
     this.#owner.onChange(this);
   }
 
-  #take(opcode: number, payload: Buffer): void {
-    if (opcode === closeFrame) {
-      // RFC 6455 requires a close frame in response, which echoes the status code.
-      this.#write(closeFrame, payload.subarray(0, 2));
-      return this.close();
-    }
-    if (opcode === pingFrame) this.#write(pongFrame, payload);
-    else if (opcode !== pongFrame) this.#respond(payload.toString());
-    else if (this.state === "opening") {
-      this.state = "open";
-      this.#owner.onChange(this);
-    }
+  #open(): void {
+    if (this.state !== "opening") return;
+    this.state = "open";
+    this.#owner.onChange(this);
   }
 
   #respond(message: string): void {
     const end = message.indexOf("\n");
-    const head: ResponseHead = JSON.parse(message.slice(0, end));
-    if (end < 0 || typeof head.id !== "number" || typeof head.status !== "number" || !head.headers)
-      throw new TypeError("a message has no valid head");
+    let head: ResponseHead;
+    try {
+      head = JSON.parse(message.slice(0, end));
+      if (
+        end < 0 ||
+        typeof head.id !== "number" ||
+        typeof head.status !== "number" ||
+        !head.headers
+      )
+        throw new TypeError("a message has no valid head");
+    } catch (cause) {
+      return this.close(malformed(cause));
+    }
     this.hasWorked ||= head.status < 300;
     this.#owner.onResponse(this, head, message.slice(end + 1));
   }
+}
+
+function malformed(cause: unknown): Error {
+  return new Error("the response is malformed", { cause });
 }

@@ -7,8 +7,8 @@ import type { Dialer } from "../lib/tls/dialer.ts";
 import { tokenPrefix } from "../protocol/access/token.ts";
 import { linkedRouteOf, linkHeader } from "../protocol/routes/link.ts";
 import type { Connect } from "./handshake.ts";
-import { chunksOf, type Channel, type LinkResponse } from "./channel.ts";
-import { channelKey, releaseChannel, sharedChannel } from "./shared-channels.ts";
+import { chunksOf, type LinkPool, type LinkResponse } from "./link-pool.ts";
+import { poolKey, releasePool, sharedPool } from "./shared-pools.ts";
 
 export interface LinkedTransport extends Transport {
   /** Fails its requests on links. A link closes when its last transport does. */
@@ -19,7 +19,7 @@ export interface LinkedTransport extends Transport {
 
 /** With `leader`, all links go to that address, whatever a request's URL, and the first needs no offer. */
 export function linkedTransport(http: Transport, dialer: Dialer, leader?: string): LinkedTransport {
-  const used = new Map<string, Channel>();
+  const used = new Map<string, LinkPool>();
   let isClosed = false;
   const connect: Connect = ({ origin }, { signal, onSocket }, authorization) => {
     const id = dialer.database?.id;
@@ -27,42 +27,42 @@ export function linkedTransport(http: Transport, dialer: Dialer, leader?: string
     // The address may have become a proxy since it offered the link.
     return dialFor(dialer, { origin, headers: { authorization }, signal }, onSocket);
   };
-  const channelTo = (origin: string, authorization = ""): Channel => {
+  const poolTo = (origin: string, authorization = ""): LinkPool => {
     const { pin, certificateFile } = dialer.trusted;
     const trust = { pin, certificateFile, databaseId: dialer.database?.id };
-    const key = channelKey(origin, authorization, trust);
+    const key = poolKey(origin, authorization, trust);
     const known = used.get(key);
     if (known) return known;
-    const channel = sharedChannel(key, origin);
-    channel.users++;
-    used.set(key, channel);
-    return channel;
+    const pool = sharedPool(key, origin);
+    pool.users++;
+    used.set(key, pool);
+    return pool;
   };
-  if (leader !== undefined) channelTo(leader, `Bearer ${tokenPrefix}`).offered();
+  if (leader !== undefined) poolTo(leader, `Bearer ${tokenPrefix}`).offered();
   const send: Transport = async (request) => {
     const { method, url, headers, body = "", signal, order, alarm, fresh, silenceMs } = request;
     const slash = url.indexOf("/", "https://".length);
     const path = url.slice(slash);
     if (typeof body !== "string" || isClosed || !linkedRouteOf(path, method)) return http(request);
-    const channel = channelTo(leader ?? url.slice(0, slash), headers["authorization"]);
+    const pool = poolTo(leader ?? url.slice(0, slash), headers["authorization"]);
     const onLink = { method, path, headers, body, signal, order, alarm, fresh, silenceMs, connect };
-    const sent = channel.send(onLink);
+    const sent = pool.send(onLink);
     const linked = sent && (await sent);
     if (linked) return responseOf(linked);
     const response = await http(request);
-    if (response.status < 300 && response.header(linkHeader) && !isClosed) channel.offered(onLink);
+    if (response.status < 300 && response.header(linkHeader) && !isClosed) pool.offered(onLink);
     return response;
   };
   const close = () => {
     isClosed = true;
-    for (const [key, channel] of used) {
-      channel.abandon(connect);
-      releaseChannel(key, channel);
+    for (const [key, pool] of used) {
+      pool.abandon(connect);
+      releasePool(key, pool);
     }
     used.clear();
   };
   const cut = () => {
-    for (const channel of used.values()) channel.close();
+    for (const pool of used.values()) pool.close();
   };
   return Object.assign(send, { close, cut });
 }

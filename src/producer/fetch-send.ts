@@ -13,6 +13,7 @@ import { producerPaths } from "../protocol/producer-paths.ts";
 import { failsOver, namedRetries, quietMsOf, sendingMs } from "../client/retry.ts";
 import { Race, type Sending } from "../client/silence.ts";
 import { streamSilenceMs } from "../client/task-stream.ts";
+import type { TransportResponse } from "../client/transport.ts";
 import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-stream.ts";
 import { atLimit, onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -39,20 +40,27 @@ export type FetchSend = (
   onLines?: OnLines,
 ) => Promise<unknown>;
 
-/** The part of a `Response` that a link has too. */
-interface Received extends Pick<Response, "status" | "text"> {
-  readonly headers: { get(name: string): string | null | undefined };
-  readonly body: { getReader(): { read(): Promise<{ value?: Uint8Array | undefined }> } } | null;
+/** A response from `fetch` or from a link. */
+export interface Received extends Pick<TransportResponse, "status" | "header"> {
+  text(): string | Promise<string>;
+  reader(): { read(): Promise<{ value?: Uint8Array | undefined }> } | undefined;
 }
 
-/** Sends a request to one address. It is `byFetch`, except in Node, which may use a link instead. */
-export type Exchange = (
+type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+/** It is looked up for each request, because a test may replace it. */
+const globalFetch: Fetch = (url, init) => fetch(url, init);
+
+type Sent = [
   origin: string,
   request: NamedRequest,
   headers: Record<string, string>,
   signal: AbortSignal,
   sending: Sending,
-) => Promise<Received>;
+];
+
+/** Sends a request to one address. It is `byFetch`, except in Node, which may use a link instead. */
+export type Exchange = (...sent: Sent) => Promise<Received>;
 
 export function openWaitBy(send: FetchSend): OpenWait {
   return async (body, { waitMs, callMs, signal }, onLines) => {
@@ -76,9 +84,10 @@ interface Tried {
 /** The last change in each cluster. A program may create a producer per request, so its producers share this. */
 const lastChanges = new Map<string, string>();
 
-export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
-  const { origins, token } = place;
-  const exchange = withWitness(origins.join(), withVersionCheck(token, plain));
+export function sendByFetch(place: ClusterAddress, fetch?: Fetch, exchange?: Exchange): FetchSend {
+  const [{ origins }, authorization] = [place, `Bearer ${place.token}`];
+  const versions = versionsOf(authorization, fetch);
+  const sendTo = senderOf(origins.join(), versions, exchange ?? byFetch(fetch));
   let turn = 0;
   /** One of `origins`, or a leader on this machine that a standby has named. */
   let current = origins[0] ?? "";
@@ -100,7 +109,7 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
   return async (request, signal, onLines) => {
     signal.throwIfAborted();
     const { waitMs = 0, callMs = Infinity } = request;
-    const headers = headersOf(token, request);
+    const headers = headersOf(authorization, request);
     if (onLines) headers["accept"] = pulsedLinesType;
     let origin = current;
     const race = new Race<Tried>({
@@ -114,8 +123,7 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
       async send(to, own, sending, body) {
         try {
           const sent = body ? { ...request, body } : request;
-          const response = await exchange(to, sent, headers, own, sending);
-          return await read(to, request.path, response);
+          return await sendTo(to, sent, headers, own, sending);
         } catch (thrown) {
           own.throwIfAborted();
           return { origin: to, error: (onLines && asBlockedRoute(thrown)) ?? failed(to, thrown) };
@@ -146,65 +154,75 @@ export function sendByFetch(place: ClusterAddress, plain: Exchange): FetchSend {
   };
 }
 
-function withVersionCheck(token: string, exchange: Exchange): Exchange {
-  const versions = new MasterVersions(async (url, signal) => {
-    const headers = withUserAgent({ authorization: `Bearer ${token}` });
+function versionsOf(authorization: string, fetch = globalFetch): MasterVersions {
+  return new MasterVersions(async (url, signal) => {
+    const headers = withUserAgent({ authorization });
     const response = await fetch(url, { headers, signal, ...always });
-    return { ...headOf(response), text: () => response.text() };
+    return { ...receivedOf(response), text: () => response.text() };
   });
-  return async (origin, request, ...rest) => {
+}
+
+/** Returns a function that sends a request to one address, and reads the response unless it is a stream. */
+function senderOf(
+  cluster: string,
+  versions: MasterVersions,
+  exchange: Exchange,
+): (...sent: Sent) => Promise<Tried> {
+  return async (origin, request, headers, signal, sending) => {
+    const witness = lastChanges.get(cluster);
+    if (witness) headers[witnessHeader] = witness;
     const recheck = versions.beforeRequest(origin, request);
     if (recheck) await recheck;
-    const response = await exchange(origin, request, ...rest);
-    await versions.afterResponse(origin, request, headOf(response));
-    return response;
-  };
-}
-
-function headOf({ status, headers }: Received) {
-  return { status, header: (name: string) => headers.get(name) ?? undefined };
-}
-
-function withWitness(cluster: string, exchange: Exchange): Exchange {
-  return async (origin, request, headers, signal, sending) => {
-    const sent = lastChanges.get(cluster);
-    if (sent) headers[witnessHeader] = sent;
     const response = await exchange(origin, request, headers, signal, sending);
+    const check = versions.afterResponse(origin, request, response);
+    if (check) await check;
+    if (!isSuccess(response)) throw refusalOf(response, await response.text(), request.path);
     // Only a leader accepts a change, and by then it has checked the position that was sent.
-    const isChange =
-      response.status < 300 && request.method !== "GET" && request.waitMs === undefined;
-    const text = isChange && witnessText((name) => response.headers.get(name));
-    const last = lastChanges.get(cluster);
-    // Responses may overtake each other.
-    if (text && (last === sent || indexIn(text) > indexIn(last))) lastChanges.set(cluster, text);
-    return response;
+    if (request.method !== "GET" && request.waitMs === undefined)
+      noteChange(cluster, witness, response);
+    if (/ndjson|event-stream/.test(response.header("content-type") ?? ""))
+      return { origin, stream: response };
+    return { origin, value: JSON.parse(await response.text()) };
   };
+}
+
+function noteChange(cluster: string, sent: string | undefined, { header }: Received): void {
+  const [text, last] = [witnessText(header), lastChanges.get(cluster)];
+  // Responses may overtake each other.
+  if (text && (last === sent || indexIn(text) > indexIn(last))) lastChanges.set(cluster, text);
 }
 
 function indexIn(witness = ""): number {
   return Number(witness.split(".")[2]);
 }
 
-export const byFetch: Exchange = (origin, { method, path, body = null }, headers, signal) =>
-  fetch(origin + path, { method, headers: withUserAgent(headers), body, signal, ...always });
+export function byFetch(fetch = globalFetch): Exchange {
+  return async (origin, { method, path, body = null }, headers, signal) => {
+    const init = { method, headers: withUserAgent(headers), body, signal, ...always };
+    return receivedOf(await fetch(origin + path, init));
+  };
+}
 
-function headersOf(token: string, { body, key }: NamedRequest) {
-  const headers: Record<string, string> = { authorization: `Bearer ${token}` };
+function receivedOf(response: Response): Received {
+  return {
+    status: response.status,
+    header: (name) => response.headers.get(name) ?? undefined,
+    text: () => response.text(),
+    reader: () => response.body?.getReader(),
+  };
+}
+
+function headersOf(authorization: string, { body, key }: NamedRequest) {
+  const headers: Record<string, string> = { authorization };
   if (body !== undefined) headers["content-type"] = "application/json";
   if (key !== undefined) headers["idempotency-key"] = key;
   return headers;
 }
 
-async function read(origin: string, path: string, response: Received): Promise<Tried> {
-  const head = headOf(response);
-  if (!isSuccess(head)) {
-    const error = refusalIn(head, await response.text(), path);
-    const { code, message, details } = error;
-    throw new SkeinError(code, message, { ...details, hint: hints[code] ?? error.hint });
-  }
-  if (/ndjson|event-stream/.test(head.header("content-type") ?? ""))
-    return { origin, stream: response };
-  return { origin, value: JSON.parse(await response.text()) };
+function refusalOf(head: Received, text: string, path: string): SkeinError {
+  const error = refusalIn(head, text, path);
+  const { code, message, details } = error;
+  return new SkeinError(code, message, { ...details, hint: hints[code] ?? error.hint });
 }
 
 async function readLines(chunks: AsyncIterable<Uint8Array>, onLines: OnLines): Promise<void> {
@@ -216,9 +234,9 @@ async function readLines(chunks: AsyncIterable<Uint8Array>, onLines: OnLines): P
 }
 
 /** Reads only when the consumer asks, so a slow one buffers nothing. */
-async function* chunksOf({ headers, body }: Received, abort: () => void, signal?: AbortSignal) {
-  const reader = body?.getReader();
-  const ms = headers.get(pulseHeader) ? idleMs : streamSilenceMs;
+async function* chunksOf(response: Received, abort: () => void, signal?: AbortSignal) {
+  const reader = response.reader();
+  const ms = response.header(pulseHeader) ? idleMs : streamSilenceMs;
   const forget = signal && onAbort(signal, abort);
   let isComplete = false;
   try {

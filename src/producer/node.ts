@@ -1,12 +1,11 @@
 // `skein/producer` under the export condition "node". It is the same producer, whose enqueues also use a link.
 // Bundles for browsers and edge runtimes get index.ts, and so none of the link's code.
 
-import { chunksOf } from "../link/channel.ts";
-import { channelKey, sharedChannel } from "../link/shared-channels.ts";
+import { chunksOf, type LinkPool, type LinkResponse } from "../link/link-pool.ts";
+import { poolKey, sharedPool } from "../link/shared-pools.ts";
 import { checkCall } from "../protocol/calls/check-call.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
-import { byFetch, type Exchange } from "./fetch-send.ts";
-import { isFetchDirect, isFetchUnused } from "./direct-fetch.ts";
+import { byFetch, type Exchange, type Received } from "./fetch-send.ts";
 import { producerNames, producerOver, type Producer, type ProducerOptions } from "./producer.ts";
 
 export { defineTopic } from "../protocol/topics/topic.ts";
@@ -14,7 +13,7 @@ export { SkeinError } from "../protocol/errors.ts";
 
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
   checkCall("createProducer", [producerNames], arguments);
-  return producerOver(options, isNode() ? byLink : byFetch);
+  return producerOver(options, isNode() && !options.fetch ? byLink() : undefined);
 }
 
 /** Bun, Deno and workerd also match the condition, but implement only a part of Node's sockets. */
@@ -25,29 +24,48 @@ function isNode(): boolean {
   return process?.getBuiltinModule !== undefined && !isOther;
 }
 
-const byLink: Exchange = async (origin, request, headers, signal, sending) => {
-  const { method, path, body = "" } = request;
-  // A request that follows another must stay on that one's link.
-  const mayLink = sending.order?.after || isFetchDirect();
-  const key = channelKey(origin, headers["authorization"] ?? "");
-  const channel = mayLink ? sharedChannel(key, origin) : undefined;
-  if (channel && channel.users < Infinity) {
-    channel.users = Infinity;
-    if (isFetchUnused()) channel.offered();
-  }
-  const onLink = { method, path, headers, body, signal, ...sending };
-  const sent = channel?.send(onLink);
-  const response = sent && (await sent);
-  if (!response) {
-    const fetched = await byFetch(origin, request, headers, signal, sending);
-    if (fetched.status < 300 && fetched.headers.get(linkHeader)) channel?.offered(onLink);
+/** It serves one producer, and so one token. */
+function byLink(): Exchange {
+  const pools = new Map<string, LinkPool>();
+  const overHttp = byFetch();
+  return async (origin, request, headers, signal, sending) => {
+    let pool = pools.get(origin);
+    if (!pool) pools.set(origin, (pool = poolFor(origin, headers["authorization"])));
+    const { method, path, body = "" } = request;
+    const { order, alarm, fresh } = sending;
+    const onLink = { method, path, headers, body, signal, order, alarm, fresh };
+    const sent = pool.send(onLink);
+    const response = sent && (await sent);
+    if (response) return receivedOf(response);
+    const fetched = await overHttp(origin, request, headers, signal, sending);
+    if (fetched.status < 300 && fetched.header(linkHeader)) pool.offered(onLink);
     return fetched;
-  }
-  const chunks = chunksOf(response);
-  return {
-    status: response.status,
-    headers: { get: (name) => response.headers[name] },
-    body: { getReader: () => ({ read: () => chunks.next() }) },
-    text: async () => response.text,
   };
-};
+}
+
+function poolFor(origin: string, authorization = ""): LinkPool {
+  const pool = sharedPool(poolKey(origin, authorization), origin);
+  if (pool.users < Infinity && isFetchUnused()) pool.offered();
+  pool.users = Infinity;
+  return pool;
+}
+
+/**
+ * Whether `fetch` is Node's own, and has not been loaded yet. Loading it takes longer than the rest of a short program,
+ * so that dials immediately. Any other `fetch` may be a mock, which a link must not bypass to reach a real cluster.
+ */
+function isFetchUnused(): boolean {
+  // Each version of undici sets one of these when it loads.
+  const keys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
+  if (keys.some((key) => key in globalThis)) return false;
+  return String(globalThis.fetch).includes("internal/deps/undici");
+}
+
+function receivedOf(response: LinkResponse): Received {
+  const { status, headers, text } = response;
+  const reader = () => {
+    const chunks = chunksOf(response);
+    return { read: () => chunks.next() };
+  };
+  return { status, header: (name) => headers[name], text: () => text, reader };
+}

@@ -9,12 +9,14 @@ const codecBytesMax = 25_000;
 const codec =
   /^protocol\/data\/(encode|decode|binary|redact|exact-json|spellings|sent-value|values)\.ts$/;
 
-async function bundled(entryPoint: string) {
+async function bundled(entryPoint: string, external: string[] = []) {
   // For the neutral platform, an import of a Node module is an error.
   const { outputFiles, metafile } = await build({
     entryPoints: [entryPoint],
     absWorkingDir: join(import.meta.dirname, ".."),
     platform: "neutral",
+    // The build replaces this import with a bundle that has none.
+    external,
     bundle: true,
     minify: true,
     write: false,
@@ -36,7 +38,7 @@ test("the producer is small, and has no Node module, no package and nothing of t
 });
 
 test("its form for Node adds only the link, and bundles for any platform too", async () => {
-  const { inputs, code, codecBytes } = await bundled("producer/node.ts");
+  const { inputs, code, codecBytes } = await bundled("producer/node.ts", ["ws"]);
   expect(inputs.filter((path) => !/^(producer|client|protocol|link)\//.test(path))).toEqual([]);
   expect(code.length - codecBytes).toBeLessThan(bytesMax);
 });

@@ -5,32 +5,24 @@ import { one, type Mutant } from "../simulator/mutants.ts";
 const work = "src/worker/slots/steps/step-work.ts";
 const verdict = "src/master/lineage/verdict.ts";
 const losses = "src/core/losses/exposure.ts";
-const channel = "src/link/channel.ts";
+const channel = "src/client/named/channel.ts";
 
 export const combinationMutants: readonly Mutant[] = [
   {
-    name: "channel: a reconnect resends the newest message first",
+    name: "channel: a message is resent before those that are ahead of it",
     patches: [
       {
         file: channel,
-        find: "of this.#carriedBy(undefined))",
-        replace: "of this.#carriedBy(undefined).toReversed())",
+        find: "if (place !== this.#open[0])",
+        replace: "order.after = undefined; if (false)",
       },
-      { file: channel, find: "if (!this.#isInTurn(request) || (", replace: "if ((" },
     ],
     isOfChannel: true,
     seed: 3,
   },
   {
     name: "channel: a resend has another idempotency key",
-    patches: [
-      {
-        file: channel,
-        find: 'message.stage = "resent";',
-        replace:
-          'message.stage = "resent"; message.request.headers["idempotency-key"] = `other-${message.id}`;',
-      },
-    ],
+    patches: [{ file: "src/client/named/enqueues.ts", find: "keptKey(part[0]) ?? ", replace: "" }],
     isOfChannel: true,
     seed: 3,
   },

@@ -29,7 +29,7 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
   worker: { layers: ["lib", "protocol", "payloads", "files"], packages: "any", node: true },
   client: { layers: ["protocol"], packages: ["zod"], node: false },
-  link: { layers: ["client", "protocol", "lib"], packages: [], node: true },
+  link: { layers: ["client", "protocol", "lib"], packages: ["ws"], node: true },
   gateway: { layers: ["lib", "protocol", "client"], packages: [], node: true },
   sdk: { layers: ["client", "link", "protocol", "lib", "files"], packages: "any", node: true },
   producer: { layers: ["client", "link", "protocol", "sdk"], packages: [], node: false },

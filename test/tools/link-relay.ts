@@ -9,6 +9,8 @@ export class LinkRelay implements Disposable {
   readonly seen = { connections: 0, upgrades: 0, pings: 0, chunks: 0, cuts: 0 };
   /** The paths that were requested on links. */
   readonly paths = new Set<string>();
+  /** The tokens in the messages on links. */
+  readonly tokens: string[] = [];
   /** The links with these tokens are never cut. */
   readonly spared = new Set<string>();
   readonly #tokens = new WeakMap<Connection, string>();
@@ -67,6 +69,7 @@ export class LinkRelay implements Disposable {
     this.seen.chunks++;
     this.#used.add(connection);
     for (const [path] of textOf(chunk).matchAll(/(?<="path":")[^"?]+/g)) this.paths.add(path);
+    this.tokens.push(...(textOf(chunk).match(/(?<="Bearer )[^"]+/g) ?? []));
     const isSpared = this.spared.has(this.#tokens.get(connection) ?? "");
     const length = isSpared ? undefined : this.cutAt(bytes.length, from);
     pass(0, length);

@@ -1,9 +1,8 @@
-// Encodes and sends batches of enqueues, until each has a response or its call ends (I5).
+// Collects enqueues into batches, which are the messages of a channel, and decides what each response means for a job (I5).
 //
-// - Jobs reach the leader in the order of their calls, unless it asks for one to be resent. Over HTTP, one request
-//   is in flight at a time, and the jobs that arrive meanwhile form the next batch. A link takes several (I13).
+// - Jobs reach the leader in the order of their calls, unless it asks for one to be resent. The jobs that arrive while
+//   the channel has no room form the next batch.
 // - A call that has waited for the response to an earlier request still gets its whole time for its own.
-// - After a failure nothing is sent until all requests have ended. Those that failed are then resent in order.
 // - Every job has an id, and with `reuseId` also the key of its call, so resending it is safe.
 // - A job that may exist is resent with the idempotency key of its first request, by which the leader recognizes it
 //   (K16). So it shares a batch only with jobs of that request.
@@ -18,7 +17,8 @@ import { topicAt } from "../../protocol/model/topics.ts";
 import { producerPaths } from "../../protocol/producer-paths.ts";
 import { newKey, backoffMs, failsOver, namedRetries, retryDelayMs } from "../retry.ts";
 import type { RequestOrder } from "../transport.ts";
-import { abortReason, atLimit, pause } from "../wait.ts";
+import { abortReason, atLimit } from "../wait.ts";
+import { Channel, type Message } from "./channel.ts";
 import { isOutOfCapacity, refusedPauseMs, resendableMs } from "./refusals.ts";
 import { isRetried, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
@@ -55,19 +55,17 @@ interface Member {
   timer?: ReturnType<typeof setTimeout>;
 }
 
-interface Flight {
-  readonly members: readonly Member[];
-  /** The id of the flight that it follows. */
-  readonly after: number | undefined;
-  readonly order: RequestOrder;
+interface Batch {
+  /** Those that have no response yet. */
+  members: readonly Member[];
   readonly stop: AbortController;
-  /** Only a request on a link gets one, and only such a request can be followed. */
-  id?: number;
-  failure?: Error;
+  /** The members and the idempotency key of its last request. That has all members, unless the batch was halved. */
+  part: readonly Member[];
+  key: string;
+  /** The members in the body of that request, and in those of its duplicates. */
+  bodies: (readonly Member[])[];
 }
 
-/** While this many requests are in flight, the next batch grows. */
-const pipelinedMax = 4;
 /** The master's limit. The table of limits is larger than this whole folder, so a test compares the two. */
 export const requestJobsMax = 1_000;
 /** This is below the default limit of common proxies. */
@@ -84,8 +82,8 @@ export function fitting(jobs: readonly Pick<EncodedJob, "bytes">[]): number {
 
 export class EnqueueSender {
   readonly #send: Send;
-  /** In the order in which they were sent. */
-  #flights: Flight[] = [];
+  readonly #channel = new Channel(() => this.#sendSoon());
+  readonly #batches: Batch[] = [];
   #queue = new Set<Member>();
   #isScheduled = false;
   #respondedAt = -Infinity;
@@ -94,7 +92,7 @@ export class EnqueueSender {
   #endedAt = -Infinity;
   /** Why the last request failed. It also explains the timeout of a job that waited behind it. */
   #last: SkeinError | undefined;
-  /** The controller of a flight that has landed serves the next, because a new one is costly. */
+  /** The controller of a batch that has ended serves the next, because a new one is costly. */
   #spare: AbortController | undefined;
 
   #keyPrefix: string | undefined;
@@ -124,8 +122,8 @@ export class EnqueueSender {
           this.#queue.delete(one);
           if (one.done) settle(one, this.#unanswered(one, limit));
         }
-        for (const flight of this.#flights)
-          if (flight.members.every(({ done }) => !done)) flight.stop.abort();
+        for (const batch of this.#batches)
+          if (batch.members.every(({ done }) => !done)) batch.stop.abort();
       };
       let forget = atLimit(limit, () => {
         forget();
@@ -140,32 +138,37 @@ export class EnqueueSender {
 
   /** The calls that a program makes before its next `await` form one batch. */
   #sendSoon(): void {
-    if (this.#isScheduled || !this.#maySend()) return;
+    if (this.#isScheduled || !this.#maySend) return;
     this.#isScheduled = true;
-    queueMicrotask(() => {
-      while (this.#maySend()) {
-        const batch = this.#takeBatch();
-        if (batch.length > 0) void this.#try(batch);
-      }
-      this.#isScheduled = false;
-    });
+    // Node's `queueMicrotask` costs more, because it creates an async resource.
+    void Promise.resolve().then(() => this.#sendQueued());
   }
 
-  #maySend(): boolean {
-    if (this.#queue.size === 0 || this.#flights.length >= pipelinedMax) return false;
-    return this.#flights.every(({ id, failure }) => id && !failure);
+  #sendQueued(): void {
+    while (this.#maySend) {
+      const members = this.#takeRequest(this.#queue);
+      if (members.length > 0) this.#open(members);
+    }
+    // The discarded tables of a long-lived set keep its members alive until a full garbage collection.
+    if (this.#queue.size === 0) this.#queue = new Set();
+    this.#isScheduled = false;
   }
 
-  #takeBatch(): Member[] {
+  get #maySend(): boolean {
+    return this.#queue.size > 0 && this.#channel.hasRoom;
+  }
+
+  /** Returns the first members that can share a request. Those that have no time for another refusal get their last. */
+  #takeRequest(members: Iterable<Member>): Member[] {
     const batch: Member[] = [];
     let bytes = envelopeBytes;
-    for (const one of this.#queue) {
+    for (const one of members) {
       const refusal = this.#refusalOf(one);
       // A later call must get its try. Otherwise nothing would ever show that the leader has recovered.
       const tookMs = one.began < this.#endedAt ? this.#tookMs : 0;
-      if (refusal && resendableMs(one.limit, startOf(one), tookMs) < 0) {
+      if (refusal && resendableMs(one.limit, startOf(one), tookMs) < 0) settle(one, refusal);
+      if (!one.done) {
         this.#queue.delete(one);
-        settle(one, refusal);
         continue;
       }
       bytes += one.job.bytes + 1;
@@ -179,76 +182,56 @@ export class EnqueueSender {
       batch.push(one);
       this.#queue.delete(one);
     }
-    // The discarded tables of a long-lived set keep its members alive until a full garbage collection.
-    this.#queue = new Set();
     return batch;
   }
 
-  async #try(members: readonly Member[]): Promise<void> {
-    const after = this.#flights.at(-1)?.id;
-    const onSent = (id: number) => {
-      flight.id = id;
-      this.#sendSoon();
-    };
-    // A counter is cheaper than a random key for each request.
-    const key = keptKey(members[0]) ?? (this.#keyPrefix ??= newKey()) + this.#requests++;
-    // A duplicate omits the jobs whose calls have ended, so the length of a response shows which batch it is for.
-    const batches: (readonly Member[])[] = [];
-    const nextBody = () => {
-      const batch = members.filter(({ done }) => done);
-      batches.push(batch);
-      for (const one of batch) {
-        one.key = key;
-        one.doubts++;
-      }
-      return `{"jobs":[${batch.map(({ job }) => job.json).join()}]}`;
-    };
-    const onDuplicateFailed = (error: SkeinError) => {
-      if (isOutOfCapacity(error)) for (const one of members) one.doubts--;
-    };
-    const order = { after, onSent, nextBody, onDuplicateFailed };
+  #open(members: readonly Member[]): void {
     const stop = this.#spare ?? new AbortController();
     this.#spare = undefined;
-    const flight: Flight = { members, after, order, stop };
-    const { signal } = stop;
-    this.#flights.push(flight);
-    const sentAt = performance.now();
-    try {
-      const callMs = Math.min(...members.map(({ limit }) => limit.ms));
-      const request = {
-        method: "POST",
-        path: producerPaths.enqueue,
-        body: nextBody(),
-        key,
-        callMs,
-        order,
-      };
-      const { items }: { items?: readonly Item[] } = Object(await this.#send(request, signal));
-      const batch = batches.find(({ length }) => length === items?.length) ?? wrongLength();
-      this.#last = undefined;
-      this.#respondedAt = performance.now();
-      const refused = batch.filter((one, index) => isResent(one, items?.[index]));
-      if (refused.length > 0) this.#pause(refused, batch);
-    } catch (error) {
-      if (!signal.aborted)
-        flight.failure = error instanceof Error ? error : new Error(String(error));
-    }
-    this.#endedAt = performance.now();
-    this.#tookMs = this.#endedAt - sentAt;
-    if (!flight.failure) this.#land(flight);
-    const rest = this.#flights;
-    if (rest.length === 0 || rest.some(({ failure }) => !failure)) return;
-    // Each goes back to the front of the queue, so the last goes first.
-    await Promise.all(rest.toReversed().map((one) => this.#failed(one)));
-    for (const one of rest) this.#land(one);
+    const batch: Batch = { members, stop, part: members, key: "", bodies: [] };
+    const message: Message<void> = {
+      signal: stop.signal,
+      send: (order) => this.#try(batch, order),
+      pauseMsAfter: (error, hasFollowed) => this.#failed(batch.part, error, hasFollowed),
+      nextBody: () => nextBody(batch),
+      onDuplicateFailed: (error) => noteRefusal(batch.part, error),
+    };
+    const close = () => {
+      this.#batches.splice(this.#batches.indexOf(batch), 1);
+      if (!stop.signal.aborted) this.#spare = stop;
+    };
+    this.#batches.push(batch);
+    // It rejects only after an abort, when all its calls have ended.
+    this.#channel.send(message).then(close, close);
   }
 
-  #land(flight: Flight): void {
-    this.#flights = this.#flights.filter((one) => one !== flight);
-    const [oldest] = this.#flights;
-    if (oldest) oldest.order.after = undefined;
-    if (!flight.stop.signal.aborted) this.#spare = flight.stop;
-    this.#sendSoon();
+  async #try(batch: Batch, order: RequestOrder): Promise<void> {
+    while ((batch.part = this.#takeRequest(batch.members)).length > 0) {
+      const { part, members } = batch;
+      // A counter is cheaper than a random key for each request.
+      const key = keptKey(part[0]) ?? (this.#keyPrefix ??= newKey()) + this.#requests++;
+      batch.key = key;
+      batch.bodies = [];
+      const callMs = part.reduce((ms, { limit }) => Math.min(ms, limit.ms), Infinity);
+      const [path, body] = [producerPaths.enqueue, nextBody(batch)];
+      const sentAt = performance.now();
+      let response: { items?: readonly Item[] };
+      try {
+        const request = { method: "POST", path, body, key, callMs, order };
+        response = Object(await this.#send(request, batch.stop.signal));
+      } finally {
+        this.#endedAt = performance.now();
+        this.#tookMs = this.#endedAt - sentAt;
+      }
+      const { items } = response;
+      // A duplicate omits the jobs whose calls have ended, so the length of a response shows which body it is for.
+      const sent = batch.bodies.find(({ length }) => length === items?.length) ?? wrongLength();
+      this.#last = undefined;
+      this.#respondedAt = this.#endedAt;
+      batch.members = members.slice(members.findLastIndex((one) => one === part.at(-1)) + 1);
+      const refused = sent.filter((one, index) => isResent(one, items?.[index]));
+      if (refused.length > 0) this.#pause(refused, sent);
+    }
   }
 
   /** Jobs with the same pause are resent together, because a random pause for each would shuffle them. */
@@ -275,33 +258,25 @@ export class EnqueueSender {
     }
   }
 
-  async #failed({ members, after, stop, failure: error }: Flight): Promise<void> {
-    if (after) {
-      // It may have failed only because of the request before it, so its next try decides.
-      if (isOutOfCapacity(error)) for (const one of members) one.doubts--;
-      return this.#requeue(members);
-    }
+  /** Notes that a request has failed as a whole, and returns the pause before the next. */
+  #failed(members: readonly Member[], error: unknown, hasFollowed: boolean): number {
+    // Its next try decides.
+    if (hasFollowed) noteRefusal(members, error);
     // The newest call decides, so that none gives up before its time.
-    if (isRetried(error, members.at(-1)?.limit)) {
+    else if (isRetried(error, members.at(-1)?.limit)) {
       this.#last = error;
       for (const one of members) noteFailure(one, error);
-      this.#requeue(members);
-      // An abort only ends the pause.
-      return pause(batchPauseMs(members, error), stop.signal).catch(() => {});
-    }
-    const isOfBody = error instanceof SkeinError && [400, 413, 422].includes(error.kind.status);
-    if (isOfBody && members.length > 1) {
+      return batchPauseMs(members, error);
+    } else if (members.length > 1 && isOfBody(error)) {
       for (const one of members) {
         one.most = members.length >> 1;
         one.doubts--;
       }
-      return this.#requeue(members);
+    } else {
+      const final = error instanceof Error ? error : new Error(String(error));
+      for (const one of members) settle(one, final);
     }
-    for (const one of members) if (error) settle(one, error);
-  }
-
-  #requeue(members: readonly Member[]): void {
-    this.#queue = new Set([...members.filter(({ done }) => done), ...this.#queue]);
+    return 0;
   }
 
   /** Returns why a job is known not to exist. One that has not been sent shares the refusal that it waits behind. */
@@ -332,6 +307,25 @@ export class EnqueueSender {
 
 function keptKey(member: Member | undefined): string | undefined {
   return member?.doubts ? member.key : undefined;
+}
+
+/** Any body that is sent may create its jobs. */
+function nextBody({ part, key, bodies }: Batch): string {
+  const members = part.filter(({ done }) => done);
+  bodies.push(members);
+  for (const one of members) {
+    one.key = key;
+    one.doubts++;
+  }
+  return `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
+}
+
+function noteRefusal(members: readonly Member[], error: unknown): void {
+  if (isOutOfCapacity(error)) for (const one of members) one.doubts--;
+}
+
+function isOfBody(error: unknown): boolean {
+  return error instanceof SkeinError && [400, 413, 422].includes(error.kind.status);
 }
 
 type Item = Enqueued | { readonly problem: Problem };

@@ -1,8 +1,9 @@
-// Sends a request again and again, until it gets a response or its call ends.
+// Sends a single request until it gets a response or its call ends. It needs no order, so it has a channel to itself.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { backoffMs, retryDelayMs } from "../retry.ts";
-import { abortReason, atLimit, pause } from "../wait.ts";
+import { abortReason, atLimit } from "../wait.ts";
+import { Channel } from "./channel.ts";
 import { isOutOfCapacity, refusedPauseMs, resendableMs } from "./refusals.ts";
 import { isRetried, whyOver, withoutWait } from "./tries.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
@@ -21,32 +22,34 @@ export async function resend<T>(
   let forget = atLimit({ ...limit, ms: limit.ms + (request.waitMs ?? 0) }, stop);
   let began = performance.now();
   let last: SkeinError | undefined;
-  let [tries, refusals] = [0, 0];
-  try {
-    for (;;) {
-      const sentAt = performance.now();
-      try {
-        tries++;
-        // Responses are trusted and not validated.
-        return (await send({ ...request, callMs: limit.ms }, over.signal)) as T;
-      } catch (error) {
-        if (over.signal.aborted || !isRetried(error, limit)) throw error;
-        last = error;
-      }
-      const tookMs = request.waitMs ? 0 : performance.now() - sentAt;
-      if (request.waitMs) {
-        // A leader may die at the end of a long wait, so the time to find the next begins only now.
-        forget();
-        forget = atLimit(limit, stop);
-        began = performance.now();
-        request = withoutWait(request);
-      }
-      const ms = isOutOfCapacity(last)
-        ? Math.max(retryDelayMs(0), refusedPauseMs(last, ++refusals, limit, began))
-        : backoffMs(last, tries - 1);
-      await pause(ms, over.signal);
-      if (refusals === tries && resendableMs(limit, began, tookMs) < 0) throw last;
+  let [tries, refusals, sentAt, tookMs] = [0, 0, 0, 0];
+  const tryOnce = () => {
+    tries++;
+    sentAt = performance.now();
+    return send({ ...request, callMs: limit.ms }, over.signal);
+  };
+  const beforeResend = () => {
+    if (refusals === tries && resendableMs(limit, began, tookMs) < 0) throw last;
+  };
+  const pauseMsAfter = (error: unknown) => {
+    if (!isRetried(error, limit)) throw error;
+    last = error;
+    tookMs = request.waitMs ? 0 : performance.now() - sentAt;
+    if (request.waitMs) {
+      // A leader may die at the end of a long wait, so the time to find the next begins only now.
+      forget();
+      forget = atLimit(limit, stop);
+      began = performance.now();
+      request = withoutWait(request);
     }
+    return isOutOfCapacity(last)
+      ? Math.max(retryDelayMs(0), refusedPauseMs(last, ++refusals, limit, began))
+      : backoffMs(last, tries - 1);
+  };
+  const message = { signal: over.signal, send: tryOnce, pauseMsAfter, beforeResend };
+  try {
+    // Responses are trusted and not validated.
+    return (await new Channel().send(message)) as T;
   } catch (error) {
     if (!over.signal.aborted) throw error;
     if (last && refusals === tries) throw limit.signal?.aborted ? abortReason(limit.signal) : last;

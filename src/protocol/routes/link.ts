@@ -20,6 +20,8 @@ export const unusedMsMax = 3_600_000;
 
 /** Masters since 0.12.0 add this word to the `LinkWay`. They also serve each `JobRoute`. */
 export const jobsWord = "jobs";
+/** They add this word too, and accept `sameToken` in a request. */
+export const sameTokenWord = "same-token";
 
 /** The reads and changes of one named job, and the counts and short lists of a queue. A retry may wait for minutes, and stays on HTTP. */
 export type JobRoute =
@@ -80,8 +82,10 @@ export interface RequestHead {
   /** Defaults to POST. */
   readonly method?: string | undefined;
   readonly path: string;
-  /** Each request has its own token, because the attempts of a slot share a link. */
+  /** Requests may differ in their tokens, because the attempts of a slot share a link. */
   readonly headers: Readonly<Record<string, string>>;
+  /** Stands for the authorization of the link's previous request, so a caller sends its token only once. */
+  readonly sameToken?: true | undefined;
   /** The id of a request that this one must not overtake. If that one is rejected, so is this one. */
   readonly after?: number | undefined;
 }

@@ -28,7 +28,8 @@ export class LinkAuth {
   readonly #context: ApiContext;
   readonly #checkAuth: AuthCheck;
   readonly #upgrade: IncomingMessage;
-  #admitted = new Map<string, Admitted>();
+  /** By authorization. */
+  #admitted = new Map<string, Partial<Record<LinkedRoute, Admitted>>>();
 
   constructor(context: ApiContext, checkAuth: AuthCheck, upgrade: IncomingMessage) {
     this.#context = context;
@@ -38,7 +39,7 @@ export class LinkAuth {
 
   /** Returns a request for `bearerOf` if this token was admitted before and still is. Otherwise call `check`. */
   known(name: LinkedRoute, authorization = ""): IncomingMessage | undefined {
-    const admitted = this.#admitted.get(`${name} ${authorization}`);
+    const admitted = this.#admitted.get(authorization)?.[name];
     const bearer = admitted?.lookUp();
     if (!admitted || !bearer || checkAccess(bearer, accessTo(name))) return undefined;
     setBearer(admitted.raw, bearer);
@@ -56,7 +57,10 @@ export class LinkAuth {
     if (refusal) return refusal;
     if (this.#admitted.size >= admittedMax) this.#admitted = new Map();
     const lookUp = this.#lookUpOf(bearerOf(raw), authorization);
-    this.#admitted.set(`${name} ${authorization}`, { raw, lookUp });
+    this.#admitted.set(authorization, {
+      ...this.#admitted.get(authorization),
+      [name]: { raw, lookUp },
+    });
     return raw;
   }
 

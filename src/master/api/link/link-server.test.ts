@@ -38,6 +38,7 @@ type Sending = {
   readonly after?: number;
   readonly path?: string;
   readonly method?: string;
+  readonly sameToken?: true;
 };
 
 async function open(opener = web) {
@@ -53,11 +54,12 @@ async function open(opener = web) {
   });
   const send = (
     body: unknown,
-    { by = opener, after, path = "/v1/enqueue", method }: Sending = {},
+    { by = opener, after, path = "/v1/enqueue", method, sameToken }: Sending = {},
   ) => {
     const id = takers.size + 1;
     const text = typeof body === "string" ? body : JSON.stringify(body);
-    socket.send(linkMessage({ id, method, path, headers: by.headers, after }, text));
+    const headers = sameToken ? {} : by.headers;
+    socket.send(linkMessage({ id, method, path, headers, sameToken, after }, text));
     return new Promise<Response>((resolve) => takers.set(id, resolve));
   };
   /** Resolves when the master has read all that was sent. */
@@ -81,6 +83,18 @@ const order = (id: string) => ({ jobs: [{ task: "order", id }] });
 const created = () =>
   world.master.loop.peek(({ jobs }) => [...jobs.values()].map(({ callerId }) => callerId));
 const refusals = () => world.logged.filter(({ message }) => message === "request rejected");
+
+test("sameToken stands for the token of the previous request, and never for the one that opened the link", async () => {
+  const [{ send }, api] = [await open(), await holder(world, "producer", "api")];
+  const statusOf = async (sending: Sending) => (await send(order("a"), sending)).status;
+  const same = () => statusOf({ sameToken: true });
+  expect(await same()).toBe(401);
+  expect([await statusOf({ by: api }), await same()]).toEqual([200, 200]);
+  expect([await statusOf({ by: { ...api, headers: {} } }), await same()]).toEqual([401, 401]);
+  expect(await statusOf({ by: api })).toBe(200);
+  await endName(world, "api");
+  expect([await same(), await statusOf({ by: web }), await same()]).toEqual([401, 200, 200]);
+});
 
 /** Makes the lookup of one id in the archive wait. */
 function slowLookup(id: string) {

@@ -1,6 +1,7 @@
 // Serves links: WebSockets on which producers and attempts send their most frequent requests (I12).
 //
-// - A link has no rights of its own. Each request carries a token, and is checked when its turn comes (link-auth.ts).
+// - A link has no rights of its own. Each request carries a token or refers to that of the previous one, and is checked
+//   when its turn comes (link-auth.ts).
 // - A request with `after` waits until that one is in the loop's inbox, and is rejected if that one was (I13).
 // - A link with too many open requests is not read, so that its sender waits. Waits have a budget of their own, so that
 //   any number of them blocks nothing.
@@ -22,6 +23,7 @@ import {
   jobsWord,
   linkedRouteOf,
   linkHeader,
+  sameTokenWord,
   type LinkWay,
 } from "../../../protocol/routes/link.ts";
 import { linkMessage, unusedMsMax, type CancelHead } from "../../../protocol/routes/link.ts";
@@ -74,7 +76,7 @@ export class LinkServer implements ServeSocket {
 
   header(upgrade: IncomingMessage): string {
     const way: LinkWay = isProxied(upgrade) ? "proxied" : "direct";
-    return `${linkHeader}: ${way} ${jobsWord}`;
+    return `${linkHeader}: ${way} ${jobsWord} ${sameTokenWord}`;
   }
 
   serve(socket: WebSocket, upgrade: IncomingMessage): void {
@@ -135,6 +137,8 @@ class ServedLink {
   #waitBytes = 0;
   #lastId = 0;
   #lastRejectedId = 0;
+  /** That of the last request, whether or not it was valid. */
+  #authorization = "";
   #onDrained: (() => void) | undefined;
   readonly #idle: IdleTimer;
   /** The time of the last request with a valid token. Pings alone keep a link only for `unusedMsMax` after it. */
@@ -213,12 +217,13 @@ class ServedLink {
 
   #receive(message: Buffer): void {
     if (!this.#isOpen) return;
-    const linked = parseMessage(message);
+    const linked = parseMessage(message, this.#authorization);
     if (linked && "cancel" in linked) return this.#open.get(linked.cancel)?.response.stop();
     if (!linked || linked.id <= this.#lastId)
       return this.socket.close(closeCodes.malformed, "a message has no valid head");
     const { id, after } = linked;
     this.#lastId = id;
+    this.#authorization = linked.headers["authorization"] ?? "";
     const earlier = after === undefined ? undefined : this.#open.get(after);
     const request = this.#add(linked);
     if (!earlier) this.#begin(request, after === undefined || after > this.#lastRejectedId);
@@ -334,7 +339,10 @@ function mayBeReplaced(master: Master, upgrade: IncomingMessage): boolean {
   return isProxied(upgrade) && !holdsLease(master);
 }
 
-function parseMessage(message: Buffer): LinkedRequest | CancelHead | undefined {
+function parseMessage(
+  message: Buffer,
+  lastAuthorization: string,
+): LinkedRequest | CancelHead | undefined {
   const end = message.indexOf("\n".charCodeAt(0));
   if (end < 0 || end >= headBytesMax) return undefined;
   let head: unknown;
@@ -345,10 +353,11 @@ function parseMessage(message: Buffer): LinkedRequest | CancelHead | undefined {
     return undefined;
   }
   if (!isObject(head)) return undefined;
-  const { id, method = "POST", path, headers, after, cancel } = head;
+  const { id, method = "POST", path, headers, sameToken, after, cancel } = head;
   if (isId(cancel)) return { cancel };
   if (!isId(id) || typeof path !== "string" || !areHeaders(headers)) return undefined;
   if (after !== undefined && !isId(after)) return undefined;
+  if (sameToken === true) headers["authorization"] = lastAuthorization;
   const name = typeof method === "string" ? linkedRouteOf(path, method) : undefined;
   const query = path.split("?")[1];
   return name && { id, name, path, query, headers, after, body: message.subarray(end + 1) };

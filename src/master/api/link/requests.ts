@@ -27,7 +27,7 @@ import { withPulses } from "../jobs/end-stream.ts";
 import type { LinkAuth } from "./link-auth.ts";
 import type { LinkResponse } from "./link-response.ts";
 
-export interface LinkedRequest extends Omit<RequestHead, "method"> {
+export interface LinkedRequest extends Omit<RequestHead, "method" | "sameToken"> {
   readonly name: LinkedRoute;
   readonly query: string | undefined;
   readonly body: Uint8Array;

@@ -1,8 +1,8 @@
-// The channels of a process. Each request carries its own token, so all producers, clients and attempts that trust an
-// address in the same way share one channel to it.
+// The link pools of a process. Each request has its own token, so all producers, clients and attempts that trust an
+// address in the same way share one pool to it.
 
 import { tokenPrefix } from "../protocol/access/token.ts";
-import { Channel } from "./channel.ts";
+import { LinkPool } from "./link-pool.ts";
 import { processRegistry } from "./process-registry.ts";
 
 /** What a connection was verified against. */
@@ -12,15 +12,15 @@ export interface Trust {
   readonly databaseId?: string | undefined;
 }
 
-/** `skein/worker` is a bundle with its own copy of this module. Raise the number when `Channel` changes its interface. */
-const registryKey = Symbol.for("skein.channels.1");
+/** `skein/worker` is a bundle with its own copy of this module. Raise the number when `LinkPool` changes its interface. */
+const registryKey = Symbol.for("skein.link-pools.1");
 const sharedMax = 256;
 
-function sharedRegistry(): Map<string, Channel> {
+function sharedRegistry(): Map<string, LinkPool> {
   return processRegistry(registryKey, () => new Map());
 }
 
-export function channelKey(origin: string, authorization: string, trust: Trust = {}): string {
+export function poolKey(origin: string, authorization: string, trust: Trust = {}): string {
   const { pin, certificateFile = "", databaseId = "" } = trust;
   // A pin implies TLS, whatever the scheme says.
   if (pin !== undefined) return `${origin.slice(origin.indexOf(":"))} ${pin} ${databaseId}`;
@@ -29,21 +29,21 @@ export function channelKey(origin: string, authorization: string, trust: Trust =
   return `${origin} ${isOwn} ${certificateFile} ${databaseId}`;
 }
 
-export function sharedChannel(key: string, origin: string): Channel {
+export function sharedPool(key: string, origin: string): LinkPool {
   const shared = sharedRegistry();
   const known = shared.get(key);
   if (known) return known;
-  // A forgotten channel closes its link after `unusedMsMax`.
+  // A forgotten pool closes its link after `unusedMsMax`.
   if (shared.size >= sharedMax) shared.clear();
-  const channel = new Channel(origin);
-  shared.set(key, channel);
-  return channel;
+  const pool = new LinkPool(origin);
+  shared.set(key, pool);
+  return pool;
 }
 
-/** The last user closes the channel. */
-export function releaseChannel(key: string, channel: Channel): void {
-  if (--channel.users > 0) return;
-  channel.close();
+/** The last user closes the pool. */
+export function releasePool(key: string, pool: LinkPool): void {
+  if (--pool.users > 0) return;
+  pool.close();
   const shared = sharedRegistry();
-  if (shared.get(key) === channel) shared.delete(key);
+  if (shared.get(key) === pool) shared.delete(key);
 }
