@@ -21,8 +21,30 @@ export function createFolder(folder: string): void {
     mkdirSync(path, { recursive: true });
 }
 
-/** Never rejects. Anything left over is removed with the slot's folder. */
-export async function removeFolder(folder: string): Promise<void> {
+/**
+ * The first removal starts immediately, and those that follow within this time start together. Waking the thread pool
+ * for each short command would take a fifth of the slot's CPU, and such commands leave little on the disk.
+ */
+const gatherMs = 100;
+/** Undefined if no removal has started lately. */
+let gathered: string[] | undefined;
+
+/** Removes the folder in the background. Anything left over is removed with the slot's folder. */
+export function removeFolder(folder: string): void {
+  if (gathered) gathered.push(folder);
+  else removeAll([folder]);
+}
+
+function removeAll(folders: readonly string[]): void {
+  gathered = undefined;
+  if (folders.length === 0) return;
+  for (const folder of folders) void remove(folder);
+  gathered = [];
+  setTimeout(removeAll, gatherMs, gathered).unref();
+}
+
+/** Never rejects. */
+async function remove(folder: string): Promise<void> {
   try {
     await removeUsual(folder);
   } catch {

@@ -127,7 +127,7 @@ export class CommandPerformer implements AttemptPerformer {
         this.#options.print("stderr", Buffer.from(`skein: ${note}\n`));
       return this.#start(attempt, folder, placed.input, placed.mirrors);
     }
-    void removeFolder(folder);
+    removeFolder(folder);
     runner.end(attempt, placed.reason.code, errorJson(placed.error));
   }
 
@@ -498,7 +498,7 @@ class CommandRun {
 
   #cleanUp(): void {
     this.#mirrors?.keep();
-    void removeFolder(this.#folder);
+    removeFolder(this.#folder);
   }
 }
 
