@@ -26,12 +26,14 @@ export function mayHaveLayout(json: string): boolean {
 }
 
 /**
- * Finds the results of commands that have a layout, anywhere in a value.
+ * Finds the results of commands that have a layout, anywhere in a value. If the layouts have nothing but the modes of files,
+ * there are none to apply, because decoding gives each file its mode.
  *
  * @param names the new names of the value's files, in the order in which `toPlain` visits them. Only these tell equal
  * files of different results apart.
  */
 export function layoutsIn(json: string, names: readonly string[] = []): LaidOut[] {
+  if (!mayHaveLayout(json) || !/"(?:age|folder|link|note)"/.test(json)) return [];
   let next = 0;
   const renamed = (file: FileRef) => fileTag({ ...file, name: names[next++] ?? file.name });
   const found: LaidOut[] = [];
@@ -47,7 +49,7 @@ export function layoutsIn(json: string, names: readonly string[] = []): LaidOut[
     found.push({ outputs: Object.fromEntries(files), layout: layout.filter(isLayoutEntry) });
   };
   try {
-    if (mayHaveLayout(json)) look(parseTags(names.length > 0 ? toPlain(json, renamed) : json));
+    look(parseTags(names.length > 0 ? toPlain(json, renamed) : json));
   } catch {
     // The input of a command need not be JSON.
   }
