@@ -29,7 +29,7 @@ export interface SourceOptions extends Pick<PackOptions, "onListed" | "ignoreMti
   readonly without?: readonly string[] | undefined;
   /** Leaves out the folders inside a folder for which it returns true. It gets absolute paths. */
   readonly skipFolder?: ((folder: string) => boolean) | undefined;
-  /** Called with each chunk, every time that the source is read. */
+  /** Called with each chunk, every time that the source is read. It must not keep the chunk. */
   readonly onRead?: ((chunk: Uint8Array) => void) | undefined;
 }
 
@@ -45,11 +45,16 @@ export interface Source {
   /** Whether `read` may be called more than once. */
   readonly isRepeatable: boolean;
   /** Yields the bytes. It throws a SkeinError if the source breaks off or changes. */
-  read(): AsyncGenerator<Uint8Array, void, undefined>;
+  read(options?: ReadOptions): AsyncGenerator<Uint8Array, void, undefined>;
+}
+
+interface ReadOptions {
+  /** The reader keeps no chunk, so the next one may overwrite it. That saves garbage collections. */
+  readonly mayReuse?: boolean;
 }
 
 type Chunks = AsyncIterable<unknown> | Iterable<unknown>;
-type OpenedSource = Omit<Source, "read"> & { readonly read: () => Chunks };
+type OpenedSource = Omit<Source, "read"> & { readonly read: (options?: ReadOptions) => Chunks };
 
 const chunkBytes = 256 * 1024;
 
@@ -57,7 +62,7 @@ const chunkBytes = 256 * 1024;
 export async function openSource(given: PutSource, options: SourceOptions = {}): Promise<Source> {
   const found = await find(given, options);
   const name = checkFileName(options.name ?? found.name);
-  return { ...found, name, read: () => checked(found.read, name, options) };
+  return { ...found, name, read: (how) => checked(() => found.read(how), name, options) };
 }
 
 /** The file that a source has become. */
@@ -163,7 +168,7 @@ async function findAt(given: string, options: SourceOptions): Promise<OpenedSour
   // A pipe, as from the shell's <(…), can be read only once.
   if (!stats.isFile())
     return { name, encoding: "bytes", isRepeatable: false, read: () => readOnce(path, stats) };
-  const read = () => readUnchanged(path, stats, given);
+  const read = (how?: ReadOptions) => readUnchanged(path, stats, given, how);
   const mode = keptMode(Number(stats.mode));
   return {
     name,
@@ -176,14 +181,20 @@ async function findAt(given: string, options: SourceOptions): Promise<OpenedSour
   };
 }
 
-async function* readUnchanged(path: string, before: BigIntStats, shown: string) {
+async function* readUnchanged(
+  path: string,
+  before: BigIntStats,
+  shown: string,
+  { mayReuse = false }: ReadOptions = {},
+) {
   const handle = await open(path);
+  let buffer: Buffer | undefined;
   try {
     // Files in /proc have the size 0 whatever they contain.
     for (let left = Number(before.size) || Infinity; left > 0;) {
-      const { buffer, bytesRead } = await handle.read(
-        Buffer.allocUnsafeSlow(Math.min(left, chunkBytes)),
-      );
+      const length = Math.min(left, chunkBytes);
+      if (!buffer || !mayReuse) buffer = Buffer.allocUnsafeSlow(length);
+      const { bytesRead } = await handle.read(buffer, 0, length);
       if (bytesRead === 0) break;
       left -= bytesRead;
       yield buffer.subarray(0, bytesRead);

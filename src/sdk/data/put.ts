@@ -70,7 +70,7 @@ async function putTwice(client: Client, source: Source, options: PutOptions): Pr
   let size = 0;
   // If a small file were read again, the response could arrive before it is closed, which would cost the connection.
   const held: Uint8Array[] = [];
-  for await (const chunk of source.read()) {
+  for await (const chunk of source.read({ mayReuse: true })) {
     signal?.throwIfAborted();
     hash.update(chunk);
     size += chunk.length;

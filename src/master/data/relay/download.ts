@@ -20,6 +20,8 @@ export interface Source {
 export interface DownloadOptions {
   readonly range: PayloadRange;
   readonly signal: AbortSignal;
+  /** The reader checks the hash itself, so no source is blamed for wrong bytes. */
+  readonly isUnchecked?: boolean;
   /** The current sources, the best first. */
   readonly sources: () => readonly Source[];
   /** How long all sources may fail, for example while a worker restarts. */
@@ -36,7 +38,7 @@ export async function* download(
 ): AsyncGenerator<Uint8Array> {
   const senders = new Map<string, Source>();
   const all = fromAny(options, senders);
-  if (options.range.end - options.range.start < size) return yield* all;
+  if (options.isUnchecked || options.range.end - options.range.start < size) return yield* all;
   const hasher = createHash("sha256");
   let left = size;
   for await (const piece of all) {

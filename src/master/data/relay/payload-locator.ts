@@ -10,7 +10,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { PullOptions } from "../../masters/payloads/payload-pull.ts";
 import { openFromPeer } from "../../masters/peers/peer-http.ts";
-import { download, type Source } from "./download.ts";
+import { download, type DownloadOptions, type Source } from "./download.ts";
 import type { OfflineBlobs } from "./offline-blobs.ts";
 import { listsKnown, type RelayParts } from "./relay-parts.ts";
 import { whereText } from "./words.ts";
@@ -89,14 +89,33 @@ export class PayloadLocator {
     signal: AbortSignal,
     range: PayloadRange = { start: 0, end: blob.size },
   ): Promise<AsyncIterable<Uint8Array> | undefined> {
-    const { hash, size } = blob;
+    const { hash } = blob;
     const { payloads, blobs, copies } = this.#parts;
     if (payloads.has(hash) && !blobs.isBlob(hash)) {
       return until(signal, await copies.read(hash, range));
     }
-    const sources = () => this.#sources(hash, range.end - range.start === size);
-    const away = () => this.#away(hash);
-    return download(blob, { range, signal, sources, away, patienceMs: limits.heldMs });
+    return this.#download(blob, { range, signal });
+  }
+
+  /** Stores a blob on this master's disk. */
+  async copyHere(blob: BlobId, signal: AbortSignal): Promise<void> {
+    const { hash, size } = blob;
+    const copy = (isUnchecked: boolean) => {
+      const source = this.#download(blob, { range: { start: 0, end: size }, signal, isUnchecked });
+      return this.#parts.payloads.put(hash, source, { maxBytes: size, bytes: size });
+    };
+    // The store checks the hash, which is much of the work. So a download does that only to find a damaged copy.
+    await copy(true).catch((error: unknown) => {
+      if (error instanceof SkeinError && error.code === "payload_differs") return copy(false);
+      throw error;
+    });
+  }
+
+  #download(blob: BlobId, options: Pick<DownloadOptions, "range" | "signal" | "isUnchecked">) {
+    const { start, end } = options.range;
+    const sources = () => this.#sources(blob.hash, end - start === blob.size);
+    const away = () => this.#away(blob.hash);
+    return download(blob, { ...options, sources, away, patienceMs: limits.heldMs });
   }
 
   /** Reads a payload that `size` has found into memory. */

@@ -90,8 +90,7 @@ export class Relay {
     const reading = linkAbortController(this.#stop.signal);
     try {
       if (!payloads.has(hash) && !(await this.leftovers.link(hash))) {
-        const source = await this.finder.open(blob, reading.signal);
-        if (source) await payloads.put(hash, source, { maxBytes: size, bytes: size });
+        await this.finder.copyHere(blob, reading.signal);
         this.#roomBytes -= size;
       }
       await this.#spread(blob);
