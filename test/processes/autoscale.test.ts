@@ -194,9 +194,10 @@ describe
       await second.says(/is managing pool gpu\. This one is on standby/);
       // A command takes the first name that it knows to be free, and its checks may end in any order.
       const [dud] = cloud.machines();
-      expect((await cloud.client.why(job, 0)).verdict).toContain(
-        `Pool gpu has requested 1 machine (${dud})`,
-      );
+      // The leader learns of it from the first command's next beat.
+      await expect
+        .poll(async () => (await cloud.client.why(job, 0)).verdict)
+        .toContain(`Pool gpu has requested 1 machine (${dud})`);
       first.child.kill("SIGKILL");
       await until(() => !isAlive(Number(cloud.read("script"))));
       const busy = expect.stringMatching(/^gpu-\d active 1$/);
