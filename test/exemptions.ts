@@ -10,7 +10,7 @@ export const exemptions = {
     "A step is repeated only if it throws, is interrupted, or is cut off before it is recorded, as by a crash, a partition or a timeout.",
   ],
   "lost holder": [
-    "call-limits.md",
+    "reference/limits-and-batches.md",
     "A worker that is declared lost while it still runs, as in a partition, can exceed a limit until it notices.",
   ],
   "aborted attempt": [
@@ -139,7 +139,7 @@ export const exemptions = {
     "Once you acknowledge a restore, work that was done since the backup runs again, unless you have marked its job.",
   ],
   "begun is incomplete": [
-    "reference/steps.md",
+    "../CHANGELOG.md",
     "`begun` lists only the recorded starts that were not withdrawn, so a name's absence there proves nothing.",
   ],
 

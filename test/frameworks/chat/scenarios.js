@@ -1,4 +1,4 @@
-// Drives the page of docs/ai-sdk.md against its server, which runs in a process of its own.
+// Drives the chat page of docs/streams.md against its server, which runs in a process of its own.
 
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";

@@ -1,9 +1,9 @@
-// The recipe of docs/ai-sdk.md, with the packed package and the AI SDK from npm. test/frameworks/chat has the scenarios.
+// The chat of docs/streams.md, with the packed package and the AI SDK from npm. test/frameworks/chat has the scenarios.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { programsIn } from "../../tools/document-programs.ts";
+import { programsIn, sectionOf } from "../../tools/document-programs.ts";
 import { installApp, installSkein } from "../../tools/frameworks.ts";
 import { Terminal } from "../../tools/terminal.ts";
 
@@ -25,7 +25,8 @@ test("the chat compiles, and works through a retry, a failure, a reload, a stop 
   await using terminal = await Terminal.open();
   skip(!(await installApp(terminal, "chat")), "needs the npm registry");
   await installSkein(terminal.project);
-  const recipe = programsIn(await readFile(join(root, "docs/ai-sdk.md"), "utf8"));
+  const page = await readFile(join(root, "docs/streams.md"), "utf8");
+  const recipe = programsIn(sectionOf(page, "Stream an AI SDK chat"));
   for (const [name, text] of recipe) await terminal.write(name, text);
   await terminal.ok("mv model.js model.ts");
   await terminal.write("tsconfig.json", JSON.stringify({ compilerOptions }));

@@ -38,7 +38,7 @@ test("each subscriber runs once for a message that is published twice", async ()
       for (const task of ["greet", "index"] as const) await worker.jobs.job(task, "topic/user.signed-up/1").result();
     }
     await worker.close();`;
-  const files = await recipeIn("topics.md", "Publish and subscribe");
+  const files = await recipeIn("topics-and-tenants.md", "Publish and subscribe");
   await using project = await projectWith([...files, ["main.ts", main]], ["zod"]);
   expect(await project.compile()).toBe("");
   await using cluster = await startTestCluster({ workers: 0 });
@@ -76,7 +76,11 @@ const reportServer = `import { serve } from "srvx";
   await server.close(true);`;
 
 test("a page gets the jobs of its tenant, and no other", async () => {
-  const files = await recipeIn("streams.md", "Show progress in a browser");
+  const files = [
+    ...(await recipeIn("streams.md", "Emit values")),
+    ...(await recipeIn("streams.md", "Read a stream")),
+    ...(await recipeIn("streams.md", "Show progress in a browser")),
+  ];
   await using project = await projectWith(
     [...files, ["main.js", reportServer]],
     ["srvx", "undici"],
