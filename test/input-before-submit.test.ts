@@ -12,7 +12,7 @@ import type { AttemptHost, RunnerAttempt } from "../src/worker/slots/child/slot-
 import type { SlotTaskContext } from "../src/worker/slots/child/slot-context.ts";
 import { FunctionRunner } from "../src/worker/slots/child/slot-function.ts";
 import { SlotSkein } from "../src/worker/slots/child/slot-skein.ts";
-import type { StepPort } from "../src/worker/slots/steps/step-port.ts";
+import type { StepPort } from "../src/worker/steps/step-port.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 

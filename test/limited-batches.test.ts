@@ -6,10 +6,10 @@ import { describe, expect, test } from "vitest";
 import { recordsForRetry } from "../src/core/steps/copy.ts";
 import { rewind } from "../src/core/steps/rewind.ts";
 import type { StepRecord } from "../src/protocol/model/steps.ts";
-import { Bursts } from "../src/worker/slots/steps/bursts.ts";
-import { stepCallsOf, type SlotStepCalls } from "../src/worker/slots/steps/step-calls.ts";
-import type { StepPort } from "../src/worker/slots/steps/step-port.ts";
-import { StepRun } from "../src/worker/slots/steps/step-run.ts";
+import { Bursts } from "../src/worker/steps/bursts.ts";
+import { stepCallsOf, type SlotStepCalls } from "../src/worker/steps/step-calls.ts";
+import type { StepPort } from "../src/worker/steps/step-port.ts";
+import { StepRun } from "../src/worker/steps/step-run.ts";
 
 type Flow = (
   ctx: Pick<SlotStepCalls, "step" | "unrecorded">,

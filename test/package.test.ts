@@ -235,7 +235,7 @@ test("a stack trace of the SDK names the function and its module", () => {
   const { stderr } = node("-e", 'import("skein").then(({ defineTask }) => defineTask({}))');
   expect(firstFrame(stderr)).toEqual({
     ...readable,
-    path: expect.stringMatching(/^dist\/(sdk|protocol)\//),
+    path: expect.stringMatching(/^dist\/(sdk|options)\//),
   });
 });
 

@@ -7,9 +7,9 @@ import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { passOf } from "../src/master/api/tokens/holders.fixture.ts";
 import { endReasons } from "../src/protocol/model.ts";
 import { routes } from "../src/protocol/routes.ts";
-import type { StepRequest } from "../src/worker/slots/steps/step-port.ts";
-import { Bursts } from "../src/worker/slots/steps/bursts.ts";
-import { StepRun } from "../src/worker/slots/steps/step-run.ts";
+import type { StepRequest } from "../src/worker/steps/step-port.ts";
+import { Bursts } from "../src/worker/steps/bursts.ts";
+import { StepRun } from "../src/worker/steps/step-run.ts";
 
 const sleepMs = 3_000;
 const register = (world: ApiWorld) => world.register("w1", { cpu: 1_000 }, manifestOf(["mail"]));

@@ -12,7 +12,7 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { freePorts } from "../src/lib/port/free-ports.fixture.ts";
-import { stateDirOf } from "../src/lib/project-data.ts";
+import { stateDirOf } from "../src/locations/project-data.ts";
 import { endProcess, hasEnded, until } from "./processes/tools.ts";
 import { programsIn } from "./tools/document-programs.ts";
 

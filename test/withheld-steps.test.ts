@@ -5,9 +5,9 @@ import { expect, test } from "vitest";
 import { StepCluster } from "../src/core/steps/steps.fixture.ts";
 import { lossAt } from "../src/core/losses/losses.fixture.ts";
 import { type StepRecord } from "../src/protocol/model/steps.ts";
-import { never, type StepPort } from "../src/worker/slots/steps/step-port.ts";
-import { Bursts } from "../src/worker/slots/steps/bursts.ts";
-import { StepRun } from "../src/worker/slots/steps/step-run.ts";
+import { never, type StepPort } from "../src/worker/steps/step-port.ts";
+import { Bursts } from "../src/worker/steps/bursts.ts";
+import { StepRun } from "../src/worker/steps/step-run.ts";
 
 type Flow = (run: StepRun) => Promise<unknown>;
 

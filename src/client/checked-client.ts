@@ -1,7 +1,7 @@
 // The client that programs get, which checks the arguments of its calls. Skein's own code uses the plain one, because it
 // passes wider options on, and keeps state by a client's identity.
 
-import { checked } from "../protocol/calls/check-call.ts";
+import { checked } from "../options/checker/check-call.ts";
 import {
   atOnce,
   booleans,
@@ -11,7 +11,7 @@ import {
   type AnySignatures,
   type Names,
   type Signatures,
-} from "../protocol/calls/signature.ts";
+} from "../options/checker/signature.ts";
 import { isMomentRoute } from "../protocol/past/as-of.ts";
 import type { PresentClient, WrittenMethod } from "./client.ts";
 import type { LinesSubmit } from "./job-calls.ts";

@@ -1,6 +1,6 @@
 // Reads the changes of a tenant's jobs, for the client and the producer alike. A producer bundles this file.
 
-import { parseDuration, type Duration } from "../protocol/data/duration.ts";
+import { parseDuration, type Duration } from "../protocol/units/duration.ts";
 import type { JobChange } from "../protocol/data/job-changes.ts";
 import { invalid } from "../protocol/errors.ts";
 import { MessageReader } from "./message-reader.ts";

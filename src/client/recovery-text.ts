@@ -1,7 +1,7 @@
 // How the command line and the dashboard sum up a recovery.
 
 import type { BulkItem, JobNames } from "../protocol/routes/bulk-view.ts";
-import { plural } from "../protocol/text.ts";
+import { plural } from "../text/format.ts";
 import { isOwed, type RecoveredUndo, type Recovery } from "./recovery.ts";
 
 export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {

@@ -3,7 +3,7 @@
 
 import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
-import { plural, sizeText } from "../protocol/text.ts";
+import { plural, sizeText } from "../text/format.ts";
 import {
   bytesPerJob,
   bytesPerLeanJob,

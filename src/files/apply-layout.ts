@@ -7,7 +7,7 @@
 import { chmodSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { keptMode, quoted, staysInside } from "../lib/tar/format.ts";
-import type { LaidOut } from "../protocol/data/layout.ts";
+import type { LaidOut } from "../values/layout.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { DownloadTimes } from "./download-times.ts";

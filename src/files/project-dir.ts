@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { quoted } from "../lib/tar/format.ts";
-import { shellWord } from "../protocol/command-line.ts";
+import { shellWord } from "../text/shell/command-line.ts";
 import { invalid } from "../protocol/errors.ts";
 import type { SourceOptions } from "./source.ts";
 

@@ -4,8 +4,8 @@
 // A result is a largest part of a value in which no name occurs twice. Its number applies to the names that are in
 // conflict, and to their companions. Any other name stays, because a command may select it with a pattern.
 
-import { toPlain } from "../protocol/data/decode.ts";
-import { isLayoutEntry } from "../protocol/data/layout.ts";
+import { toPlain } from "../values/decode.ts";
+import { isLayoutEntry } from "../values/layout.ts";
 
 /** The first number to try for a file or link of the result that has this file, in the order of `toPlain`. */
 export type ResultNumbers = (file: number, name: string) => number;

@@ -1,7 +1,8 @@
 // A file that the cluster stores, as programs and tasks see it. Bundles contain this module, so it leaves
 // all I/O to a port: the SDK reads over HTTP, and a slot asks its worker.
 
-import { fileMark, type FileRef } from "../protocol/data/values.ts";
+import { fileMark } from "../values/inspect.ts";
+import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { skeinCheck } from "./unbundled-checks.ts";
 

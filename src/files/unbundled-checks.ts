@@ -1,8 +1,8 @@
 // Checks the arguments of a stored file's calls. A bundle gets an empty function instead
 // (src/sdk/bundling/package-root.ts), because a task's files are created by its slot.
 
-import { checkMethods } from "../protocol/calls/check-call.ts";
-import { atOnce } from "../protocol/calls/signature.ts";
+import { checkMethods } from "../options/checker/check-call.ts";
+import { atOnce } from "../options/checker/signature.ts";
 
 const signatures = {
   bytes: [],

@@ -11,7 +11,7 @@
 // To add an engine, export an `open…Journal` function, list it here, and run `journalCases` against it.
 
 import type { Clock } from "../lib/clock.ts";
-import { bareUrl, shownUrl } from "../lib/journal-file.ts";
+import { bareUrl, shownUrl } from "../locations/journal-url.ts";
 import { openEtcdJournal } from "./etcd.ts";
 import { JournalHalt } from "./halt.ts";
 import type { Journal } from "./journal.ts";

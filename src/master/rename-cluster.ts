@@ -10,7 +10,7 @@ import type { Database } from "../journal/postgres/database.ts";
 import { findJournal } from "../journal/postgres/layout.ts";
 import { readMemos } from "../journal/postgres/memos.ts";
 import { selectToken } from "../journal/postgres/secrets.ts";
-import { shellWord } from "../protocol/command-line.ts";
+import { shellWord } from "../text/shell/command-line.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { readCheckpoints } from "./storage/checkpoints/manifest.ts";
 

@@ -18,7 +18,7 @@ import { syncFolder } from "../lib/files/whole-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
-import { sizeText } from "../protocol/text.ts";
+import { sizeText } from "../text/format.ts";
 
 export interface Places {
   readonly dir: string;

@@ -51,7 +51,7 @@ export type { NamedScheduleOptions, ScheduleTiming } from "../client/named/sched
 export type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
 export type { FollowOptions, FollowSelection, JobChanges } from "../client/follow.ts";
 export type { FollowedJob, JobChange } from "../protocol/data/job-changes.ts";
-export type { StreamEnd, StreamEvent, StreamItem } from "../protocol/data/stream-items.ts";
+export type { StreamEnd, StreamEvent, StreamItem } from "../values/stream-items.ts";
 export type { StreamOptions, TaskStream } from "../client/task-stream.ts";
 export { defineTopic } from "../protocol/topics/topic.ts";
 export type { MessageSchema, Topic, TopicOptions } from "../protocol/topics/topic.ts";

@@ -3,7 +3,7 @@
 
 import { chunksOf, type LinkPool, type LinkResponse } from "../link/link-pool.ts";
 import { poolKey, sharedPool } from "../link/shared-pools.ts";
-import { checkCall } from "../protocol/calls/check-call.ts";
+import { checkCall } from "../options/checker/check-call.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
 import { byFetch, type Exchange, type Received } from "./fetch-send.ts";
 import { producerNames, producerOver, type Producer, type ProducerOptions } from "./producer.ts";

@@ -19,8 +19,8 @@ import type { NamedCallOptions, ResponseOptions } from "../client/named/types.ts
 import { queryText } from "../client/query.ts";
 import { closable, type ResponseBody } from "../client/resume.ts";
 import { isRetryable } from "../client/retry.ts";
-import { toPlain } from "../protocol/data/decode.ts";
-import type { StreamEnd, StreamEvent, StreamItem } from "../protocol/data/stream-items.ts";
+import { toPlain } from "../values/decode.ts";
+import type { StreamEnd, StreamEvent, StreamItem } from "../values/stream-items.ts";
 import { invalid, SkeinError } from "../protocol/errors.ts";
 
 interface Message {

@@ -7,7 +7,7 @@ const bytesMax = 100_000;
 /** The codec of values is the one large module that a producer needs (Y6), so it has a limit of its own. */
 const codecBytesMax = 25_000;
 const codec =
-  /^protocol\/data\/(encode|decode|binary|redact|exact-json|spellings|sent-value|values)\.ts$/;
+  /^(values\/(encode|decode|binary|redact|sent-value|inspect|bad-value|value-rules)|text\/exact-json|protocol\/data\/(spellings|values))\.ts$/;
 
 async function bundled(entryPoint: string, external: string[] = []) {
   // For the neutral platform, an import of a Node module is an error.
@@ -31,7 +31,9 @@ async function bundled(entryPoint: string, external: string[] = []) {
 
 test("the producer is small, and has no Node module, no package and nothing of the SDK", async () => {
   const { inputs, code, codecBytes } = await bundled("producer/index.ts");
-  expect(inputs.filter((path) => !/^(producer|client|protocol)\//.test(path))).toEqual([]);
+  expect(
+    inputs.filter((path) => !/^(producer|client|options|values|protocol|text)\//.test(path)),
+  ).toEqual([]);
   expect(code).toContain("/v1/enqueue");
   expect(codecBytes).toBeLessThan(codecBytesMax);
   expect(code.length - codecBytes).toBeLessThan(bytesMax);
@@ -39,6 +41,8 @@ test("the producer is small, and has no Node module, no package and nothing of t
 
 test("its form for Node adds only the link, and bundles for any platform too", async () => {
   const { inputs, code, codecBytes } = await bundled("producer/node.ts", ["ws"]);
-  expect(inputs.filter((path) => !/^(producer|client|protocol|link)\//.test(path))).toEqual([]);
+  expect(
+    inputs.filter((path) => !/^(producer|client|options|values|protocol|text|link)\//.test(path)),
+  ).toEqual([]);
   expect(code.length - codecBytes).toBeLessThan(bytesMax);
 });

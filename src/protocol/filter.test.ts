@@ -5,7 +5,7 @@ import { filterFields, type FieldKind, type FilterResource } from "./filter-fiel
 import { holds, parseFilter, type Term } from "./filter.ts";
 import { isTerm, unreplaced } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
-import { nearest } from "./text.ts";
+import { nearest } from "../text/format.ts";
 
 const now = Date.parse("2026-11-21T12:00:00Z");
 const parse = (filter: string, resource: FilterResource = "jobs") =>

@@ -13,7 +13,7 @@
 // - "!" is the exact complement. Every item matches either `x` or `!x`, even if the field has no value.
 // - Parsing is pure. The current time is passed in.
 
-import { exactTime, midnightOf, timeAgo } from "./data/time.ts";
+import { exactTime, midnightOf, timeAgo } from "./units/time.ts";
 import { SkeinError } from "./errors.ts";
 import {
   anyLabel,
@@ -23,7 +23,7 @@ import {
   type FilterResource,
 } from "./filter-fields.ts";
 import { limits } from "./limits.ts";
-import { nearest } from "./text.ts";
+import { nearest } from "../text/format.ts";
 
 export type Term = IsTerm | MomentTerm;
 export interface IsTerm {

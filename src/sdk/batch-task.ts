@@ -1,7 +1,7 @@
 // The types of a task that takes its inputs in batches.
 
-import type { TaskPolicy } from "../protocol/policy/policy.ts";
-import type { Duration } from "../protocol/policy/units.ts";
+import type { TaskPolicy } from "../options/policy.ts";
+import type { Duration } from "../protocol/units/sizes.ts";
 import type { FromInput } from "./key-options.ts";
 import type { SetupContext, TaskContext } from "./task-context.ts";
 

@@ -3,7 +3,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { leftAddresses } from "../lib/master-addresses.ts";
+import { leftAddresses } from "../locations/master-addresses.ts";
 import { pinOf } from "../lib/tls/certificate.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";

@@ -3,8 +3,8 @@
 import { resolve } from "node:path";
 import { createClient } from "../client/client.ts";
 import { nodeTransport } from "../link/node-transport.ts";
-import { checkCall } from "../protocol/calls/check-call.ts";
-import { booleans, names, type Names } from "../protocol/calls/signature.ts";
+import { checkCall } from "../options/checker/check-call.ts";
+import { booleans, names, type Names } from "../options/checker/signature.ts";
 import { skeinCurrent, skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
 import type { Transport } from "../client/index.ts";
 import { ProbeMissed } from "../client/liveness.ts";

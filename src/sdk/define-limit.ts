@@ -2,7 +2,7 @@
 
 import { skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import type { Limit, LimitOptions, LimitScope } from "../protocol/data/limit-types.ts";
+import type { Limit, LimitOptions, LimitScope } from "../options/limit-types.ts";
 import { skeinCheck } from "./unbundled-checks.ts";
 
 /**

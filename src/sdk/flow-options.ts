@@ -3,7 +3,7 @@
 import { undoFault } from "../protocol/apps/undos.ts";
 import { unlimitedAttempts } from "../protocol/model/unlimited-attempts.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import type { UndoRetry } from "../protocol/policy/policy.ts";
+import type { UndoRetry } from "../options/policy.ts";
 import type { Task } from "./task.ts";
 
 /** The prefix keeps this name from colliding with a user's own at the top level of a bundle. */

@@ -5,7 +5,7 @@
 
 import { once } from "node:events";
 import { connect } from "node:net";
-import { leftAddresses } from "../lib/master-addresses.ts";
+import { leftAddresses } from "../locations/master-addresses.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { defaultDataDir, type Environment } from "./locate.ts";
 

@@ -1,7 +1,7 @@
 // References to other jobs' results inside inputs. The encoder writes a placeholder for each, and the worker
 // replaces it.
 
-import { referenceMark } from "../protocol/data/values.ts";
+import { referenceMark } from "../values/inspect.ts";
 import type { OutputRef } from "../protocol/lines.ts";
 import type { Opaque } from "./values/types.ts";
 

@@ -5,7 +5,7 @@ import { senderFields } from "../client/named/calls-in-task.ts";
 import { timingFields, type ScheduleTiming } from "../client/named/schedules.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import type { GivenSpec } from "../protocol/policy/policy-spec.ts";
+import type { GivenSpec } from "../options/policy-spec.ts";
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";

@@ -1,13 +1,13 @@
 // The signatures of a connection's and its handles' calls, for `checkCall`. Each class ties its own to its type.
 
 import { namedSignatures, streamNames, timingNames } from "../client/named/signatures.ts";
-import { putSource } from "../protocol/policy/context-signatures.ts";
+import { putSource } from "../options/context-signatures.ts";
 import { namesOf, refusedOptions } from "../protocol/model/job-options.ts";
-import { jobNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
-import { atOnce, booleans, names, without } from "../protocol/calls/signature.ts";
-import { withRule, withSurplusRule } from "../protocol/calls/signature.ts";
+import { jobNames, taskPolicyNames } from "../options/job-names.ts";
+import { atOnce, booleans, names, without } from "../options/checker/signature.ts";
+import { withRule, withSurplusRule } from "../options/checker/signature.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { removed } from "../protocol/removed-names.ts";
+import { removed } from "../options/checker/removed-names.ts";
 
 const wait = names("signal");
 const submit = { ...jobNames, ...names("key", "signal"), ...booleans("detached") };

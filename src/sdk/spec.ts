@@ -1,7 +1,7 @@
 // Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
-import { checkNames } from "../protocol/calls/check-call.ts";
-import { refuseRemovedOptions } from "../protocol/removed-names.ts";
+import { checkNames } from "../options/checker/check-call.ts";
+import { refuseRemovedOptions } from "../options/checker/removed-names.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Dependency } from "../protocol/model.ts";
@@ -11,21 +11,21 @@ import {
   namesOf,
   plainNames,
 } from "../protocol/model/job-options.ts";
-import type { PerJobOptions } from "../protocol/policy/per-job-options.ts";
-import { withOlderNames } from "../protocol/policy/older-names.ts";
+import type { PerJobOptions } from "../options/per-job-options.ts";
+import { withOlderNames } from "../options/older-names.ts";
 import {
   addedNames,
   checkMemoryMax,
   givenSpec,
   plainOptions,
   policySpec,
-} from "../protocol/policy/policy-spec.ts";
-import type { TaskPolicy } from "../protocol/policy/policy.ts";
+} from "../options/policy-spec.ts";
+import type { TaskPolicy } from "../options/policy.ts";
 import type { Task } from "./task.ts";
-import type { GivenSpec } from "../protocol/policy/policy-spec.ts";
-import { checkFitsNamed } from "../protocol/policy/fits-named.ts";
+import type { GivenSpec } from "../options/policy-spec.ts";
+import { checkFitsNamed } from "../options/fits-named.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
-import { checkList } from "../protocol/data/plain-json.ts";
+import { checkList } from "../options/checker/plain-json.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
 export interface SubmitOptions extends TaskPolicy, PerJobOptions {

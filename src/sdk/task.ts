@@ -2,7 +2,7 @@
 // which copy of Skein created it. This file is part of every bundle, so keep its imports small.
 
 import type { CommandFile, StdinPiece } from "../protocol/model.ts";
-import type { DefinedPolicy, TaskChanges } from "../protocol/policy/policy.ts";
+import type { DefinedPolicy, TaskChanges } from "../options/policy.ts";
 import type { StandardSchemaV1 } from "./standard-schema.ts";
 
 /** Marks a task definition; slots look for it. */

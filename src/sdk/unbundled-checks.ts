@@ -2,15 +2,15 @@
 // program that submits a task has evaluated the same definitions.
 
 import { undoFault } from "../protocol/apps/undos.ts";
-import { checkCall } from "../protocol/calls/check-call.ts";
-import { refuseRemovedOptions } from "../protocol/removed-names.ts";
-import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import { checkCall } from "../options/checker/check-call.ts";
+import { refuseRemovedOptions } from "../options/checker/removed-names.ts";
+import type { TaskPolicy } from "../options/policy.ts";
 import { batchFault, batchUseFault } from "../protocol/model/batching.ts";
-import { batchSettingsOf } from "../protocol/policy/batch-settings.ts";
-import { retryNames, taskPolicyNames } from "../protocol/policy/job-names.ts";
-import { copied, names, orScalar, withRule } from "../protocol/calls/signature.ts";
+import { batchSettingsOf } from "../options/batch-settings.ts";
+import { retryNames, taskPolicyNames } from "../options/job-names.ts";
+import { copied, names, orScalar, withRule } from "../options/checker/signature.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { declarationOf, taskUsesOf } from "../protocol/data/limit-uses.ts";
+import { declarationOf, taskUsesOf } from "../options/limit-uses.ts";
 
 const fromInput = orScalar(names("from", "prefix"));
 

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { defineCommand } from "./define-task.ts";
 import { toSpec } from "./spec.ts";
-import { parseDuration, parseMemoryMiB, parseSize } from "../protocol/policy/units.ts";
+import { parseDuration, parseMemoryMiB, parseSize } from "../protocol/units/sizes.ts";
 
 describe("a duration", () => {
   it.each([

@@ -3,12 +3,12 @@
 import { describe, expect, test } from "vitest";
 import { SkeinError } from "../protocol/errors.ts";
 import { defaultBackoff } from "../protocol/model/backoff.ts";
-import type { TaskChanges } from "../protocol/policy/policy.ts";
+import type { TaskChanges } from "../options/policy.ts";
 import { defineTask } from "../sdk/index.ts";
 import { undoneTask } from "../worker/slots/child/undone-task.ts";
-import { Bursts } from "../worker/slots/steps/bursts.ts";
-import { stepCallsOf, type SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
-import { StepRun } from "../worker/slots/steps/step-run.ts";
+import { Bursts } from "../worker/steps/bursts.ts";
+import { stepCallsOf, type SlotStepCalls } from "../worker/steps/step-calls.ts";
+import { StepRun } from "../worker/steps/step-run.ts";
 import { MemorySteps } from "./memory-steps.ts";
 import { runTask } from "./run-task.ts";
 

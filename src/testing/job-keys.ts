@@ -1,16 +1,16 @@
 // Refuses the jobs of `runTask` whose tenant or concurrency key a cluster would refuse.
 
 import { keysOfInput, type InputKeys } from "../protocol/apps/input-keys.ts";
-import { encodeValue } from "../protocol/data/encode.ts";
+import { encodeValue } from "../values/encode.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { batchSettingsOf } from "../protocol/policy/batch-settings.ts";
+import { batchSettingsOf } from "../options/batch-settings.ts";
 import { tooManyInputs, unlessGiven } from "../protocol/model/concurrency.ts";
-import { withOlderNames } from "../protocol/policy/older-names.ts";
-import { keysFromOf, policySpec } from "../protocol/policy/policy-spec.ts";
+import { withOlderNames } from "../options/older-names.ts";
+import { keysFromOf, policySpec } from "../options/policy-spec.ts";
 import type { SubmitOptions } from "../sdk/spec.ts";
 import { orderedKeyFor } from "../sdk/submit/key-order.ts";
 import type { Task } from "../sdk/task.ts";
-import type { Invocation } from "../worker/slots/steps/step-port.ts";
+import type { Invocation } from "../worker/steps/step-port.ts";
 
 type AnyTask = Task<never, unknown>;
 

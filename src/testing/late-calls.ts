@@ -8,7 +8,7 @@ import {
   type AbandonedFunction,
 } from "../worker/slots/child/abandoned-functions.ts";
 import { collectGarbage } from "../lib/forced-gc.ts";
-import { suspensionBehind } from "../worker/slots/steps/step-port.ts";
+import { suspensionBehind } from "../worker/steps/step-port.ts";
 
 /** How long a read beside an open wait may take in a test. */
 export const quietMs = 3_000;

@@ -2,11 +2,11 @@
 // function at the same time share a batch.
 
 import { setImmediate } from "node:timers";
-import { stepKey } from "../lib/step-key.ts";
+import { stepKey } from "../hashes/step-key.ts";
 import { fieldsIn } from "../protocol/apps/input-fields.ts";
-import { encodeValue } from "../protocol/data/encode.ts";
+import { encodeValue } from "../values/encode.ts";
 import type { BatchSettings } from "../protocol/model.ts";
-import { batchSettingsOf } from "../protocol/policy/batch-settings.ts";
+import { batchSettingsOf } from "../options/batch-settings.ts";
 import type { Task, TaskContext } from "../sdk/index.ts";
 import { outcomesOf, refusedInBatch } from "../worker/slots/common/batch-outcomes.ts";
 

@@ -3,12 +3,12 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
-import { toTaskError } from "../worker/slots/common/task-errors.ts";
-import { stepCall, stepCallsOf, type SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
-import type { StepRun } from "../worker/slots/steps/step-run.ts";
-import type { Judge } from "../protocol/calls/invalid-call.ts";
-import { never } from "../worker/slots/steps/step-port.ts";
-import { isListed } from "../worker/slots/steps/changes.ts";
+import { toTaskError } from "../worker/outcomes/task-errors.ts";
+import { stepCall, stepCallsOf, type SlotStepCalls } from "../worker/steps/step-calls.ts";
+import type { StepRun } from "../worker/steps/step-run.ts";
+import type { Judge } from "../options/checker/invalid-call.ts";
+import { never } from "../worker/steps/step-port.ts";
+import { isListed } from "../worker/steps/changes.ts";
 import { MemoryBatches } from "./memory-batches.ts";
 import { MemoryJobs } from "./memory-jobs.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";

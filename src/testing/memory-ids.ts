@@ -2,9 +2,9 @@
 
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { IdConflict, isTimeOf, type Difference } from "../protocol/apps/id-conflict.ts";
-import { parseDelay } from "../protocol/data/duration.ts";
-import { encodeValue } from "../protocol/data/encode.ts";
-import { isSameJson } from "../protocol/data/same-value.ts";
+import { parseDelay } from "../protocol/units/duration.ts";
+import { encodeValue } from "../values/encode.ts";
+import { isSameJson } from "../values/same-value.ts";
 import { toProblem } from "../protocol/errors.ts";
 import type { MemoryJob, MemoryJobs } from "./memory-jobs.ts";
 

@@ -9,7 +9,7 @@ import { readerOf, storedIn } from "../protocol/apps/input-keys.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { useFieldsOf, type LimitAsk, type LimitFault } from "../protocol/model/call-limits.ts";
 import type { LimitDeclaration, StepUse } from "../protocol/model/call-limits.ts";
-import { usesIn } from "../protocol/policy/policy-spec.ts";
+import { usesIn } from "../options/policy-spec.ts";
 import type { Task } from "../sdk/task.ts";
 
 /** The buckets that a job's ancestors use, each with its holder. */

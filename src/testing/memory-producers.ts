@@ -6,10 +6,10 @@ import { ChildNames, submitAs } from "../worker/slots/calls/child-names.ts";
 import { Receipts } from "../worker/slots/calls/receipts.ts";
 import { TaskProducer } from "../worker/slots/calls/task-producer.ts";
 import { type EffectPorts, trackDeeply, withTracking } from "../worker/slots/calls/tracking.ts";
-import type { Bursts } from "../worker/slots/steps/bursts.ts";
-import { originOfCode } from "../worker/slots/steps/call-scope.ts";
-import type { StepPort } from "../worker/slots/steps/step-port.ts";
-import type { StepRun } from "../worker/slots/steps/step-run.ts";
+import type { Bursts } from "../worker/steps/bursts.ts";
+import { originOfCode } from "../worker/steps/call-scope.ts";
+import type { StepPort } from "../worker/steps/step-port.ts";
+import type { StepRun } from "../worker/steps/step-run.ts";
 import type { MemorySteps } from "./memory-steps.ts";
 
 type Served = Pick<TaskContext, "skein" | "checkpoint" | "lastCheckpoint">;

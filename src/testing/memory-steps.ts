@@ -12,9 +12,9 @@ import {
   type StepRecord,
 } from "../protocol/model/steps.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
-import { toTaskError } from "../worker/slots/common/task-errors.ts";
-import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";
-import type { StepPort, StepRequest } from "../worker/slots/steps/step-port.ts";
+import { toTaskError } from "../worker/outcomes/task-errors.ts";
+import { never, type Invocation, type StepAnswer } from "../worker/steps/step-port.ts";
+import type { StepPort, StepRequest } from "../worker/steps/step-port.ts";
 import { withCheckedKeys } from "./job-keys.ts";
 import type { MemoryLimits } from "./memory-limits.ts";
 import type { LimitAsk } from "../protocol/model/call-limits.ts";

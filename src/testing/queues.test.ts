@@ -8,7 +8,7 @@ import { newToken, parseToken } from "../protocol/access/token.ts";
 import { connect, defineTask } from "../sdk/index.ts";
 import { createWorker } from "../worker/hosted/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
-import { shownState } from "../protocol/states/shown-states.ts";
+import { shownState } from "../display/shown-states.ts";
 
 let cluster: TestCluster;
 let jobs: Producer;

@@ -4,12 +4,12 @@ import { url as inspectorUrl } from "node:inspector";
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import { isInstance } from "../lib/untrusted.ts";
-import { parseDuration } from "../protocol/data/duration.ts";
+import { parseDuration } from "../protocol/units/duration.ts";
 import { endReasons } from "../protocol/model.ts";
-import type { DefinedPolicy } from "../protocol/policy/policy.ts";
-import { timeSpan } from "../protocol/text.ts";
-import { Halt } from "../worker/slots/steps/step-halts.ts";
-import type { RunExtensions } from "../worker/slots/steps/step-port.ts";
+import type { DefinedPolicy } from "../options/policy.ts";
+import { timeSpan } from "../text/format.ts";
+import { Halt } from "../worker/steps/step-halts.ts";
+import type { RunExtensions } from "../worker/steps/step-port.ts";
 
 const timerMaxMs = 2 ** 31 - 1;
 /** How long a step may clean up after its timeout, before its try fails. */

@@ -1,9 +1,9 @@
 // The names in a task's context, and the options of `runTask`, for `checkCall`.
 
-import { contextSignatures } from "../protocol/policy/context-signatures.ts";
-import { booleans, names, withRule, type Names } from "../protocol/calls/signature.ts";
+import { contextSignatures } from "../options/context-signatures.ts";
+import { booleans, names, withRule, type Names } from "../options/checker/signature.ts";
 import { invalid } from "../protocol/errors.ts";
-import { removed } from "../protocol/removed-names.ts";
+import { removed } from "../options/checker/removed-names.ts";
 import type { TaskContext } from "../sdk/task-context.ts";
 import type { RunTaskOptions } from "./run-task-types.ts";
 

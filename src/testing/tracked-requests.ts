@@ -3,8 +3,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { TaskContext } from "../sdk/index.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
-import type { Bursts } from "../worker/slots/steps/bursts.ts";
-import type { StepRun } from "../worker/slots/steps/step-run.ts";
+import type { Bursts } from "../worker/steps/bursts.ts";
+import type { StepRun } from "../worker/steps/step-run.ts";
 
 type Requests = Pick<TaskContext<unknown>, "put" | "kept" | "checkpoint" | "lastCheckpoint">;
 

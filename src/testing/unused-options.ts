@@ -1,10 +1,10 @@
 // Refuses the `events`, `children` and `steps` of `runTask` whose names are misspelled. One that is merely unused is no mistake,
 // because several tests may share them, and each takes another branch.
 
-import { misspelled } from "../protocol/calls/advice.ts";
+import { misspelled } from "../options/checker/advice.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StepRecord } from "../protocol/model/steps.ts";
-import { isListed } from "../worker/slots/steps/changes.ts";
+import { isListed } from "../worker/steps/changes.ts";
 
 export function checkEventNames(given: readonly string[], records: readonly StepRecord[]): void {
   const unread = given.filter((event) => !records.some(({ name }) => name === event));

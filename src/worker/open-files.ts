@@ -2,7 +2,7 @@
 
 import type { Log } from "../lib/log.ts";
 import { awakeSlotsMax } from "../protocol/compute/process-limit.ts";
-import { plural } from "../protocol/text.ts";
+import { plural } from "../text/format.ts";
 
 /**
  * A slot takes five: four pipes and the file of unsent rows. A task that calls the cluster adds two for each connection

@@ -3,10 +3,10 @@
 
 import type { Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
-import { shellWord } from "../protocol/command-line.ts";
+import { shellWord } from "../text/shell/command-line.ts";
 import { isTerm } from "../protocol/filter-fields.ts";
 import { endReasons, type TaskError } from "../protocol/model.ts";
-import { plural, shortId } from "../protocol/text.ts";
+import { plural, shortId } from "../text/format.ts";
 import type { Executor, SlotOutcome } from "./slots/executor.ts";
 
 export type ParkedNotice =

@@ -4,7 +4,7 @@ import type { Page, Request } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { SkeinError, toProblem } from "../../src/protocol/errors.ts";
 import type { ReportView } from "../../src/protocol/past/incident-routes.ts";
-import { age } from "../../src/protocol/text.ts";
+import { age } from "../../src/text/format.ts";
 import {
   chromiumFound,
   Dashboard,

@@ -2,7 +2,7 @@
 
 import { one, type Mutant } from "../simulator/mutants.ts";
 
-const work = "src/worker/slots/steps/step-work.ts";
+const work = "src/worker/steps/step-work.ts";
 const verdict = "src/master/lineage/verdict.ts";
 const losses = "src/core/losses/exposure.ts";
 const channel = "src/client/named/channel.ts";
@@ -45,7 +45,7 @@ export const combinationMutants: readonly Mutant[] = [
     name: "a try that has timed out is not waited for",
     patches: [
       {
-        file: "src/worker/slots/steps/step-try.ts",
+        file: "src/worker/steps/step-try.ts",
         find: "this.#host.overdueMs ?? limits.killGraceMs",
         replace: "1",
       },
@@ -84,7 +84,7 @@ export const combinationMutants: readonly Mutant[] = [
   ),
   one(
     "an undo gives up with its step",
-    "src/worker/slots/steps/undo-outages.ts",
+    "src/worker/steps/undo-outages.ts",
     "if (!isDue(step)) return false;",
     "return false;",
     13,

@@ -2,7 +2,7 @@
 // the last two honor idempotency keys. They can be slow or down, write what they do in a ledger, and know nothing of Skein.
 
 import type { TaskContext } from "../../src/sdk/task-context.ts";
-import { never } from "../../src/worker/slots/steps/step-port.ts";
+import { never } from "../../src/worker/steps/step-port.ts";
 import type { Random } from "../simulator/random.ts";
 import { has, type Order } from "./customers.ts";
 import type { Report } from "./report.ts";

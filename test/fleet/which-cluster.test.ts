@@ -2,7 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { addressFile } from "../../src/lib/master-addresses.ts";
+import { addressFile } from "../../src/locations/master-addresses.ts";
 import { connect } from "../../src/sdk/index.ts";
 import { Desk, listeningCluster, relayTo } from "./desk.ts";
 

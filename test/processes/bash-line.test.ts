@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { commandArguments } from "../../src/protocol/data/command-input.ts";
-import { lineOf } from "../../src/protocol/wrapped-line.ts";
+import { commandArguments } from "../../src/values/command-input.ts";
+import { lineOf } from "../../src/text/shell/wrapped-line.ts";
 import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
 import { fillCommand } from "../../src/cli/inputs/placeholders.ts";
 

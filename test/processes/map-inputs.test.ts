@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { run } from "../../src/cli/fakes.fixture.ts";
 import { fillCommand } from "../../src/cli/inputs/placeholders.ts";
 import { folderWith } from "../../src/files/folder.fixture.ts";
-import { commandArguments } from "../../src/protocol/data/command-input.ts";
+import { commandArguments } from "../../src/values/command-input.ts";
 
 let cluster: TestCluster;
 

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { commandLine } from "../../src/protocol/command-line.ts";
+import { commandLine } from "../../src/text/shell/command-line.ts";
 import type { ProcessCluster } from "./process-cluster.ts";
 
 interface Session {

@@ -4,13 +4,13 @@ import { one, type Mutant } from "../simulator/mutants.ts";
 
 const suspensions = "src/core/steps/suspensions.ts";
 const record = "src/core/steps/record.ts";
-const run = "src/worker/slots/steps/step-run.ts";
-const work = "src/worker/slots/steps/step-work.ts";
-const loop = "src/worker/slots/steps/call-loop.ts";
-const replay = "src/worker/slots/steps/replay.ts";
-const history = "src/worker/slots/steps/history.ts";
-const bursts = "src/worker/slots/steps/bursts.ts";
-const patience = "src/worker/slots/steps/suspension-delay.ts";
+const run = "src/worker/steps/step-run.ts";
+const work = "src/worker/steps/step-work.ts";
+const loop = "src/worker/steps/call-loop.ts";
+const replay = "src/worker/steps/replay.ts";
+const history = "src/worker/steps/history.ts";
+const bursts = "src/worker/steps/bursts.ts";
+const patience = "src/worker/steps/suspension-delay.ts";
 
 export const stepMutants: readonly Mutant[] = [
   one(
@@ -44,7 +44,7 @@ export const stepMutants: readonly Mutant[] = [
   ),
   one(
     "an early event keeps its own place",
-    "src/worker/slots/steps/step-log.ts",
+    "src/worker/steps/step-log.ts",
     "this.#records.slice(end.n).some(isOfOldWorker)",
     "true",
     308,
@@ -59,7 +59,7 @@ export const stepMutants: readonly Mutant[] = [
   ),
   one(
     "a replayed error has no class",
-    "src/worker/slots/steps/error-classes.ts",
+    "src/worker/steps/error-classes.ts",
     "const { classes, facts } = ancestry;",
     "const { classes, facts } = { classes: [], facts: undefined } as Ancestry;",
     4,
@@ -111,7 +111,7 @@ export const stepMutants: readonly Mutant[] = [
   ),
   one(
     "an outcome overtakes an unrecorded call",
-    "src/worker/slots/steps/unrecorded-calls.ts",
+    "src/worker/steps/unrecorded-calls.ts",
     "return first !== undefined;",
     "return false;",
     12,

@@ -2,8 +2,8 @@
 
 import pLimit from "p-limit";
 import type { StepRecord } from "../../src/protocol/model/steps.ts";
-import { never, type StepHost, type StepPort } from "../../src/worker/slots/steps/step-port.ts";
-import type { StepRun } from "../../src/worker/slots/steps/step-run.ts";
+import { never, type StepHost, type StepPort } from "../../src/worker/steps/step-port.ts";
+import type { StepRun } from "../../src/worker/steps/step-run.ts";
 import type { Outside } from "./outside.ts";
 
 /** How the code makes one read. A `raw` one is a foreign await, and a `wrapped` one was that before a deploy. */

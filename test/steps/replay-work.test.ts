@@ -5,10 +5,10 @@ import { performance } from "node:perf_hooks";
 import { setImmediate } from "node:timers";
 import { afterEach, expect, test, vi } from "vitest";
 import type { StepRecord } from "../../src/protocol/model/steps.ts";
-import type { TaskChanges } from "../../src/protocol/policy/policy.ts";
-import { Bursts } from "../../src/worker/slots/steps/bursts.ts";
-import type { StepPort } from "../../src/worker/slots/steps/step-port.ts";
-import { StepRun } from "../../src/worker/slots/steps/step-run.ts";
+import type { TaskChanges } from "../../src/options/policy.ts";
+import { Bursts } from "../../src/worker/steps/bursts.ts";
+import type { StepPort } from "../../src/worker/steps/step-port.ts";
+import { StepRun } from "../../src/worker/steps/step-run.ts";
 
 type Flow = (run: StepRun, length: number) => Promise<unknown>;
 
@@ -75,7 +75,7 @@ async function callsDuring(act: () => Promise<void>): Promise<number> {
     await act();
     const { result } = await session.post("Profiler.takePreciseCoverage");
     return result
-      .filter(({ url }) => url.includes("/slots/steps/"))
+      .filter(({ url }) => url.includes("/worker/steps/"))
       .flatMap(({ functions }) => functions)
       .reduce((sum, { ranges }) => sum + (ranges[0]?.count ?? 0), 0);
   } finally {

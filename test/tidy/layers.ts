@@ -12,49 +12,95 @@ interface Layer {
   readonly node: boolean;
 }
 
-const all = ["lib", "protocol", "core", "journal", "payloads", "master", "worker", "client", "sdk"];
+/** Every layer above `core` and `journal` may import these. */
+const shared = ["text", "protocol", "values", "options"];
 
 export const layers: Readonly<Record<string, Layer>> = {
   lib: { layers: [], packages: "any", node: true },
-  protocol: { layers: [], packages: ["zod"], node: false },
-  core: { layers: ["protocol"], packages: [], node: false },
-  journal: { layers: ["lib"], packages: "any", node: true },
-  payloads: { layers: ["lib", "protocol"], packages: "any", node: true },
-  files: { layers: ["lib", "protocol"], packages: [], node: true },
-  autoscaler: { layers: ["lib", "protocol"], packages: [], node: false },
+  text: { layers: [], packages: [], node: false },
+  protocol: { layers: ["text"], packages: ["zod"], node: false },
+  values: { layers: ["text", "protocol"], packages: [], node: false },
+  options: { layers: ["text", "protocol", "values"], packages: [], node: false },
+  display: { layers: ["text", "protocol", "values"], packages: [], node: false },
+  hashes: { layers: [], packages: [], node: true },
+  locations: { layers: ["lib"], packages: [], node: true },
+  core: { layers: ["text", "protocol"], packages: [], node: false },
+  journal: { layers: ["lib", "locations"], packages: "any", node: true },
+  payloads: { layers: [...shared, "lib"], packages: "any", node: true },
+  files: { layers: [...shared, "lib", "locations"], packages: [], node: true },
+  autoscaler: { layers: [...shared, "lib"], packages: [], node: false },
   master: {
-    layers: ["lib", "protocol", "core", "journal", "payloads", "autoscaler"],
+    layers: [
+      ...shared,
+      "lib",
+      "display",
+      "hashes",
+      "locations",
+      "core",
+      "journal",
+      "payloads",
+      "autoscaler",
+    ],
     packages: "any",
     node: true,
   },
-  worker: { layers: ["lib", "protocol", "payloads", "files"], packages: "any", node: true },
-  client: { layers: ["protocol"], packages: ["zod"], node: false },
-  link: { layers: ["client", "protocol", "lib"], packages: ["ws"], node: true },
-  gateway: { layers: ["lib", "protocol", "client"], packages: [], node: true },
-  sdk: { layers: ["client", "link", "protocol", "lib", "files"], packages: "any", node: true },
-  producer: { layers: ["client", "link", "protocol", "sdk"], packages: [], node: false },
+  worker: {
+    layers: [...shared, "lib", "hashes", "locations", "payloads", "files"],
+    packages: "any",
+    node: true,
+  },
+  client: { layers: shared, packages: ["zod"], node: false },
+  link: { layers: [...shared, "lib", "client"], packages: ["ws"], node: true },
+  gateway: { layers: [...shared, "lib", "client"], packages: [], node: true },
+  sdk: {
+    layers: [...shared, "lib", "display", "locations", "files", "client", "link"],
+    packages: "any",
+    node: true,
+  },
+  producer: { layers: [...shared, "client", "link", "sdk"], packages: [], node: false },
   testing: {
-    layers: [...all, "link", "producer", "files", "gateway"],
+    layers: [
+      ...shared,
+      "lib",
+      "display",
+      "hashes",
+      "locations",
+      "core",
+      "journal",
+      "payloads",
+      "files",
+      "master",
+      "worker",
+      "client",
+      "link",
+      "gateway",
+      "sdk",
+      "producer",
+    ],
     packages: "any",
     node: true,
   },
   cli: {
     layers: [
-      "autoscaler",
-      "client",
-      "link",
-      "sdk",
-      "protocol",
+      ...shared,
       "lib",
+      "display",
+      "locations",
       "files",
-      "gateway",
+      "autoscaler",
       "master",
       "worker",
+      "client",
+      "link",
+      "gateway",
+      "sdk",
     ],
     packages: "any",
     node: true,
   },
 };
+
+const dashboardMayUse = [...shared, "display", "client"];
 
 /** A task's `ctx.skein` is the SDK. No other file of a slot may import it. */
 const slotSdk = "src/worker/slots/calls/slot-sdk.ts";
@@ -67,10 +113,8 @@ const words = ["ids", "model", "limits"];
 /** The pure modules of `protocol` that the core may import. */
 const coreMayUse = [
   ...words,
-  "command-line",
   "outcome-block",
   "lines",
-  "text",
   "varint",
   "apps/input-keys",
   "apps/places",
@@ -88,13 +132,13 @@ export const checkLayers: Rule = (sources) =>
     return source.path.startsWith("dashboard/src/") ? pageFindings(source) : [];
   });
 
-/** The dashboard is an API client, so it may import only the layers `client` and `protocol`. */
+/** The dashboard is an API client, and runs in a browser. */
 function pageFindings(source: Source): readonly Finding[] {
   return importsOf(source).flatMap(({ specifier, line }) => {
     const other = layerOf(resolveFrom(source.path, specifier));
     const isNode = specifier.startsWith("node:");
-    if (!isNode && (other === undefined || other === "client" || other === "protocol")) return [];
-    const what = `the dashboard may not import ${specifier}: it knows the client and protocol only.`;
+    if (!isNode && (other === undefined || dashboardMayUse.includes(other))) return [];
+    const what = `the dashboard may not import ${specifier}: it may use only ${dashboardMayUse.join(", ")}.`;
     const remedy = "ask the API for it.";
     return [{ path: source.path, line, rule: "layers", what, remedy }];
   });
@@ -144,7 +188,7 @@ function relativeBreach(path: string, name: string, one: Import): string | undef
   if (path === slotSdk && (other === "sdk" || other === "client")) return undefined;
   if (path.startsWith(hosted.folder) && hosted.layers.includes(other)) return undefined;
   if (!layers[name]?.layers.includes(other)) return `${name} may not import ${other} (${target}).`;
-  return name === "core" ? coreBreach(target, one) : undefined;
+  return name === "core" && other === "protocol" ? coreBreach(target, one) : undefined;
 }
 
 function coreBreach(target: string, one: Import): string | undefined {

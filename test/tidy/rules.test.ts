@@ -415,7 +415,7 @@ describe("parsed sentences", () => {
     "/silent/.test(row.reason)",
     'error.message === "it broke"',
   ])("finds %s, except in the file for old messages and in tests", (code) => {
-    const paths = ["dashboard/src/b.tsx", "src/protocol/old-messages.ts", "src/cli/b.test.ts"];
+    const paths = ["dashboard/src/b.tsx", "src/master/old-messages.ts", "src/cli/b.test.ts"];
     expect([count(code), ...paths.map((path) => count(code, path))]).toEqual([1, 1, 0, 0]);
   });
 

@@ -4,7 +4,7 @@
 import { isCode, servesTests, type Finding, type Rule, type Source } from "./source.ts";
 import type { Token } from "./tokens.ts";
 
-const oldMessages = "src/protocol/old-messages.ts";
+const oldMessages = "src/master/old-messages.ts";
 
 /** These files read the sentences of others, which happen to share words with Skein's. */
 const foreign: ReadonlySet<string> = new Set([
@@ -18,8 +18,8 @@ const foreign: ReadonlySet<string> = new Set([
   "src/lib/proc.ts", // Linux
   "src/master/api/http/validation.ts", // zod
   "src/master/storage/archive/error-kinds.ts", // the errors of users' tasks and libraries
-  "src/protocol/data/values.ts", // V8
   "src/sdk/bundling/bundle.ts", // esbuild
+  "src/values/bad-value.ts", // V8
   "src/worker/health.ts", // the operating system
   "src/worker/open-files.ts", // the operating system
   "src/worker/slots/parent/exit-cause.ts", // V8

@@ -17,7 +17,7 @@ export const checkMachinePaths: Rule = (sources) =>
 const paraphrase =
   /\b([Gg]o(es|ing)? on|went on|for good|anew|in vain|goes before|[Mm]end(s|ed)?)\b/g;
 /** These quote test titles, or messages that released versions wrote. */
-const quoting = /^(docs\/internals\/(style|behaviours)\.md|src\/protocol\/old-messages\.ts)$/;
+const quoting = /^(docs\/internals\/(style|behaviours)\.md|src\/master\/old-messages\.ts)$/;
 
 /** The phrases of the style guide's word list that are never right. */
 export const checkWordList: Rule = (sources) => {

@@ -1,7 +1,7 @@
 // An app whose task `probe` passes one awkward value to one call, and returns what became of it.
 
 import { orElse } from "../../src/lib/untrusted.ts";
-import { isLiteral } from "../../src/protocol/calls/signature.ts";
+import { isLiteral } from "../../src/options/checker/signature.ts";
 import { inspect, isDeepStrictEqual } from "node:util";
 import { createProducer } from "../../src/producer/index.ts";
 import { defineTask } from "../../src/sdk/define-task.ts";

@@ -3,7 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { stepKey } from "../../src/lib/step-key.ts";
+import { stepKey } from "../../src/hashes/step-key.ts";
 import { createProducer } from "../../src/producer/index.ts";
 import type { Enqueued, NamedJob, Producer } from "../../src/producer/index.ts";
 import { skeinCurrent } from "../../src/protocol/data/slot-mark.ts";

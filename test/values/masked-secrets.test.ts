@@ -1,9 +1,9 @@
 // The secrets of the environment in recorded errors and log lines.
 
 import { afterEach, expect, test, vi } from "vitest";
-import { toTaskError } from "../../src/worker/slots/common/task-errors.ts";
+import { toTaskError } from "../../src/worker/outcomes/task-errors.ts";
 import { taskLogAt } from "../../src/worker/slots/common/task-log.ts";
-import { StepErrors, thrownOfLine } from "../../src/worker/slots/steps/step-errors.ts";
+import { StepErrors, thrownOfLine } from "../../src/worker/steps/step-errors.ts";
 
 afterEach(() => void vi.unstubAllEnvs());
 

@@ -2,11 +2,11 @@
 
 import { Stream } from "node:stream";
 import { expect, test } from "vitest";
-import { capture } from "../../src/protocol/data/capture.ts";
-import { encodeValue } from "../../src/protocol/data/encode.ts";
-import { sentJson } from "../../src/protocol/data/sent-value.ts";
+import { capture } from "../../src/values/capture.ts";
+import { encodeValue } from "../../src/values/encode.ts";
+import { sentJson } from "../../src/values/sent-value.ts";
 import { taskLogAt } from "../../src/worker/slots/common/task-log.ts";
-import { StepErrors, thrownOfLine } from "../../src/worker/slots/steps/step-errors.ts";
+import { StepErrors, thrownOfLine } from "../../src/worker/steps/step-errors.ts";
 import { secret } from "./awkward.ts";
 
 const errorWith = (fields: object, message = "no") => Object.assign(new Error(message), fields);

@@ -10,7 +10,7 @@ import {
   stateTerm,
   unreplaced,
 } from "../../../src/protocol/filter-fields.ts";
-import { nearest } from "../../../src/protocol/text.ts";
+import { nearest } from "../../../src/text/format.ts";
 
 export interface Term {
   readonly text: string;

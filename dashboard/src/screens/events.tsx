@@ -3,7 +3,7 @@
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import type { EventView } from "../../../src/client/index.ts";
 import { eventKinds } from "../../../src/protocol/event.ts";
-import { shortId } from "../../../src/protocol/text.ts";
+import { shortId } from "../../../src/text/format.ts";
 import { useAccess } from "../api/access.ts";
 import { filterOption, toggled, valuesOf } from "../api/filter.ts";
 import { isRefused } from "../api/lists.ts";

@@ -1,7 +1,7 @@
 // The Masters screen: roles, lag, which failures the cluster survives, and step-down.
 
 import type { MasterView, StatusView } from "../../../src/client/index.ts";
-import { count, duration, plural, sizeText } from "../../../src/protocol/text.ts";
+import { count, duration, plural, sizeText } from "../../../src/text/format.ts";
 import { client } from "../api/client.ts";
 import { useMasters, useStatus } from "../api/queries.ts";
 import { Allowed } from "../ui/allowed.tsx";

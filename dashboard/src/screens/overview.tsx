@@ -3,12 +3,12 @@
 import { usePrefetchQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
-import { count, duration, plural, shortId } from "../../../src/protocol/text.ts";
+import { count, duration, plural, shortId } from "../../../src/text/format.ts";
 import { useAccess } from "../api/access.ts";
 import { worstTasksQuery } from "../api/app-activity.ts";
 import { seriesQuery, useOverview, useSeries, useStatus } from "../api/queries.ts";
 import type { Span } from "../api/summaries.ts";
-import { jobTitle } from "../../../src/protocol/shown-command.ts";
+import { jobTitle } from "../../../src/display/shown-command.ts";
 import type { JobView, OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
 import { percent, rate } from "../ui/format.ts";
@@ -22,7 +22,7 @@ import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
 import { stateTerm } from "../../../src/protocol/filter-fields.ts";
-import { callerIdOf } from "../../../src/protocol/summary-text.ts";
+import { callerIdOf } from "../../../src/display/summary-text.ts";
 import { JobsByState } from "./jobs/jobs-by-state.tsx";
 
 export function Overview() {

@@ -1,7 +1,7 @@
 // The Overview of a moment. It is made of the status, because rates and charts are not part of the state.
 
 import { Link } from "@tanstack/react-router";
-import { count } from "../../../src/protocol/text.ts";
+import { count } from "../../../src/text/format.ts";
 import { useJobs, useStatus, useWorkers } from "../api/queries.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { useCli } from "../ui/cli.tsx";

@@ -1,7 +1,7 @@
 // Says when the page is not current, or its address no longer works.
 
 import { useSyncExternalStore } from "react";
-import { duration } from "../../../src/protocol/text.ts";
+import { duration } from "../../../src/text/format.ts";
 import { freshness } from "../api/freshness.ts";
 import { isMounted } from "../api/mount.ts";
 import { setPaused } from "../api/pause.ts";

@@ -4,11 +4,11 @@
 import { useRouter } from "@tanstack/react-router";
 import { useEffect, useState } from "react";
 import type { JobView } from "../../../src/client/index.ts";
-import { jobTitle } from "../../../src/protocol/shown-command.ts";
+import { jobTitle } from "../../../src/display/shown-command.ts";
 import { anyLabel, isTerm } from "../../../src/protocol/filter-fields.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
-import { labelText, plural, shortId } from "../../../src/protocol/text.ts";
+import { labelText, plural, shortId } from "../../../src/text/format.ts";
 import { client } from "../api/client.ts";
 import { useMoment } from "../api/moment.ts";
 import { useRead } from "../api/reads.ts";

@@ -2,7 +2,7 @@
 
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { useEffect, useMemo, useState, useSyncExternalStore } from "react";
-import { duration } from "../../../src/protocol/text.ts";
+import { duration } from "../../../src/text/format.ts";
 import { headlineOf } from "../ui/headline.ts";
 import { useAccess } from "../api/access.ts";
 import { freshness } from "../api/freshness.ts";

@@ -1,7 +1,7 @@
 // The dialog that shows the current screen as CLI commands. Each screen registers its own with `useCli`.
 
 import { createContext, useContext, useEffect, useState, type ReactNode } from "react";
-import { shellWord } from "../../../src/protocol/command-line.ts";
+import { shellWord } from "../../../src/text/shell/command-line.ts";
 import { useMoment } from "../api/moment.ts";
 import { Dialog } from "./dialog.tsx";
 import { Command } from "./parts.tsx";

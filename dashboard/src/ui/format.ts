@@ -1,8 +1,8 @@
-// The formats that only the dashboard has; the others are in src/protocol/text.ts.
+// The formats that only the dashboard has; the others are in src/text/format.ts.
 // Components put the exact value in a tooltip.
 
-import { withLocalTimes } from "../../../src/protocol/past/local-times.ts";
-import { count } from "../../../src/protocol/text.ts";
+import { withLocalTimes } from "../../../src/text/local-times.ts";
+import { count } from "../../../src/text/format.ts";
 
 /** It is made on first use, because loading the locale's data would delay the page's start. */
 let short: Intl.NumberFormat | undefined;

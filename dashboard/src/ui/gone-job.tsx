@@ -1,7 +1,7 @@
 // Replaces the page of a job that does not exist. What the page has loaded earlier would look alive.
 
 import { Link } from "@tanstack/react-router";
-import { shortId } from "../../../src/protocol/text.ts";
+import { shortId } from "../../../src/text/format.ts";
 import { Empty } from "./parts.tsx";
 
 export function GoneJob({ id }: { readonly id: string }) {

@@ -1,7 +1,7 @@
 // The sentence about the cluster's health, for the top of all screens but the Overview.
 
 import type { OverviewView } from "../../../src/client/index.ts";
-import { plural } from "../../../src/protocol/text.ts";
+import { plural } from "../../../src/text/format.ts";
 
 /** Shows only the worst alert. */
 export function headlineOf({ attention, verdict }: OverviewView): string {

@@ -1,6 +1,6 @@
 // Parses JSON log lines from `ctx.log` and similar loggers, for readable display.
 
-import { parseExact, stringifyExact } from "../../../src/protocol/data/exact-json.ts";
+import { parseExact, stringifyExact } from "../../../src/text/exact-json.ts";
 
 export interface LogFields {
   readonly level: string;

@@ -1,7 +1,7 @@
 // Small SVG charts that show the value under the pointer: a line with two axes, and bars for the cell of a table.
 
 import { useState, type PointerEvent } from "react";
-import { age } from "../../../src/protocol/text.ts";
+import { age } from "../../../src/text/format.ts";
 import { clockTime } from "./format.ts";
 
 export interface SparkProps {

@@ -6,10 +6,10 @@ import {
   shownCounts,
   stateWord,
   type ShownCounts,
-} from "../../../src/protocol/states/shown-states.ts";
-import { count } from "../../../src/protocol/text.ts";
+} from "../../../src/display/shown-states.ts";
+import { count } from "../../../src/text/format.ts";
 
-export { shownState } from "../../../src/protocol/states/shown-states.ts";
+export { shownState } from "../../../src/display/shown-states.ts";
 
 type Tone = "ok" | "bad" | "lost" | "run" | "retry" | "idle" | "block" | "warn" | "off";
 

@@ -11,7 +11,7 @@ import {
   type KeyboardEvent,
   type ReactNode,
 } from "react";
-import { count } from "../../../src/protocol/text.ts";
+import { count } from "../../../src/text/format.ts";
 import { useWidth } from "./canvas.ts";
 import { fitting } from "./columns.ts";
 import { holdBack } from "./held.ts";

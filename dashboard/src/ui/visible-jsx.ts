@@ -5,7 +5,7 @@
 
 import type { ElementType, Key, ReactElement } from "react";
 import * as react from "react/jsx-runtime";
-import { unseen, visibleLines } from "../../../src/protocol/visible-text.ts";
+import { unseen, visibleLines } from "../../../src/text/visible-text.ts";
 
 type Props = Record<string, unknown>;
 

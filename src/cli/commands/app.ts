@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { declaredVersion } from "../../protocol/model/apps.ts";
 import type { AppView } from "../../client/index.ts";
-import { ago, count, duration, listed, plural } from "../../protocol/text.ts";
+import { ago, count, duration, listed, plural } from "../../text/format.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, described, jsonOption, oneOf } from "../invocation/options.ts";

@@ -3,21 +3,21 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import { isForProxy } from "../../client/master-list.ts";
-import { isPostgresUrl, shownUrl } from "../../lib/journal-file.ts";
+import { isPostgresUrl, shownUrl } from "../../locations/journal-url.ts";
 import type { BackedUp } from "../../master/storage/backup/backup.ts";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
 import type { Restored } from "../../master/storage/backup/restore.ts";
 import { rangesText } from "../../master/storage/store-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
-import { parseSize } from "../../protocol/policy/units.ts";
+import { parseSize } from "../../protocol/units/sizes.ts";
 import { secretVariable } from "../../sdk/locate.ts";
 import { explained, keepFolder, moveOutOfSqlite } from "../daemon/moving.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { gapsText } from "../doctor/backups.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { count, plural, sizeText } from "../../protocol/text.ts";
+import { count, plural, sizeText } from "../../text/format.ts";
 import { clusterOptions, described, jsonOption, showOptions } from "../invocation/options.ts";
 import { homePath } from "../text/render.ts";
 

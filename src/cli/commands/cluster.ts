@@ -1,7 +1,7 @@
 // skein cluster take-over and skein cluster discard: decide what happens to the jobs in a copy of a database.
 
 import type { Command } from "commander";
-import { shownUrl } from "../../lib/journal-file.ts";
+import { shownUrl } from "../../locations/journal-url.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { databaseUrlOf } from "../connection/database-url.ts";
 import { givenClusterName } from "../daemon/variables.ts";

@@ -10,7 +10,7 @@ import { candidatesFor } from "../completion/candidates.ts";
 import type { Candidate, Kind, ClusterFlags } from "../completion/candidates.ts";
 import { filesMark, scripts, shells, type Shell } from "../completion/scripts.ts";
 import { findCluster } from "../connection/connection.ts";
-import { plural, shortId, sizeText } from "../../protocol/text.ts";
+import { plural, shortId, sizeText } from "../../text/format.ts";
 import { described, showOptions } from "../invocation/options.ts";
 
 export function defineCompletion(completion: Command, cli: Cli): void {

@@ -17,7 +17,7 @@ import { clusterOptions, described, dryRunOption, excludeOption } from "../invoc
 import { jsonOption, showOptions, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { usageError } from "../text/errors.ts";
-import { count, plural, shortId, sizeText } from "../../protocol/text.ts";
+import { count, plural, shortId, sizeText } from "../../text/format.ts";
 import { hasEnded } from "../text/job-text.ts";
 
 export function defineData(data: Command, cli: Cli): void {

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { worstOf, type CheckResult, type Level } from "../doctor/check-result.ts";
 import type { DoctorOptions, Examined } from "../doctor/examine.ts";

@@ -3,12 +3,12 @@
 import type { Command } from "commander";
 import { namedJobsOf } from "../../client/named/over-client.ts";
 import type { Enqueued, NamedJobOptions } from "../../client/named/types.ts";
-import { toPlain } from "../../protocol/data/decode.ts";
-import { encodeValue } from "../../protocol/data/encode.ts";
-import { fitsStack } from "../../protocol/data/exact-json.ts";
-import { parseDuration } from "../../protocol/policy/units.ts";
-import { shortId } from "../../protocol/text.ts";
-import { visibleText } from "../../protocol/visible-text.ts";
+import { toPlain } from "../../values/decode.ts";
+import { encodeValue } from "../../values/encode.ts";
+import { fitsStack } from "../../text/exact-json.ts";
+import { parseDuration } from "../../protocol/units/sizes.ts";
+import { shortId } from "../../text/format.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exactJson, functionInput } from "../inputs/one-input.ts";
 import type { Cli } from "../invocation/cli.ts";

@@ -3,8 +3,8 @@
 import type { Command } from "commander";
 import type { JobView, Client } from "../../client/index.ts";
 import { pathOf } from "../../client/paths.ts";
-import { fromNow, shortId, plural } from "../../protocol/text.ts";
-import { visibleText } from "../../protocol/visible-text.ts";
+import { fromNow, shortId, plural } from "../../text/format.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
@@ -20,7 +20,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { bulkOptions } from "../invocation/lists.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
+import { shownState } from "../../display/shown-states.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly at?: string;
@@ -61,7 +61,7 @@ async function timeOf({ at, delay }: ChangeOptions, now: number): Promise<string
     throw usageError("--at cannot be combined with --delay.", "Specify only one of them.");
   }
   if (delay !== undefined) {
-    const { parseDelay } = await import("../../protocol/data/duration.ts");
+    const { parseDelay } = await import("../../protocol/units/duration.ts");
     // A date cannot hold every duration, and the leader refuses far less than this.
     const ms = Math.min(parseDelay(delay, "--delay"), 10 ** 13);
     return ms === 0 ? "now" : new Date(now + ms).toISOString();

@@ -5,7 +5,7 @@ import type { RecoveredUndo, Recovery, RecoveryChoices } from "../../client/reco
 import type { Client, JobView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hasTerm, unreplaced } from "../../protocol/filter-fields.ts";
-import { count, plural, shortId } from "../../protocol/text.ts";
+import { count, plural, shortId } from "../../text/format.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -80,7 +80,7 @@ async function run(
   cli: Cli,
 ): Promise<Recovery> {
   const { idsFrom } = await import("../invocation/bulk.ts");
-  const { parseDuration } = await import("../../protocol/data/duration.ts");
+  const { parseDuration } = await import("../../protocol/units/duration.ts");
   const { planRecovery, runRecovery } = await import("../../client/recovery.ts");
   const { filter, expect, timeout } = options;
   const timeoutMs = timeout === undefined ? undefined : parseDuration(timeout, "--timeout");

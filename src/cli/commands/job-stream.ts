@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import type { StreamEnd, StreamItem } from "../../client/index.ts";
-import { shortId } from "../../protocol/text.ts";
-import { visibleText } from "../../protocol/visible-text.ts";
+import { shortId } from "../../text/format.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { jsonLineOf, type Cli } from "../invocation/cli.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
@@ -35,8 +35,8 @@ export function defineStream(stream: Command, cli: Cli): void {
     }
     const { describeTaskError } = await import("../text/task-error.ts");
     const { writeRecord } = await import("../task-output/follow-task.ts");
-    const { toPlain } = await import("../../protocol/data/decode.ts");
-    const { encodeValue } = await import("../../protocol/data/encode.ts");
+    const { toPlain } = await import("../../values/decode.ts");
+    const { encodeValue } = await import("../../values/encode.ts");
     const { task = 0 } = name;
     let isEmpty = options.after === undefined;
     const onEnd = ({ state, error }: StreamEnd) => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { encodeValue } from "../../protocol/data/encode.ts";
+import { encodeValue } from "../../values/encode.ts";
 import { taskState } from "../../protocol/model.ts";
 import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import { fakeCluster, fakeJob, page, problem, run } from "../fakes.fixture.ts";

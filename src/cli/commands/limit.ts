@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { LimitView } from "../../protocol/apps/limit-routes.ts";
-import { count, lasting, plural } from "../../protocol/text.ts";
+import { count, lasting, plural } from "../../text/format.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";

@@ -14,8 +14,8 @@ import {
   startedAttempts,
   type TaskAddress,
 } from "../task-output/follow-task.ts";
-import { hasNoLog, lostItsWorker } from "../../protocol/summary-text.ts";
-import { shortId } from "../../protocol/text.ts";
+import { hasNoLog, lostItsWorker } from "../../display/summary-text.ts";
+import { shortId } from "../../text/format.ts";
 import { showJobLines } from "../task-output/job-lines.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";

@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { isPostgresUrl } from "../../lib/journal-file.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { isPostgresUrl } from "../../locations/journal-url.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import { launcherDir, rememberProject } from "../connection/project.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../invocation/options.ts";

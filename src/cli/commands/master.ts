@@ -3,7 +3,7 @@
 import { Option, type Command } from "commander";
 import { processMemory } from "../../lib/capacity.ts";
 import { scalingTimes } from "../../autoscaler/times.ts";
-import { readJoinedMaster } from "../../lib/joined-master.ts";
+import { readJoinedMaster } from "../../locations/joined-master.ts";
 import { startExport } from "../../lib/tracing.ts";
 import type { Log } from "../../lib/log.ts";
 import type { MasterOptions as StartOptions } from "../../master/master.ts";
@@ -52,7 +52,8 @@ import {
 } from "../invocation/options.ts";
 import { homePath } from "../text/render.ts";
 import { mastersInProject } from "../connection/project.ts";
-import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
+import { isPostgresUrl } from "../../locations/journal-url.ts";
+import { readJournalUrl } from "../../locations/journal-file.ts";
 import { isTemporaryDisk } from "../daemon/temporary-disk.ts";
 import { usageError } from "../text/errors.ts";
 import { defineMasterStop, runEnsure, takeOver } from "./master-local.ts";

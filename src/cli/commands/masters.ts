@@ -6,7 +6,7 @@ import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
-import { ago, count, duration } from "../../protocol/text.ts";
+import { ago, count, duration } from "../../text/format.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { state, table } from "../text/render.ts";
 

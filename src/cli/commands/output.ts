@@ -3,8 +3,8 @@
 import type { Command } from "commander";
 import type { Client, JobView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
-import { count, plural, shortId } from "../../protocol/text.ts";
+import { shownState } from "../../display/shown-states.ts";
+import { count, plural, shortId } from "../../text/format.ts";
 import { readOutcomes } from "../../sdk/results/outcomes.ts";
 import { lineageOf, wholeOutcomes } from "../../sdk/results/whole.ts";
 import { Skein } from "../../sdk/skein.ts";

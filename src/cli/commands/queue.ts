@@ -2,12 +2,12 @@
 
 import type { Command } from "commander";
 import type { QueueView } from "../../client/index.ts";
-import { parseRate, rateText } from "../../protocol/data/rate.ts";
+import { parseRate, rateText } from "../../protocol/units/rate.ts";
 import type { Rate } from "../../protocol/model.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { usageError } from "../text/errors.ts";
-import { count, thousandths } from "../../protocol/text.ts";
+import { count, thousandths } from "../../text/format.ts";
 import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
 import {
@@ -23,11 +23,11 @@ import {
 import { queuePage } from "../text/queue-page.ts";
 import { table, type Column } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
-import { parseDuration } from "../../protocol/data/duration.ts";
+import { parseDuration } from "../../protocol/units/duration.ts";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
-import { stallAfterText } from "../../protocol/apps/stall-after-text.ts";
-import { countsText, notReadyPhases, shownTasks } from "../../protocol/states/shown-states.ts";
+import { stallAfterText } from "../../display/stall-after-text.ts";
+import { countsText, notReadyPhases, shownTasks } from "../../display/shown-states.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Inspect and manage queues.", [

@@ -2,13 +2,13 @@
 
 import type { Command } from "commander";
 import { hasPartialStdout, outputTailBytes } from "../../protocol/data/command-result.ts";
-import { toPlain } from "../../protocol/data/decode.ts";
-import { visibleText } from "../../protocol/visible-text.ts";
+import { toPlain } from "../../values/decode.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import { lineageOf } from "../../sdk/results/whole.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { plural, shortId, sizeText } from "../../protocol/text.ts";
+import { plural, shortId, sizeText } from "../../text/format.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import {
@@ -20,7 +20,7 @@ import {
 } from "../text/job-text.ts";
 import { wholeLines } from "../task-output/whole-lines.ts";
 import { watchAttention } from "../task-output/attention.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
+import { shownState } from "../../display/shown-states.ts";
 
 interface ResultsOptions extends ClusterOptions {
   readonly follow?: boolean;

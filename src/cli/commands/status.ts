@@ -12,13 +12,13 @@ import {
   plural,
   raiseLevelAdvice,
   sizeText,
-} from "../../protocol/text.ts";
+} from "../../text/format.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { paintedCounts, unfinishedText } from "../text/job-text.ts";
 import { wrapped, type Suggestion } from "../text/wrap.ts";
 import type { WaitOptions } from "../watch/until-whole.ts";
-import { shownTasks } from "../../protocol/states/shown-states.ts";
+import { shownTasks } from "../../display/shown-states.ts";
 import { endStates } from "../../protocol/model.ts";
 
 type Status = AnyView<"status">;

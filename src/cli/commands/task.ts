@@ -3,14 +3,14 @@
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
-import { shownLine } from "../../protocol/shown-command.ts";
-import { placeholderText } from "../../protocol/data/command-input.ts";
+import { shownLine } from "../../display/shown-command.ts";
+import { placeholderText } from "../../values/command-input.ts";
 import { isFullTail } from "../../protocol/data/command-result.ts";
-import { latestAttempts } from "../../protocol/latest-attempts.ts";
-import { visibleText } from "../../protocol/visible-text.ts";
+import { latestAttempts } from "../../display/latest-attempts.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { between, duration, shortId } from "../../protocol/text.ts";
+import { between, duration, shortId } from "../../text/format.ts";
 import { filterOption, filterQuery, printPage, sayPart, take } from "../invocation/lists.ts";
 import type { FilterOptions } from "../invocation/lists.ts";
 import {
@@ -24,7 +24,7 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { plainParsed } from "../../protocol/data/decode.ts";
+import { plainParsed } from "../../values/decode.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
@@ -32,11 +32,11 @@ import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts"
 import { heldTaskSteps, hasEnded } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { usageError } from "../text/errors.ts";
-import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
+import { cpuText, peakText } from "../../display/use-text.ts";
 import { parkedFields, releaseStep } from "../text/parked-fields.ts";
-import { shownAttemptState, shownState } from "../../protocol/states/shown-states.ts";
+import { shownAttemptState, shownState } from "../../display/shown-states.ts";
 import { taskStateWords } from "../../protocol/filter-fields.ts";
-import { applicationStack } from "../../protocol/stack-text.ts";
+import { applicationStack } from "../../display/stack-text.ts";
 
 const valueCharsMax = 2_000;
 
@@ -231,7 +231,7 @@ async function markOf(outcome: string, { result, reason }: MarkOptions, cli: Cli
   }
   if (outcome === "failed") return { state: "failed", reason } as const;
   const { parses, readJson } = await import("../inputs/json-values.ts");
-  const { checkPlain } = await import("../../protocol/data/plain-json.ts");
+  const { checkPlain } = await import("../../options/checker/plain-json.ts");
   const json = result ?? "null";
   if (!parses(json)) {
     throw usageError(

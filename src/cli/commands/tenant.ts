@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import type { Erased } from "../../client/named/erase.ts";
-import { plural } from "../../protocol/text.ts";
-import { visibleText } from "../../protocol/visible-text.ts";
+import { plural } from "../../text/format.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import {

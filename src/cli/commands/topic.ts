@@ -1,7 +1,7 @@
 // skein topic list|unsubscribe
 
 import type { Command } from "commander";
-import { ago, count } from "../../protocol/text.ts";
+import { ago, count } from "../../text/format.ts";
 import type { SubscriptionView } from "../../protocol/topics/topic-routes.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";

@@ -8,7 +8,7 @@ import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { transportTo, type ClusterOptions } from "../connection/connection.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { duration } from "../../protocol/text.ts";
+import { duration } from "../../text/format.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { findStuckJob, attentionNotice } from "../task-output/attention.ts";

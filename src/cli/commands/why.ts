@@ -4,12 +4,12 @@ import type { Command } from "commander";
 import { wholeWhy } from "../../client/from-leader.ts";
 import type { AnyView, WhyView } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { shownLine } from "../../protocol/shown-command.ts";
+import { shownLine } from "../../display/shown-command.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { parseServiceName } from "../services/service-name.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
 import { usageError } from "../text/errors.ts";
-import { count, duration, listed, shortId } from "../../protocol/text.ts";
+import { count, duration, listed, shortId } from "../../text/format.ts";
 import { readOptions, described, jsonOption } from "../invocation/options.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
@@ -23,8 +23,8 @@ import {
 } from "../text/job-text.ts";
 import { parkedFields } from "../text/parked-fields.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
-import { latestAttempts } from "../../protocol/latest-attempts.ts";
+import { shownState } from "../../display/shown-states.ts";
+import { latestAttempts } from "../../display/latest-attempts.ts";
 
 const workersShown = 6;
 const tasksShown = 10;

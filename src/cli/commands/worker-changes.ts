@@ -5,9 +5,9 @@ import type { Client } from "../../client/index.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import { clusterOptions, described, dryRunOption, jsonOption } from "../invocation/options.ts";
-import { loadText } from "../../protocol/states/worker-words.ts";
+import { loadText } from "../../display/worker-text.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly dryRun?: boolean;

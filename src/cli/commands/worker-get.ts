@@ -4,15 +4,15 @@ import type { Command } from "commander";
 import { orFromLeader, hasUse } from "../../client/from-leader.ts";
 import type { AnyView, ListedAttemptView } from "../../client/index.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
-import { measuredText } from "../../protocol/compute/use-text.ts";
+import { measuredText } from "../../display/use-text.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
-import { ago, amount, count, duration, labelText, plural, shortId } from "../../protocol/text.ts";
+import { ago, amount, count, duration, labelText, plural, shortId } from "../../text/format.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { startCommand } from "../../protocol/model/workers.ts";
-import { tasksRunning } from "../../protocol/states/worker-words.ts";
+import { tasksRunning } from "../../display/worker-text.ts";
 
 interface GetOptions extends ReadOptions {
   readonly limit: number;

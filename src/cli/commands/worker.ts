@@ -3,8 +3,8 @@
 import { Option, type Command } from "commander";
 import { orFromLeader, hasUse } from "../../client/from-leader.ts";
 import type { AnyItem } from "../../client/index.ts";
-import { measuredText } from "../../protocol/compute/use-text.ts";
-import { parseDuration } from "../../protocol/policy/units.ts";
+import { measuredText } from "../../display/use-text.ts";
+import { parseDuration } from "../../protocol/units/sizes.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { workerStates } from "../../protocol/model/workers.ts";
@@ -13,7 +13,7 @@ import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";
 import { runWorker, workerOptions, type WorkerFlags } from "../daemon/run-worker.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { amount, count, duration, labelText, plural, sizeText } from "../../protocol/text.ts";
+import { amount, count, duration, labelText, plural, sizeText } from "../../text/format.ts";
 import {
   filterOption,
   filterQuery,
@@ -41,7 +41,7 @@ import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts"
 import { defineGet } from "./worker-get.ts";
 import { tokenFileOf, withListenVariables, withSharedToken } from "../daemon/variables.ts";
 import { countPlaces } from "../../protocol/apps/places.ts";
-import { drainEffect, loadText, tasksRunning } from "../../protocol/states/worker-words.ts";
+import { drainEffect, loadText, tasksRunning } from "../../display/worker-text.ts";
 
 const lookMs = 500;
 

@@ -14,13 +14,13 @@ import { isSilence } from "../../client/transport.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { portDefault } from "../../client/address.ts";
 import { locateCluster } from "../../sdk/locate-cluster.ts";
 import { defaultDataDir, dialerFor, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
-import { duration, timeSpan } from "../../protocol/text.ts";
+import { duration, timeSpan } from "../../text/format.ts";
 import type { Follower } from "./by-database.ts";
 import { showingSafely } from "../text/visible-view.ts";
 
@@ -202,7 +202,7 @@ async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster>
 
 /** A command that is given its masters does not need this module. */
 function addressFiles() {
-  return import("../../lib/master-addresses.ts");
+  return import("../../locations/master-addresses.ts");
 }
 
 async function findMasters(dir: string, hasToken: boolean): Promise<string[]> {
@@ -236,7 +236,7 @@ async function explainLocally(dir: string, message: string, cause?: unknown): Pr
 }
 
 async function noLaunchedMaster(dir: string, cause?: unknown): Promise<SkeinError> {
-  const { readMovedTo } = await import("../../lib/journal-file.ts");
+  const { readMovedTo } = await import("../../locations/journal-file.ts");
   const movedTo = readMovedTo(dir);
   if (movedTo !== undefined) {
     const message = `The cluster of ${dir} has moved to ${movedTo}.`;

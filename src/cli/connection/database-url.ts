@@ -1,6 +1,6 @@
 // Reads the URL of `--database [URL]`. No error quotes the value, because any part of it may be the password.
 
-import { bareUrl, isPostgresUrl, schemaFault, shownUrl } from "../../lib/journal-file.ts";
+import { bareUrl, isPostgresUrl, schemaFault, shownUrl } from "../../locations/journal-url.ts";
 import { secretVariable, type Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 

@@ -5,7 +5,7 @@ import { fixedServerName, hashOfSecret } from "../../lib/tls/certificate.ts";
 import { packagePath } from "../../protocol/access/package.ts";
 import type { TokenView, WhoamiView } from "../../protocol/access/token-views.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { shortAddress } from "../../client/address.ts";
 

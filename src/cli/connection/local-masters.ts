@@ -4,14 +4,11 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { takeFileLock } from "../../lib/files/file-lock.ts";
-import { readJoinedMaster } from "../../lib/joined-master.ts";
-import {
-  isPostgresUrl,
-  readJournalUrl,
-  shownUrl,
-  withoutMajority,
-} from "../../lib/journal-file.ts";
-import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
+import { readJoinedMaster } from "../../locations/joined-master.ts";
+import { isPostgresUrl, shownUrl } from "../../locations/journal-url.ts";
+import { readJournalUrl } from "../../locations/journal-file.ts";
+import { withoutMajority } from "../../locations/journal-advice.ts";
+import { leftAddresses, mastersDir } from "../../locations/master-addresses.ts";
 
 export interface Running {
   readonly message: string;

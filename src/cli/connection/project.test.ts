@@ -10,7 +10,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { stateDirOf } from "../../lib/project-data.ts";
+import { stateDirOf } from "../../locations/project-data.ts";
 import {
   inProject,
   inProjectOrPackage,

@@ -13,16 +13,21 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
-import { isStateDir, isStateDirOf, stateDirOf, statePointerName } from "../../lib/project-data.ts";
+import { leftAddresses, mastersDir } from "../../locations/master-addresses.ts";
+import {
+  isStateDir,
+  isStateDirOf,
+  stateDirOf,
+  statePointerName,
+} from "../../locations/project-data.ts";
 import {
   packageAround,
   pointedTo,
   pointerName,
   upwardFrom,
   usualName,
-} from "../../lib/project-data.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+} from "../../locations/project-data.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { defaultDataDir, mayHaveJoined, type Environment } from "../../sdk/locate.ts";
 
 export interface Place {

@@ -6,9 +6,9 @@
 import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
-import { plural, shortId } from "../../protocol/text.ts";
-import { applicationStack } from "../../protocol/stack-text.ts";
-import { visibleLines, visibleText } from "../../protocol/visible-text.ts";
+import { plural, shortId } from "../../text/format.ts";
+import { applicationStack } from "../../display/stack-text.ts";
+import { visibleLines, visibleText } from "../../text/visible-text.ts";
 import type { AppAttempt, AppFailure, OnAppOutput } from "../../worker/slots/common/app-launch.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { hasEnded } from "../text/job-text.ts";

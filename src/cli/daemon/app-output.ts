@@ -1,6 +1,6 @@
 // Writes the output of an app to that of `skein worker` or `skein up`. Only a terminal does not get it unchanged.
 
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import type { AppAttempt, AppFailure, OnAppOutput } from "../../worker/slots/common/app-launch.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { writeOutput } from "../invocation/write-output.ts";

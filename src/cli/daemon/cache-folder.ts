@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { allowRemoval, takeFileLock, type FileLock } from "../../lib/files/file-lock.ts";
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
-import { foldersIn } from "../../lib/master-addresses.ts";
+import { foldersIn } from "../../locations/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { defaultMasterId } from "./master-id.ts";
 

@@ -4,7 +4,7 @@
 // serves only the probes, so a platform's health check passes and nothing is exposed unasked.
 
 import type { Command } from "commander";
-import { bareUrl } from "../../lib/journal-file.ts";
+import { bareUrl } from "../../locations/journal-url.ts";
 import type { Environment } from "../../sdk/locate.ts";
 import { databaseUrlOf } from "../connection/database-url.ts";
 import { usageError } from "../text/errors.ts";

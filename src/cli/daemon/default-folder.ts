@@ -4,9 +4,9 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { volatileName } from "../../lib/files/file-systems.ts";
-import { mastersDir } from "../../lib/master-addresses.ts";
-import { readJoinedMaster } from "../../lib/joined-master.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { mastersDir } from "../../locations/master-addresses.ts";
+import { readJoinedMaster } from "../../locations/joined-master.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { defaultDataDir, type Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 

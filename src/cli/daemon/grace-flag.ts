@@ -1,6 +1,6 @@
 // Reads --grace, the time that a worker's running tasks have to finish after a stop signal.
 
-import { parseDuration } from "../../protocol/policy/units.ts";
+import { parseDuration } from "../../protocol/units/sizes.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 

@@ -1,7 +1,7 @@
 // The options that make a worker exit on its own.
 
 import type { Command } from "commander";
-import { parseDuration } from "../../protocol/policy/units.ts";
+import { parseDuration } from "../../protocol/units/sizes.ts";
 import type { Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 

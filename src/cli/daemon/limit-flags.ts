@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { limits } from "../../protocol/limits.ts";
-import { parseSize } from "../../protocol/policy/units.ts";
+import { parseSize } from "../../protocol/units/sizes.ts";
 import type { WorkerOptions } from "../../worker/options.ts";
 import { wholeNumber } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { SkeinError } from "../../protocol/errors.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 
 export interface ListenFlags {
   readonly listen?: string | true | undefined;

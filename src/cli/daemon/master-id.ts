@@ -5,8 +5,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { makeWholeSync } from "../../lib/files/whole-file.ts";
-import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
-import { mastersDir } from "../../lib/master-addresses.ts";
+import { isPostgresUrl } from "../../locations/journal-url.ts";
+import { readJournalUrl } from "../../locations/journal-file.ts";
+import { mastersDir } from "../../locations/master-addresses.ts";
 import { idOfHost } from "./worker-offer.ts";
 
 export function isOnPostgres(dataDir: string, journal: string | undefined): boolean {

@@ -1,6 +1,6 @@
 // What `skein journal move` and `skein restore` share: the move of a journal out of SQLite, and its messages.
 
-import { engineName, isPostgresUrl } from "../../lib/journal-file.ts";
+import { engineName, isPostgresUrl } from "../../locations/journal-url.ts";
 import type { MoveOptions, MoveStep } from "../../master/storage/moving/move-journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { secretVariable } from "../../sdk/locate.ts";

@@ -1,7 +1,7 @@
 // The options that say what a worker offers, and to which group it belongs.
 
 import type { Command } from "commander";
-import { amountOf, parseMemoryMiB } from "../../protocol/policy/units.ts";
+import { amountOf, parseMemoryMiB } from "../../protocol/units/sizes.ts";
 import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 

@@ -1,7 +1,7 @@
 // The options that say how a worker prepares the environments of jobs.
 
 import type { Command } from "commander";
-import { parseSize } from "../../protocol/policy/units.ts";
+import { parseSize } from "../../protocol/units/sizes.ts";
 import type { PrepareOptions } from "../../worker/environments/prepare-options.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";

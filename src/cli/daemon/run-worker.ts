@@ -11,7 +11,7 @@ import { canExport } from "../../lib/tracing.ts";
 import { version } from "../../lib/version.ts";
 import { httpTransportBy } from "../../link/http-transport.ts";
 import { parseToken } from "../../protocol/access/token.ts";
-import { visibleMessage } from "../../protocol/visible-text.ts";
+import { visibleMessage } from "../../text/visible-text.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import type { RunningWorker, WorkerExit } from "../../worker/incarnations.ts";
 import type { WorkerOptions } from "../../worker/options.ts";

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
-import { parseSize } from "../../protocol/policy/units.ts";
+import { parseSize } from "../../protocol/units/sizes.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 

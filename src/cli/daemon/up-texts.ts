@@ -1,9 +1,9 @@
 // What `skein up` reports about its masters, and what it suggests next.
 
 import type { Client } from "../../client/index.ts";
-import type { JoinedMaster } from "../../lib/joined-master.ts";
-import { shellWord } from "../../protocol/command-line.ts";
-import { plural } from "../../protocol/text.ts";
+import type { JoinedMaster } from "../../locations/joined-master.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
+import { plural } from "../../text/format.ts";
 import type { Service } from "./supervisor.ts";
 
 /** Takes the masters that have served. Returns undefined if no work is lost. */

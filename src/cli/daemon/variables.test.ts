@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { writeJournalUrl } from "../../lib/journal-file.ts";
+import { writeJournalUrl } from "../../locations/journal-file.ts";
 import { newKey } from "../../lib/tls/certificate.ts";
 import { newToken } from "../../protocol/access/token.ts";
 import { secretFiles, withoutSecrets } from "../../sdk/secret-names.ts";

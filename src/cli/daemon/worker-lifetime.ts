@@ -8,7 +8,7 @@
 import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
-import { plural, sizeText, timeSpan } from "../../protocol/text.ts";
+import { plural, sizeText, timeSpan } from "../../text/format.ts";
 import type { WorkerExit } from "../../worker/incarnations.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import type { Lifetime } from "./lifetime-flags.ts";

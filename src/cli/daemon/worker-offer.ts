@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
-import { amount } from "../../protocol/text.ts";
+import { amount } from "../../text/format.ts";
 
 /** Returns the host name, sanitized to be a valid id. */
 export function idOfHost(): string {

@@ -3,7 +3,7 @@
 import { asError } from "../../lib/as-error.ts";
 import { type Child, startCommand } from "../../lib/commands/start-command.ts";
 import { invocationOf } from "../../lib/platform/programs.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Io } from "../process/io.ts";
 

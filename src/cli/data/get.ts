@@ -5,9 +5,9 @@ import { Readable } from "node:stream";
 import { withSlashes } from "../../lib/platform/paths.ts";
 import type { Client, JobView } from "../../client/index.ts";
 import { pathBelow, saveFile } from "../../files/save.ts";
-import { parseForView, plainParsed, toPlain } from "../../protocol/data/decode.ts";
-import { fitsStack } from "../../protocol/data/exact-json.ts";
-import { unusableResult } from "../../protocol/data/unusable.ts";
+import { parseForView, plainParsed, toPlain } from "../../values/decode.ts";
+import { fitsStack } from "../../text/exact-json.ts";
+import { unusableResult } from "../../values/unusable.ts";
 import { fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
 import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
 import { parseTaskName } from "../../protocol/ids.ts";
@@ -18,7 +18,7 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { oneTask } from "../invocation/pick-task.ts";
 import { usageError } from "../text/errors.ts";
-import { plural, shortId } from "../../protocol/text.ts";
+import { plural, shortId } from "../../text/format.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import {
   closedBySilenceText,
@@ -32,7 +32,7 @@ import { getKept, mentionKept } from "./kept-files.ts";
 import { addValue, isFolder, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 import { writeOutput } from "../invocation/write-output.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
+import { shownState } from "../../display/shown-states.ts";
 
 export interface GetOptions extends ClusterOptions {
   readonly follow?: boolean;

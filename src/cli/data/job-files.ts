@@ -8,11 +8,11 @@ import { join } from "node:path";
 import type { Client } from "../../client/index.ts";
 import { DownloadTimes } from "../../files/download-times.ts";
 import { quoted } from "../../lib/tar/format.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { withoutKept } from "../../protocol/data/kept-files.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { count, plural, shortId, sizeText } from "../../protocol/text.ts";
+import { count, plural, shortId, sizeText } from "../../text/format.ts";
 import {
   FilesToSave,
   folderContent,

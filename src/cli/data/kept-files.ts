@@ -6,7 +6,7 @@ import { delay } from "../../lib/abort.ts";
 import { keptIn } from "../../protocol/data/kept-files.ts";
 import type { CommandResult, KeptAttempt, KeptPayload } from "../../protocol/model.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { plural, shortId } from "../../protocol/text.ts";
+import { plural, shortId } from "../../text/format.ts";
 import { FilesToSave, type SavedFile } from "../../sdk/data/save-files.ts";
 import { readOutcomes } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";

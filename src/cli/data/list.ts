@@ -1,9 +1,9 @@
 // Renders `skein data list`: the table of names, and the page of one name.
 
-import { whom } from "../../protocol/access/whom.ts";
+import { whom } from "../../display/whom.ts";
 import type { NameDetailView, NameView } from "../../protocol/data/data-views.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { ago, duration, plural, shortId, sizeText } from "../../protocol/text.ts";
+import { ago, duration, plural, shortId, sizeText } from "../../text/format.ts";
 import { fieldList, table } from "../text/render.ts";
 import { oneLine } from "./transfer.ts";
 

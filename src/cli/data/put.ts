@@ -3,11 +3,11 @@
 import { stat } from "node:fs/promises";
 import { basename, resolve } from "node:path";
 import type { Client } from "../../client/index.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { fileJson, type FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { dataNameProblem } from "../../protocol/ids.ts";
-import { duration, sizeText } from "../../protocol/text.ts";
+import { duration, sizeText } from "../../text/format.ts";
 import { fromLeader, type ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";

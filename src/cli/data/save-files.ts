@@ -3,16 +3,17 @@
 import { stat } from "node:fs/promises";
 import { resultNumbers } from "../../files/result-numbers.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
-import { toPlain } from "../../protocol/data/decode.ts";
+import { toPlain } from "../../values/decode.ts";
 import { withoutKept } from "../../protocol/data/kept-files.ts";
-import { layoutsIn } from "../../protocol/data/layout.ts";
-import { BadValue, fileTag } from "../../protocol/data/values.ts";
+import { layoutsIn } from "../../values/layout.ts";
+import { BadValue } from "../../values/bad-value.ts";
+import { fileTag } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { CommandResult } from "../../protocol/model.ts";
 import type { FilesToSave, SavedFile } from "../../sdk/data/save-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import { plural, sizeText } from "../../protocol/text.ts";
+import { plural, sizeText } from "../../text/format.ts";
 import { oneLine } from "./transfer.ts";
 
 export async function makeFolder(path: string): Promise<void> {

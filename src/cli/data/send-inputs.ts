@@ -4,7 +4,7 @@ import { accessSync, constants } from "node:fs";
 import type { Client } from "../../client/index.ts";
 import { checkFileName } from "../../files/file-name.ts";
 import { quoted } from "../../lib/tar/format.ts";
-import { sentFileKey } from "../../protocol/data/command-input.ts";
+import { sentFileKey } from "../../values/command-input.ts";
 import { limits } from "../../protocol/limits.ts";
 import { filesIn, InputFile, replaceFiles } from "../inputs/input-file.ts";
 import type { MapInputs } from "../inputs/inputs.ts";

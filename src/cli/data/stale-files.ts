@@ -4,7 +4,7 @@
 import { readdirSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { quoted } from "../../lib/tar/format.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { savedOutputs } from "./saved-outputs.ts";

@@ -10,7 +10,7 @@ import {
 import type { StoredFile } from "../../files/stored-file.ts";
 import { quoted, TarError } from "../../lib/tar/format.ts";
 import type { Listing } from "../../lib/tar/pack.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { filesOf } from "../../sdk/data/files.ts";
@@ -20,7 +20,7 @@ import { type SmallUploads, smallUploads } from "../../sdk/data/small-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
-import { duration, sizeText } from "../../protocol/text.ts";
+import { duration, sizeText } from "../../text/format.ts";
 import { truncate } from "../text/render.ts";
 
 const redrawMs = 100;

@@ -4,7 +4,7 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { listed, shortId } from "../../protocol/text.ts";
+import { listed, shortId } from "../../text/format.ts";
 
 export interface FoundBackup {
   readonly file: string;

@@ -2,7 +2,7 @@
 // backups. They are pure functions of what examine.ts has measured. reported-checks.ts has the masters' own view.
 
 import type { MastersView, WorkerView } from "../../client/index.ts";
-import { count, duration, listed, plural } from "../../protocol/text.ts";
+import { count, duration, listed, plural } from "../../text/format.ts";
 import { gapsText, type FoundBackup } from "./backups.ts";
 import { bad, ntp, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 

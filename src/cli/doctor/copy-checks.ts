@@ -3,7 +3,7 @@
 
 import type { StatusView } from "../../client/index.ts";
 import { versionsAdvice } from "../../lib/objects/object-store.ts";
-import { duration, listed } from "../../protocol/text.ts";
+import { duration, listed } from "../../text/format.ts";
 import { ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 export function checkCopies({

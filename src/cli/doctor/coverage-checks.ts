@@ -4,7 +4,7 @@
 import type { StatusView } from "../../client/index.ts";
 import { moreSpace } from "../../protocol/data/archive-bounds.ts";
 import { limits } from "../../protocol/limits.ts";
-import { duration, plural, sizeText } from "../../protocol/text.ts";
+import { duration, plural, sizeText } from "../../text/format.ts";
 import { warn, type CheckResult } from "./check-result.ts";
 
 const dayMs = 86_400_000;

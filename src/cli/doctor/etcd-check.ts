@@ -2,13 +2,9 @@
 // works as before, so nothing else shows that the next failure will stop it.
 
 import { asError } from "../../lib/as-error.ts";
-import {
-  isPostgresUrl,
-  journalFile,
-  readJournalUrl,
-  shownUrl,
-  withoutMajority,
-} from "../../lib/journal-file.ts";
+import { isPostgresUrl, shownUrl } from "../../locations/journal-url.ts";
+import { journalFile, readJournalUrl } from "../../locations/journal-file.ts";
+import { withoutMajority } from "../../locations/journal-advice.ts";
 import { bad, ok, warn, type CheckResult } from "./check-result.ts";
 
 /** Finds nothing if the journal is elsewhere. */

@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { createClient } from "../../client/client.ts";
 import { addresses, type CallOptions, type Client, type WorkerView } from "../../client/index.ts";
-import { journalFile } from "../../lib/journal-file.ts";
+import { journalFile } from "../../locations/journal-file.ts";
 import { version } from "../../lib/version.ts";
 import { isWindows } from "../../lib/platform.ts";
 import { httpTransport } from "../../link/http-transport.ts";

@@ -3,7 +3,7 @@
 import { type Capacity, usable } from "../../lib/capacity.ts";
 import type { FileSystem } from "../../lib/files/file-systems.ts";
 import { limits } from "../../protocol/limits.ts";
-import { duration, plural, sizeText } from "../../protocol/text.ts";
+import { duration, plural, sizeText } from "../../text/format.ts";
 import { bad, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 export interface DataDirFacts {

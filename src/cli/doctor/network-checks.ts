@@ -1,7 +1,7 @@
 // The checks for a cluster on several machines: pure functions of what network.ts measures.
 
 import type { WhoamiView, WorkerView } from "../../client/index.ts";
-import { duration } from "../../protocol/text.ts";
+import { duration } from "../../text/format.ts";
 import { adviceOf, reasonsOf, type Reached } from "./cluster-checks.ts";
 import { bad, ok, unknown, warn, type CheckResult } from "./check-result.ts";
 

@@ -1,7 +1,7 @@
 // Finds the services whose replicas can be called from other machines, past every gateway.
 
 import type { Client, StatusView } from "../../client/index.ts";
-import { exposureOf } from "../../protocol/services/service-words.ts";
+import { exposureOf } from "../../display/service-text.ts";
 import { ok, unknown, warn, type CheckResult } from "./check-result.ts";
 
 const check = "replica ports";

@@ -3,7 +3,7 @@
 
 import type { MastersView, OverviewView, StatusView, WorkerView } from "../../client/index.ts";
 import { archiveLevel, clockLevel } from "../../protocol/health.ts";
-import { count, duration, listed, plural, raiseLevelAdvice } from "../../protocol/text.ts";
+import { count, duration, listed, plural, raiseLevelAdvice } from "../../text/format.ts";
 import { bad, judged, ntp, ok, warn, type CheckResult } from "./check-result.ts";
 
 export function checkLeader({

@@ -1,7 +1,7 @@
 // Checks whether schedules run when their authors think: the masters' time zone data, and doubtful lines.
 
 import type { MasterView, ScheduleView } from "../../client/index.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import { ok, warn, type CheckResult } from "./check-result.ts";
 
 type Masters = readonly Pick<MasterView, "id" | "tzdata">[];

@@ -3,9 +3,11 @@
 
 import type { StatusView } from "../../client/index.ts";
 import { asError } from "../../lib/as-error.ts";
-import { ifReadOnly, isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
+import { ifReadOnly } from "../../locations/journal-advice.ts";
+import { isPostgresUrl } from "../../locations/journal-url.ts";
+import { readJournalUrl } from "../../locations/journal-file.ts";
 import type { ObjectStores } from "../../lib/objects/object-store.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import { secretVariable } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
 import { bad, judged, ok, unknown, warn, type CheckResult } from "./check-result.ts";

@@ -4,7 +4,7 @@
 import { isRunning } from "../../lib/own-process.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { count, duration, plural } from "../../protocol/text.ts";
+import { count, duration, plural } from "../../text/format.ts";
 import type { Stage } from "./stage.ts";
 
 export interface Check {

@@ -1,7 +1,7 @@
 // The fake cluster's answers about hooks.
 
 import type { HookView } from "../../client/index.ts";
-import { restoredReason } from "../../protocol/schedules/schedule-words.ts";
+import { restoredReason } from "../../display/schedule-text.ts";
 import { noon, type FakeRoutes } from "../fakes.fixture.ts";
 
 const hoursAgo = (hours: number) => new Date(Date.parse(noon) - hours * 3_600_000).toISOString();

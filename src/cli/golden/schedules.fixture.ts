@@ -1,7 +1,7 @@
 // The fake cluster's answers about schedules.
 
 import type { ScheduleView } from "../../client/index.ts";
-import { restoredReason } from "../../protocol/schedules/schedule-words.ts";
+import { restoredReason } from "../../display/schedule-text.ts";
 import { fakeJob, noon, page, type FakeRoutes } from "../fakes.fixture.ts";
 
 const inHours = (hours: number) => new Date(Date.parse(noon) + hours * 3_600_000).toISOString();

@@ -1,6 +1,6 @@
 // Builds the command of `--bash LINE`. Its checks are part of the script, so they apply on workers of every version.
 
-import { wrapLine } from "../../protocol/strict-bash.ts";
+import { wrapLine } from "../../text/shell/strict-bash.ts";
 import { usageError } from "../text/errors.ts";
 import { expanding, scanLine, type Syntax } from "./bash-syntax.ts";
 import { valueChecks } from "./bash-values.ts";

@@ -1,7 +1,7 @@
 // Refuses the values that bash could run as code. A value is an argument of the script, so that happens only where bash
 // reads the result of an expansion again. Values may get there through variables, so any expansion counts.
 
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { usageError } from "../text/errors.ts";
 import { expanding, scanLine } from "./bash-syntax.ts";
 

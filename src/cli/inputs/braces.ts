@@ -3,8 +3,8 @@
 // A name or a number in braces is a placeholder, and must be filled in or refused. The few exceptions here are the forms
 // that people do not write as placeholders. For any other literal text, there is --literal.
 
-import { shellWord } from "../../protocol/command-line.ts";
-import { listed } from "../../protocol/text.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
+import { listed } from "../../text/format.ts";
 import { usageError } from "../text/errors.ts";
 
 const marks = /\{([^{}]*)\}/g;

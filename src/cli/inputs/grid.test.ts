@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { commandArguments } from "../../protocol/data/command-input.ts";
+import { commandArguments } from "../../values/command-input.ts";
 import { crossed, parseGrid } from "./grid.ts";
 import type { MapInputs } from "./inputs.ts";
 import { fillCommand } from "./placeholders.ts";

@@ -3,11 +3,11 @@
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { shellWord } from "../../protocol/command-line.ts";
-import { crossedInputKey } from "../../protocol/data/command-input.ts";
-import { isRounded, objectInOrder } from "../../protocol/data/exact-json.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
+import { crossedInputKey } from "../../values/command-input.ts";
+import { isRounded, objectInOrder } from "../../text/exact-json.ts";
 import { limits } from "../../protocol/limits.ts";
-import { count } from "../../protocol/text.ts";
+import { count } from "../../text/format.ts";
 import { usageError } from "../text/errors.ts";
 import { crossedField } from "./input-file.ts";
 import type { MapInputs } from "./inputs.ts";

@@ -2,7 +2,7 @@
 
 import { basename, isAbsolute, relative } from "node:path";
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { sentFileKey } from "../../protocol/data/command-input.ts";
+import { sentFileKey } from "../../values/command-input.ts";
 import { isFileName } from "../../protocol/data/values.ts";
 
 /** The field in which a TypeScript task gets an input that --grid has been crossed with. */

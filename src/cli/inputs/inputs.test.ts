@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { encodeValue } from "../../protocol/data/encode.ts";
+import { encodeValue } from "../../values/encode.ts";
 import { limits } from "../../protocol/limits.ts";
 import { fakeIo } from "../fakes.fixture.ts";
 import { glob } from "./glob.ts";

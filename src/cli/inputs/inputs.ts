@@ -7,7 +7,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { readOnce } from "../../lib/files/read-once.ts";
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import type { Io } from "../process/io.ts";
 import { usageError } from "../text/errors.ts";
 import { decoded, type TextSource } from "./decoded.ts";

@@ -1,8 +1,8 @@
 // Reads JSON inputs: one value per line, or values of several lines each, as jq prints them. A command gets
 // each number as it is written. A function gets a number, or a bigint for an integer beyond 2^53.
 
-import { eachToken, isRounded, isWhole, JsonNumber } from "../../protocol/data/exact-json.ts";
-import { mayRound, parseWith } from "../../protocol/data/exact-json.ts";
+import { eachToken, isRounded, isWhole, JsonNumber } from "../../text/exact-json.ts";
+import { mayRound, parseWith } from "../../text/exact-json.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { tooLarge } from "./decoded.ts";

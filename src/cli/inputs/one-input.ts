@@ -1,7 +1,7 @@
 // Reads a single input from an argument or from stdin.
 
-import { checkPlain } from "../../protocol/data/plain-json.ts";
-import { JsonText, stringifyExact } from "../../protocol/data/exact-json.ts";
+import { checkPlain } from "../../options/checker/plain-json.ts";
+import { JsonText, stringifyExact } from "../../text/exact-json.ts";
 import { numberJson } from "../../protocol/data/spellings.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { commandArguments } from "../../protocol/data/command-input.ts";
-import { encodeValue } from "../../protocol/data/encode.ts";
-import { inputLabel } from "../../protocol/data/input-label.ts";
+import { commandArguments } from "../../values/command-input.ts";
+import { encodeValue } from "../../values/encode.ts";
+import { inputLabel } from "../../display/input-label.ts";
 import { run } from "../fakes.fixture.ts";
 import { fillCommand } from "./placeholders.ts";
 

@@ -2,7 +2,7 @@
 // never pass one on as text.
 
 import type { Command } from "commander";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { usageError } from "../text/errors.ts";
 import { literalHint, placeholdersIn } from "./braces.ts";
 

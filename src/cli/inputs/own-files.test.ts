@@ -2,8 +2,8 @@ import { symlink } from "node:fs/promises";
 import { relative } from "node:path";
 import { expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
-import { commandArguments } from "../../protocol/data/command-input.ts";
-import { inputLabel } from "../../protocol/data/input-label.ts";
+import { commandArguments } from "../../values/command-input.ts";
+import { inputLabel } from "../../display/input-label.ts";
 import { filesIn, InputFile, replaceFiles } from "./input-file.ts";
 import { fillCommand } from "./placeholders.ts";
 

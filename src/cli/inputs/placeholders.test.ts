@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { commandArguments } from "../../protocol/data/command-input.ts";
-import { encodeValue } from "../../protocol/data/encode.ts";
-import { objectInOrder } from "../../protocol/data/exact-json.ts";
-import { inputTag } from "../../protocol/data/input-label.ts";
+import { commandArguments } from "../../values/command-input.ts";
+import { encodeValue } from "../../values/encode.ts";
+import { objectInOrder } from "../../text/exact-json.ts";
+import { inputTag } from "../../display/input-label.ts";
 import { crossed, parseGrid } from "./grid.ts";
 import { fillCommand } from "./placeholders.ts";
 

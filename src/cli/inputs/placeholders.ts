@@ -12,8 +12,8 @@
 
 import { outMark } from "../../protocol/data/kept-files.ts";
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { columnsKey, crossedInputKey, sentFileKey } from "../../protocol/data/command-input.ts";
-import { JsonNumber, stringifyExact } from "../../protocol/data/exact-json.ts";
+import { columnsKey, crossedInputKey, sentFileKey } from "../../values/command-input.ts";
+import { JsonNumber, stringifyExact } from "../../text/exact-json.ts";
 import { usageError } from "../text/errors.ts";
 import { bashCommand } from "./bash-line.ts";
 import {
@@ -309,7 +309,7 @@ function filledInput(item: unknown, number: number, columns: readonly string[]):
   };
 }
 
-/** A task is known by its entire input, even if its command uses only a part (protocol/data/input-label.ts). */
+/** A task is known by its entire input, even if its command uses only a part (display/input-label.ts). */
 function knownBy(item: unknown, hasOwnFiles: boolean): Row {
   if (Array.isArray(item)) return Object.fromEntries(item.map((cell, i) => [i + 1, cell]));
   if (!isRow(item)) return item instanceof InputFile && !hasOwnFiles ? {} : { "": textOf(item) };

@@ -2,7 +2,7 @@
 // command names, or is the only one possible. Otherwise the table is refused, because a wrong guess loses a row silently.
 
 import { CsvError, type Options, parse } from "csv-parse/sync";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { limits } from "../../protocol/limits.ts";
 import { usageError } from "../text/errors.ts";
 import { columnNamed, noColumn, withoutPart } from "./braces.ts";

@@ -3,8 +3,8 @@
 
 import { pipeline, Readable } from "node:stream";
 import { CsvError, type Options, parse } from "csv-parse";
-import { objectInOrder } from "../../protocol/data/exact-json.ts";
-import { plural } from "../../protocol/text.ts";
+import { objectInOrder } from "../../text/exact-json.ts";
+import { plural } from "../../text/format.ts";
 import { usageError } from "../text/errors.ts";
 import { tooLarge } from "./decoded.ts";
 import { layoutOf, type LayoutOptions } from "./table-layout.ts";

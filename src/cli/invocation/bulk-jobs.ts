@@ -8,7 +8,7 @@ import type { BulkItem } from "../../protocol/routes/bulk-view.ts";
 import type { Cli } from "./cli.ts";
 import { usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { count, plural, shortId } from "../../protocol/text.ts";
+import { count, plural, shortId } from "../../text/format.ts";
 
 export interface BulkOptions {
   readonly filter?: string;

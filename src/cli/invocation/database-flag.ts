@@ -1,8 +1,8 @@
 // Adapts the program to a command line that has --database. No other command line loads this file.
 
 import type { Command } from "commander";
-import { isPostgresUrl } from "../../lib/journal-file.ts";
-import { libpqWarnings } from "../../lib/libpq-variables.ts";
+import { isPostgresUrl } from "../../locations/journal-url.ts";
+import { libpqWarnings } from "../../locations/libpq-variables.ts";
 import { secretVariable } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 import type { Cli } from "./cli.ts";

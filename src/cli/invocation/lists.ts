@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { Page } from "../../client/index.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "./cli.ts";
-import { count } from "../../protocol/text.ts";
+import { count } from "../../text/format.ts";
 import { pairs, wholeNumber } from "./options.ts";
 
 /** The largest page that a master returns. */

@@ -2,7 +2,7 @@
 
 import type { AnyItem, AnyView } from "../../client/index.ts";
 import { usageError } from "../text/errors.ts";
-import { count, shortId } from "../../protocol/text.ts";
+import { count, shortId } from "../../text/format.ts";
 import type { Reader } from "./cli.ts";
 import { taskArgument } from "./id-arguments.ts";
 

@@ -3,9 +3,9 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { readJoinedMaster } from "../../lib/joined-master.ts";
-import { readJournalUrl } from "../../lib/journal-file.ts";
-import { mastersDir } from "../../lib/master-addresses.ts";
+import { readJoinedMaster } from "../../locations/joined-master.ts";
+import { readJournalUrl } from "../../locations/journal-file.ts";
+import { mastersDir } from "../../locations/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { workerFiles } from "../../sdk/locate.ts";
 

@@ -2,7 +2,7 @@
 
 import type { Client, WorkerView } from "../../client/index.ts";
 import { isLoopback } from "../../lib/tls/dialer.ts";
-import { parseDuration } from "../../protocol/policy/units.ts";
+import { parseDuration } from "../../protocol/units/sizes.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { take } from "../invocation/lists.ts";
 import { usageError } from "../text/errors.ts";

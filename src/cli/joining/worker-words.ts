@@ -2,7 +2,7 @@
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { writeJoined, type Joined } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { appDirWords } from "../daemon/app-flags.ts";

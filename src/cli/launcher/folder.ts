@@ -7,8 +7,8 @@ import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { takesMore } from "../../lib/files/sqlite-code.ts";
 import { makeWholeSync } from "../../lib/files/whole-file.ts";
-import { foldersIn } from "../../lib/master-addresses.ts";
-import { isStateDir, pointerName, statePointerName } from "../../lib/project-data.ts";
+import { foldersIn } from "../../locations/master-addresses.ts";
+import { isStateDir, pointerName, statePointerName } from "../../locations/project-data.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { launcherDir, packagesName } from "../connection/project.ts";
 

@@ -22,7 +22,7 @@ import { version } from "../../lib/version.ts";
 import type { Installation } from "../../master/installation.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { duration } from "../../protocol/text.ts";
+import { duration } from "../../text/format.ts";
 import { holdersIn } from "../connection/local-masters.ts";
 import { launcherDir } from "../connection/project.ts";
 

@@ -6,7 +6,7 @@ import { closeSync, fstatSync, openSync } from "node:fs";
 import { readFileSync, realpathSync, rmSync } from "node:fs";
 import { join, parse } from "node:path";
 import { processMemory } from "../../lib/capacity.ts";
-import { addressFile } from "../../lib/master-addresses.ts";
+import { addressFile } from "../../locations/master-addresses.ts";
 import { describeInstallation } from "../../master/installation.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { launcherDir } from "../connection/project.ts";

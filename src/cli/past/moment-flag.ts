@@ -1,6 +1,6 @@
 // Reads the moments that people type, such as "14:03" or "2h", by the clock and the zone of their machine (X8).
 
-import { exactTime, midnightOf, timeAgo, withIsoDay } from "../../protocol/data/time.ts";
+import { exactTime, midnightOf, timeAgo, withIsoDay } from "../../protocol/units/time.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseWhen } from "../../protocol/past/as-of.ts";
 

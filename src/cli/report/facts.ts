@@ -2,7 +2,7 @@
 
 import type { Client, ErrorGroupsView, GridView, JobView, StreamView } from "../../client/index.ts";
 import { pictureStates, type PictureState } from "../../protocol/picture-states.ts";
-import { count, plural } from "../../protocol/text.ts";
+import { count, plural } from "../../text/format.ts";
 
 export interface Facts {
   readonly job: JobView;

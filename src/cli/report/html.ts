@@ -3,8 +3,8 @@
 // - Every interpolated value is escaped, unless it came from `markup` itself.
 // - Control characters and bidirectional marks are replaced with visible symbols.
 
-import { escapeHtml } from "../../protocol/text.ts";
-import { unseen } from "../../protocol/visible-text.ts";
+import { escapeHtml } from "../../text/format.ts";
+import { unseen } from "../../text/visible-text.ts";
 
 /** Markup that needs no escaping. */
 export class Html {

@@ -3,22 +3,17 @@
 import { createHash } from "node:crypto";
 import type { ErrorGroupsView, JobView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
-import { shownCommand } from "../../protocol/shown-command.ts";
+import { shownCommand } from "../../display/shown-command.ts";
 import { endStates, type TaskState } from "../../protocol/model.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
-import { between, count, duration, plural, shortId } from "../../protocol/text.ts";
+import { between, count, duration, plural, shortId } from "../../text/format.ts";
 import { attemptsOf, percentile, slowest, jobVerdict, workerShares, type Facts } from "./facts.ts";
 import { drawGrid } from "./grid-picture.ts";
 import { markup, Html, jsonData, named, visible } from "./html.ts";
 import { styleSheet } from "./style-sheet.ts";
 import { script } from "./script.ts";
 import { drawStream, tenth, type SvgPicture } from "./stream-picture.ts";
-import {
-  shownState,
-  stateWord,
-  countsText,
-  shownCounts,
-} from "../../protocol/states/shown-states.ts";
+import { shownState, stateWord, countsText, shownCounts } from "../../display/shown-states.ts";
 
 const slowestShown = 10;
 const workersShown = 50;

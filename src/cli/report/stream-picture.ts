@@ -5,7 +5,7 @@
 //   rows.
 
 import type { StreamView } from "../../client/index.ts";
-import { duration } from "../../protocol/text.ts";
+import { duration } from "../../text/format.ts";
 import { stateName } from "./facts.ts";
 import { markup, visible, type Html } from "./html.ts";
 

@@ -5,7 +5,7 @@ import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
 import type { ServiceChangedView } from "../../protocol/services/service-views.ts";
-import { exposureText } from "../../protocol/services/service-words.ts";
+import { exposureText } from "../../display/service-text.ts";
 import { informGateways, routeUrls, sendChange, untilDone } from "../../sdk/services/deploy.ts";
 import type { Payloads } from "../../sdk/submit/uploads.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -13,7 +13,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, jsonOption } from "../invocation/options.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
-import { duration, plural } from "../../protocol/text.ts";
+import { duration, plural } from "../../text/format.ts";
 import { truncate } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
 

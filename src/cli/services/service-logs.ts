@@ -7,7 +7,7 @@ import type {
   ServiceDetailView,
   ServiceVersionView,
 } from "../../protocol/services/service-views.ts";
-import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
+import { newestVersion, replicaLabel } from "../../display/service-text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { JobLines, type JobLinesOptions } from "../task-output/job-lines.ts";
 import { blameSchedule } from "./schedule-instead.ts";

@@ -2,10 +2,10 @@
 
 import type { AnyItem, AnyView } from "../../client/index.ts";
 import type { ServiceVersionView } from "../../protocol/services/service-views.ts";
-import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
-import { exposureText, replicasText } from "../../protocol/services/service-words.ts";
+import { newestVersion, replicaLabel } from "../../display/service-text.ts";
+import { exposureText, replicasText } from "../../display/service-text.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { ago, amount, between, count, duration, labelText, latency } from "../../protocol/text.ts";
+import { ago, amount, between, count, duration, labelText, latency } from "../../text/format.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 import { linesOf } from "../text/wrap.ts";

@@ -1,7 +1,7 @@
 // Cancels the job of an interrupted `skein run` or `skein map`, and says so only if the cluster has confirmed it.
 
 import type { Client, JobView } from "../../client/index.ts";
-import { count, shortId } from "../../protocol/text.ts";
+import { count, shortId } from "../../text/format.ts";
 import type { Cli } from "../invocation/cli.ts";
 
 /** How long an interrupted command waits for the cluster to confirm a cancel. */

@@ -4,7 +4,7 @@ import { appendFileSync, chmodSync, rmSync, statSync, utimesSync, writeFileSync 
 import { expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
 import { fileRecorder } from "../../files/named/record-files.ts";
-import { wrapLine } from "../../protocol/strict-bash.ts";
+import { wrapLine } from "../../text/shell/strict-bash.ts";
 import { ChangedFiles } from "./changed-files.ts";
 
 const names = ["fit.py", "1.in", "2.in", "ref", "my ref", "log", "sub/data", "bin/tool"];

@@ -1,6 +1,6 @@
 // Compares the variables of a resumed map with those that --here has saved for an earlier job (K17).
 
-import { ownVariables } from "../../lib/variables-file.ts";
+import { ownVariables } from "../../files/variables-file.ts";
 import { savedVariablesPath } from "../../protocol/compute/saved-variables.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { usageError } from "../text/errors.ts";

@@ -1,7 +1,7 @@
 // Refuses a resume that would mix results from before and after a change (K17).
 
-import { shellWord } from "../../protocol/command-line.ts";
-import { listed } from "../../protocol/text.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
+import { listed } from "../../text/format.ts";
 import { usageError } from "../text/errors.ts";
 
 export interface Changes {

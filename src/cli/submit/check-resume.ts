@@ -3,10 +3,10 @@
 import { type BigIntStats, fstatSync } from "node:fs";
 import type { Client, JobSpecInput } from "../../client/index.ts";
 import { fileStats } from "../../files/named/file-state.ts";
-import { InputMatcher, inputIdentifier } from "../../protocol/compute/input-matcher.ts";
+import { InputMatcher, inputIdentifier } from "../../values/input-matcher.ts";
 import { resumeLabel } from "../../protocol/compute/resume.ts";
 import type { EarlierTasks } from "../../protocol/compute/resume-routes.ts";
-import { isSentLayout } from "../../protocol/data/layout.ts";
+import { isSentLayout } from "../../values/layout.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";

@@ -3,8 +3,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { Option, type Command } from "commander";
-import { defined, ms } from "../../protocol/policy/policy-spec.ts";
-import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import { defined, ms } from "../../options/policy-spec.ts";
+import type { EnvironmentOptions } from "../../options/policy.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";

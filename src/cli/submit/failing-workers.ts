@@ -2,8 +2,8 @@
 // takes most of them, which looks like a problem with the inputs.
 
 import type { Client, TaskView } from "../../client/index.ts";
-import { shellWord } from "../../protocol/command-line.ts";
-import { count, listed } from "../../protocol/text.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
+import { count, listed } from "../../text/format.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
 

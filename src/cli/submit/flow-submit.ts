@@ -2,7 +2,7 @@
 
 import type { Client } from "../../client/index.ts";
 import { submitsChildren } from "../../sdk/submit/parent.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import type { JobOptions } from "./job-options.ts";
 
 /** `--detach` means `detached` inside a task. Elsewhere the job has no parent to be detached from. */

@@ -2,7 +2,7 @@
 
 import type { Client } from "../../client/index.ts";
 import { keptIn } from "../../protocol/data/kept-files.ts";
-import type { LaidOut } from "../../protocol/data/layout.ts";
+import type { LaidOut } from "../../values/layout.ts";
 import type { CommandResult, StoredPayload } from "../../protocol/model.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";

@@ -4,7 +4,7 @@ import type { Client } from "../../client/index.ts";
 import { savedVariablesName } from "../../protocol/compute/saved-variables.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type Labels, variablesLabel } from "../../protocol/model.ts";
-import { ms } from "../../protocol/policy/policy-spec.ts";
+import { ms } from "../../options/policy-spec.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import type { JobOptions } from "./job-options.ts";

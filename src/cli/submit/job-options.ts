@@ -1,21 +1,21 @@
 // Builds the flags of a job from the table of job fields, and converts their values to the options of the SDK.
 
 import { InvalidArgumentError, Option, type Command } from "commander";
-import { msOfWords } from "../../protocol/data/duration.ts";
-import { parseRate } from "../../protocol/data/rate.ts";
+import { msOfWords } from "../../protocol/units/duration.ts";
+import { parseRate } from "../../protocol/units/rate.ts";
 import { limits } from "../../protocol/limits.ts";
 import { overlaps, uniqueScopes } from "../../protocol/model.ts";
 import { jobFields } from "../../protocol/model/job-fields.ts";
 import { enqueueOptions, namesOf, type OptionRow } from "../../protocol/model/job-options.ts";
-import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
+import type { TaskConcurrency, TaskNeeds } from "../../options/policy.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
-import { amountOf } from "../../protocol/policy/units.ts";
+import { amountOf } from "../../protocol/units/sizes.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { ms } from "../../protocol/policy/policy-spec.ts";
+import { ms } from "../../options/policy-spec.ts";
 
 /** An option with one flag, whose value the SDK accepts unchanged. */
 type DirectRow = Exclude<OptionRow, { unit: "custom" } | { flags: Record<string, never> }>;

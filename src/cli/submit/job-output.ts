@@ -1,11 +1,11 @@
 // Prints a job's output in input order, and then says how the job ended. `skein map` and `skein output` both use this,
 // so they print the same.
 
-import { shellWord } from "../../protocol/command-line.ts";
-import { inputTag } from "../../protocol/data/input-label.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
+import { inputTag } from "../../display/input-label.ts";
 import { keptIn } from "../../protocol/data/kept-files.ts";
 import type { CommandResult } from "../../protocol/model.ts";
-import { count, duration, plural, shortId } from "../../protocol/text.ts";
+import { count, duration, plural, shortId } from "../../text/format.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import { type Outcome, readOutcomes } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";

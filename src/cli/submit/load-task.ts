@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { loadTasks } from "../../sdk/bundling/load-tasks.ts";
 import type { Task } from "../../sdk/task.ts";
 import { usageError } from "../text/errors.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 
 /** Loads the export that "file.ts#name" names, or the only task of "file.ts". */
 export async function loadTask(text: string): Promise<Task<unknown, unknown>> {

@@ -2,7 +2,7 @@
 
 import { once } from "node:events";
 import type { JobView } from "../../client/index.ts";
-import { commandArguments } from "../../protocol/data/command-input.ts";
+import { commandArguments } from "../../values/command-input.ts";
 import type { Task } from "../../sdk/task.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Skein } from "../../sdk/skein.ts";
@@ -11,7 +11,7 @@ import type { TaskAddress } from "../task-output/follow-task.ts";
 import { watchAttention } from "../task-output/attention.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { cacheText, shortId } from "../../protocol/text.ts";
+import { cacheText, shortId } from "../../text/format.ts";
 import type { JobFiles } from "../data/job-files.ts";
 import type { MapInputs } from "../inputs/inputs.ts";
 import { onTermination } from "../process/interrupts.ts";

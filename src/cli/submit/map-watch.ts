@@ -1,14 +1,14 @@
 // Prints a map's results in input order as they arrive, along with progress and the first failure.
 
-import { toPlain } from "../../protocol/data/decode.ts";
-import { encodeValue } from "../../protocol/data/encode.ts";
+import { toPlain } from "../../values/decode.ts";
+import { encodeValue } from "../../values/encode.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { delay } from "../../lib/abort.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { count, duration, perSecondText, shortId } from "../../protocol/text.ts";
-import { visibleLines } from "../../protocol/visible-text.ts";
-import { topFrame } from "../../protocol/stack-text.ts";
+import { count, duration, perSecondText, shortId } from "../../text/format.ts";
+import { visibleLines } from "../../text/visible-text.ts";
+import { topFrame } from "../../display/stack-text.ts";
 import { type TaskAddress, waitingLine, whyAfterMs } from "../task-output/follow-task.ts";
 import { bar } from "../text/render.ts";
 import { describeTaskError } from "../text/task-error.ts";

@@ -2,8 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { programName } from "../../protocol/command-line.ts";
-import { plural } from "../../protocol/text.ts";
+import { programName } from "../../text/shell/command-line.ts";
+import { plural } from "../../text/format.ts";
 import type { Task } from "../../sdk/task.ts";
 import { warnOnce } from "../../sdk/warn-once.ts";
 import { checkNotSplit, columnNamed, marksIn, namedIn, withoutPart } from "../inputs/braces.ts";

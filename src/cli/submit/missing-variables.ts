@@ -3,7 +3,7 @@
 
 import { accessSync, constants, readFileSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import { shellScripts } from "../inputs/bash-values.ts";
 import { usageError } from "../text/errors.ts";
 import type { CommandFlags } from "./command-options.ts";

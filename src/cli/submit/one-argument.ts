@@ -1,7 +1,7 @@
 // Recognizes a line for a shell that was passed as the name of a program, as crontab and GNU parallel would take it.
 
 import { existsSync } from "node:fs";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { usageError } from "../text/errors.ts";
 
 /**

@@ -2,7 +2,7 @@
 
 import { isAbsolute, join, normalize } from "node:path";
 import { isWindows } from "../../lib/platform.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { outFolder } from "../inputs/placeholders.ts";
 
 const inShell = isWindows

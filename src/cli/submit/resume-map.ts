@@ -10,7 +10,7 @@ import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
 import type { Resume } from "../../protocol/job-spec.ts";
 import { limits } from "../../protocol/limits.ts";
 import { splitLines } from "../../protocol/lines.ts";
-import { count, plural, shortId } from "../../protocol/text.ts";
+import { count, plural, shortId } from "../../text/format.ts";
 import { fileMaker } from "../../sdk/results/outcomes.ts";
 import { Skein } from "../../sdk/skein.ts";
 import { PartBuilder } from "../../sdk/submit/inputs.ts";

@@ -3,7 +3,7 @@ import { utimesSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
-import { readVariables } from "../../lib/variables-file.ts";
+import { readVariables } from "../../files/variables-file.ts";
 import { holdsTokens } from "../../sdk/locate.ts";
 import { dayMs, deleteExpired, saveVariables, variablesFolder } from "./save-variables.ts";
 import { shellVariables } from "./shell-variables.ts";

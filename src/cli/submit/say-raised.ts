@@ -1,6 +1,6 @@
 // Says that a job got more memory than it asked for, which explains why a task ran twice.
 
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Cli } from "../invocation/cli.ts";
 

@@ -1,6 +1,6 @@
 // Selects the submitter's variables that --here gives to a command, and tells those of the work from those of a login.
 
-import { canonicalPath } from "../../lib/project-data.ts";
+import { canonicalPath } from "../../locations/project-data.ts";
 import { variableKey } from "../../lib/platform/variables.ts";
 import type { Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";

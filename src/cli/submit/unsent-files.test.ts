@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
-import { commandArguments } from "../../protocol/data/command-input.ts";
+import { commandArguments } from "../../values/command-input.ts";
 import { fakeIo } from "../fakes.fixture.ts";
 import { Cli } from "../invocation/cli.ts";
 import type { CommandFlags } from "./command-options.ts";

@@ -2,13 +2,13 @@
 
 import type { Client, JobView, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
-import { prospectText } from "../../protocol/apps/parked-text.ts";
+import { prospectText } from "../../display/parked-text.ts";
 import type { ParkedView } from "../../protocol/apps/parked-view.ts";
 import { isTerm } from "../../protocol/filter-fields.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { heldTaskSteps, heldJobSteps, heldText } from "../text/job-text.ts";
 import { releaseStep } from "../text/parked-fields.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
 
 const lookMs = 1_000;

@@ -2,7 +2,7 @@
 // the attempt ends before its layer is ready.
 
 import { buildMarks } from "../../protocol/compute/build-marks.ts";
-import { visibleLines } from "../../protocol/visible-text.ts";
+import { visibleLines } from "../../text/visible-text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { LogRecord } from "../../protocol/log-record.ts";
 

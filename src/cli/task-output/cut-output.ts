@@ -3,7 +3,7 @@
 import { wholeStdoutOf } from "../../protocol/data/command-result.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { CommandResult } from "../../protocol/model.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";

@@ -4,7 +4,7 @@ import type { Client } from "../../client/index.ts";
 import { wholeStdoutOf } from "../../protocol/data/command-result.ts";
 import type { LogRecord } from "../../protocol/log-record.ts";
 import type { CommandResult } from "../../protocol/model.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";

@@ -4,7 +4,7 @@ import { wholeWhy } from "../../client/from-leader.ts";
 import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { hasNoLog } from "../../protocol/summary-text.ts";
+import { hasNoLog } from "../../display/summary-text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";

@@ -4,7 +4,7 @@ import type { Client, LogLineView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { dropOldest } from "../../lib/drop-oldest.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { plural, shortId } from "../../protocol/text.ts";
+import { plural, shortId } from "../../text/format.ts";
 import { writeOutput } from "../invocation/write-output.ts";
 
 export interface JobLinesOptions {

@@ -2,9 +2,9 @@
 
 import { appendFileSync, writeFileSync } from "node:fs";
 import { asError } from "../../lib/as-error.ts";
-import { inputText } from "../../protocol/data/input-label.ts";
-import { shortId } from "../../protocol/text.ts";
-import { visibleText } from "../../protocol/visible-text.ts";
+import { inputText } from "../../display/input-label.ts";
+import { shortId } from "../../text/format.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import { usageError } from "../text/errors.ts";
 import type { TaskRow } from "./task-rows.ts";

@@ -2,7 +2,7 @@
 
 import type { Client, TaskView } from "../../client/index.ts";
 import { isEndState } from "../../protocol/model.ts";
-import { previewCharsMax } from "../../protocol/summary-text.ts";
+import { previewCharsMax } from "../../display/summary-text.ts";
 import type { TaskAddress } from "./follow-task.ts";
 
 export interface TaskRow extends TaskView {

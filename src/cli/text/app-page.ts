@@ -11,12 +11,12 @@ import {
   recentJobsText,
   timeText,
   totalOf,
-} from "../../protocol/apps/task-activity-text.ts";
+} from "../../display/task-activity-text.ts";
 import type { TaskActivity } from "../../protocol/apps/task-activity.ts";
-import { shellWord } from "../../protocol/command-line.ts";
-import { countsIn, countsText, notReadyPhases } from "../../protocol/states/shown-states.ts";
-import { paceText } from "../../protocol/summary-text.ts";
-import { ago, count, listed } from "../../protocol/text.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
+import { countsIn, countsText, notReadyPhases } from "../../display/shown-states.ts";
+import { paceText } from "../../display/summary-text.ts";
+import { ago, count, listed } from "../../text/format.ts";
 import { table } from "./render.ts";
 import { ownText, type Style } from "./style.ts";
 import { wrapped, type Suggestion } from "./wrap.ts";

@@ -2,7 +2,7 @@
 
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
 import { SkeinError, type ErrorCode } from "../../protocol/errors.ts";
-import { visibleLines, visibleMessage } from "../../protocol/visible-text.ts";
+import { visibleLines, visibleMessage } from "../../text/visible-text.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { PipeClosed } from "../process/io.ts";
 import type { Style } from "./style.ts";

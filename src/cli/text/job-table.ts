@@ -1,7 +1,7 @@
 // The tables of `skein job list` and `skein job errors`.
 
 import type { JobErrorsView, JobView } from "../../client/index.ts";
-import { jobTitle } from "../../protocol/shown-command.ts";
+import { jobTitle } from "../../display/shown-command.ts";
 import {
   callerIdOf,
   errorOf,
@@ -9,11 +9,11 @@ import {
   inputOf,
   isSingle,
   waitingText,
-} from "../../protocol/summary-text.ts";
-import { ago, between, count, labelText, shortId } from "../../protocol/text.ts";
+} from "../../display/summary-text.ts";
+import { ago, between, count, labelText, shortId } from "../../text/format.ts";
 import { state, table, truncate, type Column } from "./render.ts";
 import { ownText, widthOf, type Style } from "./style.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
+import { shownState } from "../../display/shown-states.ts";
 
 /** With less room than this beside the other columns, the details get a line of their own. */
 const detailsMin = 48;

@@ -1,19 +1,14 @@
 // Task counts and suggested next steps, shared by the commands that show jobs.
 
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import type { JobView, QueueView, TaskView } from "../../client/index.ts";
 import { incompleteJob } from "../../protocol/errors.ts";
 import { isEndState } from "../../protocol/model.ts";
-import { plural, shortId, count } from "../../protocol/text.ts";
+import { plural, shortId, count } from "../../text/format.ts";
 import { state } from "./render.ts";
 import type { Style } from "./style.ts";
 import type { Suggestion } from "./wrap.ts";
-import {
-  countsText,
-  shownCounts,
-  type ShownCounts,
-  countsIn,
-} from "../../protocol/states/shown-states.ts";
+import { countsText, shownCounts, type ShownCounts, countsIn } from "../../display/shown-states.ts";
 
 export function hasEnded({ state: word }: Pick<JobView | TaskView, "state">): boolean {
   return isEndState(word);

@@ -1,8 +1,8 @@
 // The fields and suggested commands that explain a parked job or task.
 
-import { prospectText, refusersText } from "../../protocol/apps/parked-text.ts";
+import { prospectText, refusersText } from "../../display/parked-text.ts";
 import type { ParkedView } from "../../protocol/apps/parked-view.ts";
-import { ago, shortId } from "../../protocol/text.ts";
+import { ago, shortId } from "../../text/format.ts";
 import type { PageField } from "./render.ts";
 import type { Suggestion } from "./wrap.ts";
 

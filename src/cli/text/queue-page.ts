@@ -1,14 +1,14 @@
 // The page of `skein queue get`: a queue's settings and counts, and its jobs over time.
 
 import type { QueueView } from "../../client/index.ts";
-import { rateText } from "../../protocol/data/rate.ts";
-import { paceOf, paceText, shownTotals, type QueueActivity } from "../../protocol/summary-text.ts";
-import { age, count, duration, thousandths } from "../../protocol/text.ts";
+import { rateText } from "../../protocol/units/rate.ts";
+import { paceOf, paceText, shownTotals, type QueueActivity } from "../../display/summary-text.ts";
+import { age, count, duration, thousandths } from "../../text/format.ts";
 import { fieldList, sparkline, state, table } from "./render.ts";
 import type { Style } from "./style.ts";
-import { keepText } from "../../protocol/apps/keep-text.ts";
+import { keepText } from "../../display/keep-text.ts";
 import { paintedCounts, unfinishedText } from "./job-text.ts";
-import { countsIn } from "../../protocol/states/shown-states.ts";
+import { countsIn } from "../../display/shown-states.ts";
 
 /** Without `activity`, the page has only what the state knows. */
 export function queuePage(

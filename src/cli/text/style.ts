@@ -1,6 +1,6 @@
 // Chooses colors and symbols, separately for stdout and stderr.
 
-import { visibleText } from "../../protocol/visible-text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 import type { Io, Sink } from "../process/io.ts";
 
 export interface StyleFlags {

@@ -1,7 +1,7 @@
 // Removes all terminal control sequences except colors from task output. A log must not be able to overwrite
 // the screen, set the title, hide or reverse text, or make the terminal respond as if the user had typed.
 
-import { visibleText } from "../../protocol/visible-text.ts";
+import { visibleText } from "../../text/visible-text.ts";
 
 const esc = 0x1b;
 const bell = 0x07;

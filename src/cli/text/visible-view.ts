@@ -7,7 +7,7 @@ import {
   visibleMessage,
   visibleText,
   withoutColours,
-} from "../../protocol/visible-text.ts";
+} from "../../text/visible-text.ts";
 
 /** Stored values are saved and not shown. Logs keep their colors, and have a filter of their own. */
 const exactPaths = /^\/v1\/(?:data\/[^/]+$|payloads|attempt\/)|\/logs$/;

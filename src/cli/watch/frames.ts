@@ -8,21 +8,16 @@ import type {
   SeriesView,
   ServiceView,
 } from "../../client/index.ts";
-import { jobTitle } from "../../protocol/shown-command.ts";
+import { jobTitle } from "../../display/shown-command.ts";
 import { servicesQueue } from "../../protocol/model/services.ts";
-import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
+import { replicasText, worstFirst } from "../../display/service-text.ts";
 import { serviceTable } from "../services/service-text.ts";
-import { between, count, duration, perSecondText, plural, shortId } from "../../protocol/text.ts";
+import { between, count, duration, perSecondText, plural, shortId } from "../../text/format.ts";
 import { bar, sparkline, truncate, truncateMiddle, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { heldText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
-import {
-  countsIn,
-  countsText,
-  notReadyPhases,
-  shownState,
-} from "../../protocol/states/shown-states.ts";
+import { countsIn, countsText, notReadyPhases, shownState } from "../../display/shown-states.ts";
 
 const labelColumns = 9;
 const sparkMax = 60;

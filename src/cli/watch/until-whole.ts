@@ -9,12 +9,12 @@ import { awaitsRepair } from "../../protocol/masters/archive-gaps.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isDrillWorker } from "../../protocol/model/drills.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
-import { parseDuration } from "../../protocol/policy/units.ts";
+import { parseDuration } from "../../protocol/units/sizes.ts";
 import { clientOf } from "../connection/connection.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import { take } from "../invocation/lists.ts";
 import { usageError } from "../text/errors.ts";
-import { count, duration } from "../../protocol/text.ts";
+import { count, duration } from "../../text/format.ts";
 
 export interface WaitOptions extends ReadOptions {
   readonly wait?: boolean;

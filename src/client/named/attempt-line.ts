@@ -5,7 +5,7 @@
 // A call may only have inherited the attempt's context, from a timer or a rate limiter. So the end of the attempt
 // does not end the call, but starts its `callTimeout`. This code belongs to the slot, and not to a producer's bundle.
 
-import type { StreamEnd } from "../../protocol/data/stream-items.ts";
+import type { StreamEnd } from "../../values/stream-items.ts";
 import { isOutage, lacksRoom, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
 import { noteNoRoom, noteOutage, pause, type OutageTolerance } from "../wait.ts";

@@ -1,6 +1,6 @@
 // Lets a slot take over the calls that a producer makes in a task, so that a repeated try creates no second job (I24).
 
-import { channels } from "../../protocol/calls/channels.ts";
+import { channels } from "../../options/checker/channels.ts";
 import { invalid } from "../../protocol/errors.ts";
 import type { NamedCalls } from "./named-calls.ts";
 

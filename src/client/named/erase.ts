@@ -1,6 +1,6 @@
 // Erases a tenant. The leader does the work, and this call only repeats its request until that is done.
 
-import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
+import { parseDuration, type Duration } from "../../protocol/units/duration.ts";
 import { invalid, SkeinError } from "../../protocol/errors.ts";
 import type { ErasureView } from "../../protocol/routes/tenant-routes.ts";
 import { producerPaths } from "../../protocol/producer-paths.ts";

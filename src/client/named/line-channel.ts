@@ -1,6 +1,6 @@
 // The channels through which a slot ties a producer's calls to the running attempt (attempt-line.ts).
 
-import { channels } from "../../protocol/calls/channels.ts";
+import { channels } from "../../options/checker/channels.ts";
 import type { Line } from "./named-job.ts";
 import type { Send } from "./tries.ts";
 

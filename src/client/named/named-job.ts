@@ -1,8 +1,8 @@
 // The calls about one job that is identified by its task and its caller's id. Each is retried until it gets a
 // response or times out.
 
-import { checkMethods } from "../../protocol/calls/check-call.ts";
-import { parseDuration } from "../../protocol/data/duration.ts";
+import { checkMethods } from "../../options/checker/check-call.ts";
+import { parseDuration } from "../../protocol/units/duration.ts";
 import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait, ResultLine } from "../../protocol/job-lines.ts";
@@ -13,11 +13,11 @@ import { closable } from "../resume.ts";
 import type { StreamOptions, TaskStream } from "../task-stream.ts";
 import { WaitMultiplexer, type Waited } from "../wait-multiplexer.ts";
 import type { WaitOptions, WaitParticipant } from "../wait-multiplexer.ts";
-import { decodeValue, toPlain } from "../../protocol/data/decode.ts";
-import { withField } from "../../protocol/data/exact-json.ts";
-import { checkPlain } from "../../protocol/data/plain-json.ts";
-import { sentJson, taggedField, withoutFiles } from "../../protocol/data/sent-value.ts";
-import { valueRules } from "../../protocol/data/values.ts";
+import { decodeValue, toPlain } from "../../values/decode.ts";
+import { withField } from "../../text/exact-json.ts";
+import { checkPlain } from "../../options/checker/plain-json.ts";
+import { sentJson, taggedField, withoutFiles } from "../../values/sent-value.ts";
+import { valueRules } from "../../values/value-rules.ts";
 import { checkSegment, timeText } from "./plain-json.ts";
 import { resend, unanswered } from "./resend.ts";
 import { jobCallSignatures } from "./signatures.ts";

@@ -1,10 +1,10 @@
 // Validates a caller's arguments before anything is sent.
 
 import { checkKeepFirst } from "../../protocol/apps/keep-first.ts";
-import { JsonText } from "../../protocol/data/exact-json.ts";
-import { checkPlain } from "../../protocol/data/plain-json.ts";
-import { namedInput, taggedField, unsendable } from "../../protocol/data/sent-value.ts";
-import { ChangedValue } from "../../protocol/data/values.ts";
+import { JsonText } from "../../text/exact-json.ts";
+import { checkPlain } from "../../options/checker/plain-json.ts";
+import { namedInput, taggedField, unsendable } from "../../values/sent-value.ts";
+import { ChangedValue } from "../../values/bad-value.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { topicAt } from "../../protocol/model/topics.ts";
 import { activeTraceparent } from "./active-trace.ts";

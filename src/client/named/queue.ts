@@ -1,7 +1,7 @@
 // The calls about one queue. Those about its jobs select them with a term for the queue.
 
-import { checkMethods } from "../../protocol/calls/check-call.ts";
-import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
+import { checkMethods } from "../../options/checker/check-call.ts";
+import { parseDuration, type Duration } from "../../protocol/units/duration.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { JobCountsView } from "../../protocol/summary-views.ts";

@@ -1,8 +1,8 @@
 // Builds the requests about a queue or a schedule.
 
 import { queryText, type Values } from "../query.ts";
-import { stringifyExact } from "../../protocol/data/exact-json.ts";
-import { checkPlain } from "../../protocol/data/plain-json.ts";
+import { stringifyExact } from "../../text/exact-json.ts";
+import { checkPlain } from "../../options/checker/plain-json.ts";
 import type { CallRequest, SendNamed } from "./tries.ts";
 import { newKey } from "../retry.ts";
 import type { NamedCallOptions } from "./types.ts";

@@ -1,6 +1,6 @@
 // The calls that declare, remove and list the schedules of tasks by name.
 
-import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
+import { parseDuration, type Duration } from "../../protocol/units/duration.ts";
 import { invalid } from "../../protocol/errors.ts";
 import type { Overlap } from "../../protocol/model.ts";
 import type {
@@ -9,8 +9,8 @@ import type {
 } from "../../protocol/schedules/schedule-routes.ts";
 import { producerPaths } from "../../protocol/producer-paths.ts";
 import { segment, unlessMissing } from "./named-job.ts";
-import { JsonText } from "../../protocol/data/exact-json.ts";
-import { sentJson, withoutFiles } from "../../protocol/data/sent-value.ts";
+import { JsonText } from "../../text/exact-json.ts";
+import { sentJson, withoutFiles } from "../../values/sent-value.ts";
 import { timeText } from "./plain-json.ts";
 import { callsOf, type Page } from "./requests.ts";
 import type { CallRequest, SendNamed } from "./tries.ts";

@@ -1,7 +1,7 @@
 // Translates a selection of jobs into a filter. A mistake is an error, because ignoring it would select more jobs.
 
-import { checkNames } from "../../protocol/calls/check-call.ts";
-import { parseDuration } from "../../protocol/data/duration.ts";
+import { checkNames } from "../../options/checker/check-call.ts";
+import { parseDuration } from "../../protocol/units/duration.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { isTerm, labelPrefix } from "../../protocol/filter-fields.ts";
 import { namePattern } from "../../protocol/ids.ts";

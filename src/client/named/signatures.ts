@@ -1,6 +1,6 @@
 // The signatures of the calls about named jobs, queues and selections, for `checkCall`.
 
-import { jobNames } from "../../protocol/policy/job-names.ts";
+import { jobNames } from "../../options/job-names.ts";
 import {
   atOnce,
   booleans,
@@ -9,10 +9,10 @@ import {
   without,
   withRule,
   type Signatures,
-} from "../../protocol/calls/signature.ts";
+} from "../../options/checker/signature.ts";
 import { invalid } from "../../protocol/errors.ts";
-import { checkFitsNamed } from "../../protocol/policy/fits-named.ts";
-import { removed } from "../../protocol/removed-names.ts";
+import { checkFitsNamed } from "../../options/fits-named.ts";
+import { removed } from "../../options/checker/removed-names.ts";
 import type { NamedQueue, SelectedJobs } from "./queue-types.ts";
 import type { JobCalls } from "./types.ts";
 

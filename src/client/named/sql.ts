@@ -1,8 +1,8 @@
 // Writes an enqueue or a message as a call of the outbox's SQL function, in the forms that database libraries take.
 
 import { checkInputSize } from "../../protocol/apps/input-size.ts";
-import { unsendable } from "../../protocol/data/sent-value.ts";
-import { ChangedValue } from "../../protocol/data/values.ts";
+import { unsendable } from "../../values/sent-value.ts";
+import { ChangedValue } from "../../values/bad-value.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { topicAt } from "../../protocol/model/topics.ts";
 import { senderFields } from "./calls-in-task.ts";

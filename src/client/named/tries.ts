@@ -1,6 +1,6 @@
 // The common parts of all calls about named jobs: one try of a request, and the time limit of a call.
 
-import { parseDuration } from "../../protocol/data/duration.ts";
+import { parseDuration } from "../../protocol/units/duration.ts";
 import { invalid, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable } from "../retry.ts";
 import type { RequestOrder } from "../transport.ts";

@@ -9,7 +9,7 @@ import {
   useFieldsOf,
 } from "../../protocol/model/call-limits.ts";
 import type { LimitDeclaration, LimitFault, StepUse } from "../../protocol/model/call-limits.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { isEnded } from "../columns.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, JobSettings, State } from "../state.ts";

@@ -2,7 +2,7 @@
 
 import { undoneName } from "../../protocol/apps/undos.ts";
 import { messageOfJob } from "../../protocol/model/topics.ts";
-import { age } from "../../protocol/text.ts";
+import { age } from "../../text/format.ts";
 import { isDeclared, isLive } from "../apps/app.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { isOlderThanJob, pinText } from "../apps/ranks.ts";

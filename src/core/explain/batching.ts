@@ -1,7 +1,7 @@
 // Says what a task waits for, or runs with, because its task takes inputs in batches.
 
 import { taskState } from "../../protocol/model.ts";
-import { count, plural, timeLeft } from "../../protocol/text.ts";
+import { count, plural, timeLeft } from "../../text/format.ts";
 import { isDue, lineOf, settingsOf } from "../batching/lines.ts";
 import { isOnWorker, memberOf } from "../batching/members.ts";
 import { stateOf } from "../columns.ts";

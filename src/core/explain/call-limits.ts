@@ -1,6 +1,6 @@
 // Says which limits a task or a step waits for.
 
-import { lasting, shortId } from "../../protocol/text.ts";
+import { lasting, shortId } from "../../text/format.ts";
 import { chargesOfStart, usesOf } from "../call-limits/charges.ts";
 import { isBlocked, roomAt } from "../call-limits/lanes.ts";
 import { peekAwaitedCharges } from "../batching/charges.ts";

@@ -9,7 +9,7 @@ import {
   taskStates,
   type TaskState,
 } from "../../protocol/model.ts";
-import { listed, plural, timeLeft } from "../../protocol/text.ts";
+import { listed, plural, timeLeft } from "../../text/format.ts";
 import { fillingText, batchText } from "./batching.ts";
 import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";

@@ -2,7 +2,7 @@
 // are divided by the queue's share of the suitable slots. The text states what the estimate is based on, or
 // that nothing has been measured yet.
 
-import { lasting, plural } from "../../protocol/text.ts";
+import { lasting, plural } from "../../text/format.ts";
 import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";

@@ -3,7 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { endReason, taskState } from "../../protocol/model.ts";
-import { plural, timeLeft } from "../../protocol/text.ts";
+import { plural, timeLeft } from "../../text/format.ts";
 import { classFor } from "../classes.ts";
 import { endOfMember, gangOf, isSuccess } from "../gangs/ends.ts";
 import { couldEverRun, isSuitable } from "../placement/filters.ts";

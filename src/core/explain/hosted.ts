@@ -1,6 +1,6 @@
 // Sentences about tasks that are suspected of crashing a hosted worker.
 
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import { hostLosses, isSuspect, lossesLeft } from "../hosted/suspects.ts";
 import type { Job } from "../state.ts";
 

@@ -1,6 +1,6 @@
 // The sentences about work that waits for the acknowledgement of a loss.
 
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import { blockingLoss, openLoss } from "../losses/exposure.ts";
 import { withheldOf, type Loss } from "../losses/loss.ts";
 import type { Job, State } from "../state.ts";

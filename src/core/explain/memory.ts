@@ -1,6 +1,6 @@
 // Says that a task waits until its job gets more memory.
 
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import { hasOutgrown, memoryOf } from "../memory/outgrown.ts";
 import { nextMemory, tasksBeforeRaise } from "../memory/raise.ts";
 import { quantity } from "../placement/filters.ts";

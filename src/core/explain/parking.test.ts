@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { HostedCluster } from "../hosted/hosted.fixture.ts";
 import type { Job } from "../state.ts";

@@ -1,6 +1,6 @@
 // The sentences about tasks that are parked, or that wait for a parked job.
 
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { parkedIn } from "../parking/parking.ts";
 import type { Job, State } from "../state.ts";
 

@@ -1,7 +1,7 @@
 // Says how the rates of a job's queue and key hold its ready tasks back.
 
 import type { Rate } from "../../protocol/model.ts";
-import { lasting, plural } from "../../protocol/text.ts";
+import { lasting, plural } from "../../text/format.ts";
 import { present } from "../invariants.ts";
 import { nextStartAt } from "../rates/pace.ts";
 import { keyPaceOf } from "../rates/rates.ts";

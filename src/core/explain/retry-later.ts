@@ -1,6 +1,6 @@
 // Says that a task, its concurrency key or its queue waits because a service has asked for that.
 
-import { lasting, shortId } from "../../protocol/text.ts";
+import { lasting, shortId } from "../../text/format.ts";
 import { attemptOf } from "../columns.ts";
 import { pauseOf } from "../rates/key-pauses.ts";
 import type { Job, KeyPause, State } from "../state.ts";

@@ -1,6 +1,6 @@
 // The sentences about jobs that wait for a predecessor's undo, or for an ordered key.
 
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { jobNumbered } from "../invariants.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { orderedKeyOf, keyBlockerOf } from "../settling/ordered-keys.ts";

@@ -1,7 +1,7 @@
 // The sentences about tasks that are suspended.
 
-import { shellOperand } from "../../protocol/command-line.ts";
-import { shortId, timeLeft } from "../../protocol/text.ts";
+import { shellOperand } from "../../text/shell/command-line.ts";
+import { shortId, timeLeft } from "../../text/format.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type OpenWait } from "../steps/steps.ts";
 import { childText } from "./apps.ts";

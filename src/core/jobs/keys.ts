@@ -2,7 +2,7 @@
 // remembered. A user's own key is kept for a day. Both live in the state, so they survive a failover.
 
 import { limits } from "../../protocol/limits.ts";
-import { count } from "../../protocol/text.ts";
+import { count } from "../../text/format.ts";
 import type { KeysForgotten, RequestKey } from "../entry.ts";
 import { countClient, countUserKey } from "../footprint.ts";
 import { forgetKeyRate } from "../rates/rates.ts";

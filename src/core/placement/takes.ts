@@ -1,7 +1,7 @@
 // A worker may take only some queues, or only a range of priorities (S12).
 
 import type { Takes } from "../../protocol/model/workers.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import type { JobSettings, TaskClass, Worker } from "../state.ts";
 
 type QueueAndPriority = Pick<JobSettings, "queue" | "priority">;

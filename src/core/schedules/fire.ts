@@ -6,7 +6,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { appOfOwner, ownTokenName } from "../../protocol/model/cluster.ts";
 import { inheritedBy, inheritedByUniqueRun } from "../../protocol/model/job-inheritance.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { findKey } from "../jobs/keys.ts";
 import { vouchesFor, vouchingCommand } from "../tokens/token-table.ts";
 import type { RequestKey } from "../entry.ts";

@@ -2,7 +2,7 @@
 // filters that place it (S5).
 
 import { limits } from "../../protocol/limits.ts";
-import { listed, timeLeft } from "../../protocol/text.ts";
+import { listed, timeLeft } from "../../text/format.ts";
 import type { Service } from "./service.ts";
 import { isHealthy, isLeaving, needsRoom, replicasOf, servesOf } from "./replicas.ts";
 import { stays, takesCalls, targetOf, type Replica } from "./replicas.ts";

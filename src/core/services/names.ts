@@ -1,7 +1,7 @@
 // A name, a route and a function each lead to at most one service.
 
 import type { ServedFunction, ServiceRoute } from "../../protocol/model/services.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import { byText } from "../classes.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";

@@ -7,7 +7,7 @@ import {
   type StepRecord,
   type StepType,
 } from "../../protocol/model/steps.ts";
-import { listed, nearest } from "../../protocol/text.ts";
+import { listed, nearest } from "../../text/format.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import { recordsForRetry, rewritten, unordered } from "./copy.ts";
 

@@ -6,7 +6,7 @@
 import { endReasons, type JobSpec, type TaskError } from "../../protocol/model.ts";
 import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { appOwnerName } from "../../protocol/model/cluster.ts";
-import { listed, nearest } from "../../protocol/text.ts";
+import { listed, nearest } from "../../text/format.ts";
 import { specOfDefinition } from "../apps/named-spec.ts";
 import { asciiJson } from "../ascii-json.ts";
 import type { Actor } from "../audit.ts";

@@ -1,7 +1,7 @@
 // Decides which retries an undo allows (Q19).
 
 import type { JobSpec } from "../../protocol/model.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { jobNumbered } from "../invariants.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";

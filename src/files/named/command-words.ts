@@ -4,9 +4,9 @@
 
 import { posix } from "node:path";
 import { savedVariablesName } from "../../protocol/compute/saved-variables.ts";
-import { commandArguments } from "../../protocol/data/command-input.ts";
+import { commandArguments } from "../../values/command-input.ts";
 import type { CommandCode } from "../../protocol/model.ts";
-import { lineOf } from "../../protocol/wrapped-line.ts";
+import { lineOf } from "../../text/shell/wrapped-line.ts";
 
 export interface Word {
   /** With its placeholders filled in, but not its variables. */

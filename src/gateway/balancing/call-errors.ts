@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { count, listed, plural, timeSpan } from "../../protocol/text.ts";
+import { count, listed, plural, timeSpan } from "../../text/format.ts";
 import type { Call, Replica } from "./call.ts";
 import type { NoResend } from "./resend.ts";
 import type { Service } from "./service.ts";

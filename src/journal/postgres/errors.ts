@@ -2,7 +2,7 @@
 // may quote a statement or a row.
 
 import { asError } from "../../lib/as-error.ts";
-import { ifReadOnly } from "../../lib/journal-file.ts";
+import { ifReadOnly } from "../../locations/journal-advice.ts";
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
 import { expect, test } from "vitest";
-import { shownUrl, unreadableFiles, withAbsolutePaths } from "../../lib/journal-file.ts";
+import { shownUrl, unreadableFiles, withAbsolutePaths } from "../../locations/journal-url.ts";
 import { JournalHalt } from "../halt.ts";
 import { parsePostgresUrl } from "./url.ts";
 

@@ -5,7 +5,7 @@
 
 import type { SecureContextOptions } from "node:tls";
 import { readSavedText } from "../../lib/files/saved-text.ts";
-import { postgresUrlParts, shownUrl, unescaped } from "../../lib/journal-file.ts";
+import { postgresUrlParts, shownUrl, unescaped } from "../../locations/journal-url.ts";
 import { unusable } from "./errors.ts";
 import { isSchemaName } from "./sql.ts";
 

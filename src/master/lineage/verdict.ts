@@ -7,7 +7,7 @@
 
 import { refuse, type Refusal } from "../../core/refusal.ts";
 import { riskOfOvertaken } from "../../core/settling/retried-undos.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import {
   ancestorsOf,
   namedOriginalsOf,

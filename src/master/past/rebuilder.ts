@@ -12,7 +12,7 @@ import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
-import { count, sizeText } from "../../protocol/text.ts";
+import { count, sizeText } from "../../text/format.ts";
 import { DigestWitness, foldBatch } from "../deciding/state-machine/replay.ts";
 import { closeState, objectBytesDefault } from "../storage/spill/disk-spill.ts";
 import { outOfReach, type Sources } from "./out-of-reach.ts";

@@ -17,7 +17,7 @@ import {
 } from "../../core/placement/filters.ts";
 import type { Amount, Job, State, Worker } from "../../core/state.ts";
 import { isHiddenLabel } from "../../protocol/model.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 
 export interface WaitReason {
   readonly rule: string;

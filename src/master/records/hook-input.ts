@@ -3,7 +3,7 @@
 import { z } from "zod";
 import type { Occurrence } from "../../core/hooks/hook.ts";
 import { jobIdPattern } from "../../protocol/ids.ts";
-import { shortId, count } from "../../protocol/text.ts";
+import { shortId, count } from "../../text/format.ts";
 
 const wall = z.int().min(0).max(8e15);
 const jobSeen = z.object({

@@ -2,10 +2,10 @@
 
 import { replayedFailures } from "../../core/steps/retry-plan.ts";
 import { rewind } from "../../core/steps/rewind.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { endReasons, type TaskError } from "../../protocol/model.ts";
 import { saysUnknown, begunIn, isStart, type StepRecord } from "../../protocol/model/steps.ts";
-import { listed, shortId } from "../../protocol/text.ts";
+import { listed, shortId } from "../../text/format.ts";
 import type { Archive } from "../storage/archive/archive.ts";
 import { errorField } from "../storage/archive/error-message.ts";
 

@@ -8,7 +8,7 @@ import { limits } from "../../protocol/limits.ts";
 import { filesIn } from "../../protocol/lines.ts";
 import type { StoredPayload } from "../../protocol/model.ts";
 import { hasStepValue, referenceBytes, type StepRecord } from "../../protocol/model/steps.ts";
-import { count } from "../../protocol/text.ts";
+import { count } from "../../text/format.ts";
 import { compressionLevel, encodeAtLevel } from "../deciding/state-machine/codec.ts";
 import type { Master } from "../wiring/parts.ts";
 import { rangesText } from "../storage/store-error.ts";

@@ -2,7 +2,7 @@
 
 import { branchesLeftBehind, hasHandledError } from "../../core/steps/left-behind.ts";
 import { isOfSubmit, type StepRecord } from "../../protocol/model/steps.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import type { Risk } from "../lineage/verdict.ts";
 import type { Master } from "../wiring/parts.ts";
 import { failureOf } from "../records/replay-advice.ts";

@@ -3,10 +3,10 @@
 
 import type { Refusal } from "../../core/refusal.ts";
 import type { RetryMode } from "../../core/steps/retry-plan.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import type { Bearer } from "../access/bearer.ts";
 import { toError } from "../deciding/loop/propose.ts";
 import { ancestorsOf, resumedChildrenOf, type Lineage } from "../lineage/lineage.ts";

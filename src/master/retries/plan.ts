@@ -12,7 +12,7 @@ import type { RetryMode, TaskRetry } from "../../core/steps/retry-plan.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { stepsLabel, type JobSpec, type Origin } from "../../protocol/model.ts";
 import { isOfSubmit, stepLabel, type StepRecord } from "../../protocol/model/steps.ts";
-import { count } from "../../protocol/text.ts";
+import { count } from "../../text/format.ts";
 import { readState, toError } from "../deciding/loop/propose.ts";
 import type { Risk } from "../lineage/verdict.ts";
 import type { JobJson } from "../storage/archive/job-json.ts";

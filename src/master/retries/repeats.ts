@@ -3,7 +3,7 @@
 // gets a plan of its own. Whatever the archive lacks may have had such a step, and is listed too.
 
 import { begunIn, outsideSteps, type StepRecord } from "../../protocol/model/steps.ts";
-import { listed, plural, shortId } from "../../protocol/text.ts";
+import { listed, plural, shortId } from "../../text/format.ts";
 import { toError } from "../deciding/loop/propose.ts";
 import { decisionOn, hasMarkedSuccess } from "../lineage/decisions.ts";
 import { EarlierRuns } from "../lineage/earlier-runs.ts";

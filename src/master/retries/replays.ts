@@ -6,7 +6,7 @@ import { recordsForRetry, recordsOfGang } from "../../core/steps/copy.ts";
 import { retriedFailures, unfinishedInvokes } from "../../core/steps/retry-plan.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { outsideSteps, type StepRecord } from "../../protocol/model/steps.ts";
-import { count, shortId } from "../../protocol/text.ts";
+import { count, shortId } from "../../text/format.ts";
 import { decisionOn } from "../lineage/decisions.ts";
 import type { Decision } from "../lineage/lineage.ts";
 import { failedTasks } from "../lineage/load.ts";

@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { isOfSubmit } from "../../protocol/model/steps.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import { readState } from "../deciding/loop/propose.ts";
 import { decisionOn } from "../lineage/decisions.ts";
 import type { Lineage } from "../lineage/lineage.ts";

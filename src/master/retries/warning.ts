@@ -2,7 +2,7 @@
 
 import { asError } from "../../lib/as-error.ts";
 import { incompleteJob, SkeinError } from "../../protocol/errors.ts";
-import { shortId } from "../../protocol/text.ts";
+import { shortId } from "../../text/format.ts";
 import type { JobView } from "../../protocol/views.ts";
 import type { Risk } from "../lineage/verdict.ts";
 import type { JobJson } from "../storage/archive/job-json.ts";

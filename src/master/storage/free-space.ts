@@ -2,7 +2,7 @@
 
 import { statfs } from "node:fs/promises";
 import { limits } from "../../protocol/limits.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import { StoreError } from "./store-error.ts";
 
 export async function freeBytesIn(dir: string): Promise<number> {

@@ -7,7 +7,11 @@ import { selectDatabaseId } from "../../journal/postgres/database-id.ts";
 import { databaseOf } from "../../journal/postgres/database.ts";
 import { partsStore } from "../../journal/postgres/parts.ts";
 import { openConservativeClock } from "../../lib/conservative-clock.ts";
-import { readJoinedMaster, writeJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
+import {
+  readJoinedMaster,
+  writeJoinedMaster,
+  type JoinedMaster,
+} from "../../locations/joined-master.ts";
 import type { Log } from "../../lib/log.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
 import { limits } from "../../protocol/limits.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Cluster } from "../../core/cluster.fixture.ts";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { sampleKey, type SlotSample } from "../../protocol/compute/slot-samples.ts";
-import { slotText } from "../../protocol/compute/use-text.ts";
+import { slotText } from "../../display/use-text.ts";
 import { sharedUse } from "../api/tasks/use.ts";
 import { Loads } from "./loads.ts";
 

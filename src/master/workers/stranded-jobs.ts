@@ -7,7 +7,7 @@ import { workOfNamedTask } from "../../core/jobs/phases.ts";
 import type { State } from "../../core/state.ts";
 import { undoneName } from "../../protocol/apps/undos.ts";
 import type { MasterWarning } from "../../protocol/messages.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural } from "../../text/format.ts";
 import { type SendWarning, WarningSchedule } from "./warning-schedule.ts";
 
 /** Another process of the app may be restarting, or this one may still be adding its handlers. */

@@ -4,7 +4,7 @@
 
 import type { Effect } from "../../core/effect.ts";
 import type { StepRecord } from "../../protocol/model/steps.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import type { Master } from "../wiring/parts.ts";
 
 const namesMax = 5;

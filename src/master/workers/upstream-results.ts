@@ -3,7 +3,7 @@
 // worker fetches whatever the order lacks.
 
 import type { Job, State } from "../../core/state.ts";
-import { unusableIn } from "../../protocol/data/unusable.ts";
+import { unusableIn } from "../../values/unusable.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { filesIn, isReferenceLine } from "../../protocol/lines.ts";

@@ -4,7 +4,7 @@ import { stateOf, workerOf } from "../../core/columns.ts";
 import type { Reason } from "../../core/explain/explain.ts";
 import type { Job, State } from "../../core/state.ts";
 import { taskState } from "../../protocol/model.ts";
-import { lasting, shortId } from "../../protocol/text.ts";
+import { lasting, shortId } from "../../text/format.ts";
 import type { Conditions } from "./conditions.ts";
 
 export function preparingReasons(

@@ -7,7 +7,7 @@
 // - An invalid message causes a refusal, because the worker would send it again. Human-readable text that is
 //   merely too long is truncated.
 
-import { defaultVersion } from "../../lib/default-version.ts";
+import { defaultVersion } from "../../hashes/default-version.ts";
 import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 import { withSchemas } from "../../protocol/apps/task-schemas.ts";
 import { blobNews } from "../../protocol/data/blob-messages.ts";
@@ -33,7 +33,7 @@ import {
   storedBit,
 } from "../../protocol/outcome-block.ts";
 import { all, hello, helloOfAnyVersion } from "../../protocol/session/from-worker.ts";
-import { truncateText } from "../../protocol/text.ts";
+import { truncateText } from "../../text/format.ts";
 import { checkMessage, kindOf, MessageError, shown } from "../access/sockets/check-message.ts";
 
 const schemas = byKind([...all, ...blobNews]);

@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../errors.ts";
 import { limits } from "../limits.ts";
-import { sizeText } from "../text.ts";
+import { sizeText } from "../../text/format.ts";
 
 /** @throws SkeinError `too_large` */
 export function checkEventSize(jsonBytes: number): void {

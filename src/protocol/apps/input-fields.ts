@@ -1,7 +1,7 @@
 // Finds top-level fields in the JSON of an input without parsing the rest. A stored input may be far too large to
 // parse, and parsing would round long integers.
 
-import { stringEnd } from "../data/exact-json.ts";
+import { stringEnd } from "../../text/exact-json.ts";
 import { limits } from "../limits.ts";
 
 const [quote, backslash, comma] = [34, 92, 44];

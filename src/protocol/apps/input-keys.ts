@@ -1,6 +1,6 @@
 // The rule that takes a job's tenant and concurrency key from its inputs (K18). The core applies it to every new job.
 
-import { isRounded } from "../data/exact-json.ts";
+import { isRounded } from "../../text/exact-json.ts";
 import { limits } from "../limits.ts";
 import type { JobSpec, KeySource, KeysFrom } from "../model.ts";
 import { concurrencyKeyProblem } from "../model/caller-names.ts";

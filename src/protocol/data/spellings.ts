@@ -7,8 +7,8 @@
 // processes of 0.11.0 get what they always got, and nothing has to convert a stored value for its reader. In return,
 // code that passes a value on must keep its text, or read it with `parseSpelled`.
 
-import { isRounded, isWhole, JsonNumber, JsonText } from "./exact-json.ts";
-import { parseWith, replaceNumbers, stringifyExact } from "./exact-json.ts";
+import { isRounded, isWhole, JsonNumber, JsonText } from "../../text/exact-json.ts";
+import { parseWith, replaceNumbers, stringifyExact } from "../../text/exact-json.ts";
 
 /** From this feature level on, every master ignores the spelling of a date when it compares inputs. */
 export const spellingLevel = 12;

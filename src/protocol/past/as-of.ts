@@ -1,7 +1,7 @@
 // How a request names a moment, and how an answer says that it is about one (X8, X9). Clients load this
 // module, so it uses no schema library.
 
-import { exactTime } from "../data/time.ts";
+import { exactTime } from "../units/time.ts";
 
 /** Every answer about a moment has this header, with `AsOf.time`. Clients of 0.11.0 require it. */
 export const atHeader = "skein-at";

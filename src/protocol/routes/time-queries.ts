@@ -1,8 +1,8 @@
 // The parameters of a query that hold milliseconds, and take the usual spellings too.
 
 import { z } from "zod";
-import { msOfWords } from "../data/duration.ts";
-import { exactTime } from "../data/time.ts";
+import { msOfWords } from "../units/duration.ts";
+import { exactTime } from "../units/time.ts";
 
 /** A duration such as "30s" may stand for its milliseconds. */
 export const waitQuery = z.preprocess(

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
-import { exactTime } from "../data/time.ts";
+import { exactTime } from "../units/time.ts";
 import { callerName, hash, milliseconds, name, page, pageQuery, reason } from "../fields.ts";
 import { jobSpecSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";

@@ -6,7 +6,7 @@ import { lazyObject } from "../lazy-object.ts";
 import { may } from "../access/may.ts";
 import { labels, name } from "../fields.ts";
 import { limits } from "../limits.ts";
-import { amountOf, parseMemoryMiB } from "../policy/units.ts";
+import { amountOf, parseMemoryMiB } from "../units/sizes.ts";
 import type { RouteSpecs } from "../route.ts";
 
 /** A machine's name becomes a host name in most clouds. */

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { bundleHint } from "../../files/bundle-hint.ts";
 import { withFoundPackages } from "../../files/bundle-packages.ts";
-import { checkCall } from "../../protocol/calls/check-call.ts";
+import { checkCall } from "../../options/checker/check-call.ts";
 import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
 import { type Bundle, bundleFile, keepBundle, withoutNatives } from "./bundle.ts";
 import { isTask, withModule, type Task } from "../task.ts";

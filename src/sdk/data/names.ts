@@ -2,15 +2,15 @@
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
-import { decodeValue } from "../../protocol/data/decode.ts";
-import { encodeValue } from "../../protocol/data/encode.ts";
+import { decodeValue } from "../../values/decode.ts";
+import { encodeValue } from "../../values/encode.ts";
 import { storedLine } from "../values/stored-line.ts";
-import { isTooLong } from "../../protocol/data/values.ts";
+import { isTooLong } from "../../values/bad-value.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { dataNameProblem } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { StoredPayload } from "../../protocol/model.ts";
-import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
+import { parseDuration, type Duration } from "../../protocol/units/sizes.ts";
 import { filesOf } from "./files.ts";
 import { put } from "./put.ts";
 

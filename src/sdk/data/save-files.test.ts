@@ -6,7 +6,7 @@ import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Client } from "../../client/index.ts";
 import { folderWith } from "../../files/folder.fixture.ts";
-import type { LayoutEntry } from "../../protocol/data/layout.ts";
+import type { LayoutEntry } from "../../values/layout.ts";
 import { FilesToSave, saveOutputs } from "./save-files.ts";
 import { smallDownloads } from "./small-files.ts";
 

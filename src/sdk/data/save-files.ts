@@ -19,7 +19,7 @@ import { openSource, readSmallFile } from "../../files/source.ts";
 import { checkFileName, numberedName } from "../../files/file-name.ts";
 import { makeDir } from "../../lib/files/make-dir.ts";
 import { staysInside } from "../../lib/tar/format.ts";
-import { isLayoutEntry, type LaidOut, type LayoutEntry } from "../../protocol/data/layout.ts";
+import { isLayoutEntry, type LaidOut, type LayoutEntry } from "../../values/layout.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type DownloadOptions, downloadTogether } from "./download.ts";

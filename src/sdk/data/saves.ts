@@ -1,7 +1,7 @@
 // `ctx.checkpoint` and `ctx.lastCheckpoint`. A saved value travels as a kept value does.
 
 import type { Client } from "../../client/index.ts";
-import { decodeValue } from "../../protocol/data/decode.ts";
+import { decodeValue } from "../../values/decode.ts";
 import type { StoredPayload } from "../../protocol/model.ts";
 import { filesOf } from "./files.ts";
 import { lineFor } from "./names.ts";

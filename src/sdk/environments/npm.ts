@@ -13,7 +13,7 @@ import {
   readJson,
 } from "../../files/installed-packages.ts";
 import { withSlashes } from "../../lib/platform/paths.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
 import { approvalsOf } from "./npm-approvals.ts";

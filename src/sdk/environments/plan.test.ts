@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import type { EnvironmentOptions } from "../../options/policy.ts";
 import { checkNoPassword } from "./layer-plan.ts";
 import { planLayers } from "./plan.ts";
 

@@ -2,13 +2,13 @@
 
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
-import { checkNames } from "../../protocol/calls/check-call.ts";
+import { checkNames } from "../../options/checker/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { checkObject, ms } from "../../protocol/policy/policy-spec.ts";
-import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
-import { listed } from "../../protocol/text.ts";
-import { wrapLine } from "../../protocol/strict-bash.ts";
+import { checkObject, ms } from "../../options/policy-spec.ts";
+import type { EnvironmentOptions } from "../../options/policy.ts";
+import { listed } from "../../text/format.ts";
+import { wrapLine } from "../../text/shell/strict-bash.ts";
 import { warnOnce } from "../warn-once.ts";
 import { condaLayer } from "./conda.ts";
 import { checkExists, checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";

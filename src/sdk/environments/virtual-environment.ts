@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { readText, type PlannedFile } from "./layer-plan.ts";
 
 export const neverSent = [".git", ".venv", ".env", ".npmrc", "__pycache__", "node_modules"];

@@ -6,8 +6,8 @@ import {
   successfulOutcome,
   unsuccessfulOutcome,
   type RecordedOutcome,
-} from "../../protocol/data/recorded-outcomes.ts";
-import { deferUnusable } from "../../protocol/data/unusable.ts";
+} from "../../values/recorded-outcomes.ts";
+import { deferUnusable } from "../../values/unusable.ts";
 import { listLabel, settledList } from "../../protocol/model/steps.ts";
 import type { JobView } from "../../protocol/views.ts";
 import type { Outcome } from "../results/outcomes.ts";

@@ -1,6 +1,6 @@
 // Submits the child of a `ctx.invoke` or `ctx.invokeAll`. Its label lets a later attempt find it by its step (Q6).
 
-import { refuseRemovedOptions } from "../../protocol/removed-names.ts";
+import { refuseRemovedOptions } from "../../options/checker/removed-names.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { namesOf, refusedOptions } from "../../protocol/model/job-options.ts";

@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import type { CallerOptions } from "../../client/calls.ts";
 import { createClient } from "../../client/client.ts";
 import type { Client } from "../../client/index.ts";
-import { indexOfParts } from "../../protocol/data/list-parts.ts";
+import { indexOfParts } from "../../values/list-parts.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { filesIn } from "../../protocol/lines.ts";

@@ -1,7 +1,7 @@
 // Collects a job's results into an array. This is a hot path, so each value costs one slice and one parse.
 
 import type { OutcomeEvent } from "../../client/index.ts";
-import { unusableResult } from "../../protocol/data/unusable.ts";
+import { unusableResult } from "../../values/unusable.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import {
   DecodedBlock,

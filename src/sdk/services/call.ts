@@ -2,15 +2,15 @@
 
 import type { TransportResponse } from "../../client/index.ts";
 import { abortReason, onAbort } from "../../client/wait.ts";
-import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
-import { inputRuleOf, sentJson } from "../../protocol/data/sent-value.ts";
+import { decodeValue, type MakeFile } from "../../values/decode.ts";
+import { inputRuleOf, sentJson } from "../../values/sent-value.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { callHeaders } from "../../protocol/services/calls.ts";
 import type { Task } from "../task.ts";
-import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
+import { parseDuration, type Duration } from "../../protocol/units/sizes.ts";
 import type { GatewayCalls } from "./gateway-calls.ts";
-import { timeSpan } from "../../protocol/text.ts";
+import { timeSpan } from "../../text/format.ts";
 import { readFailure } from "./failure.ts";
 
 /** The options of `call`. */

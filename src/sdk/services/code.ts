@@ -14,7 +14,7 @@ import { bundleFile } from "../bundling/bundle.ts";
 import { holdsTokens } from "../locate.ts";
 import type { Payloads } from "../submit/uploads.ts";
 import type { Client } from "../../client/index.ts";
-import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import type { EnvironmentOptions } from "../../options/policy.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
 import { sendEnvironment } from "../environments/send.ts";
 import { packagesHint, packagesOf } from "./packages.ts";

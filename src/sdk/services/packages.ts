@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { findPackage } from "../../files/bundle-packages.ts";
 import { manifestIn, needsOf } from "../../files/installed-packages.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import { invalid, type LayerPlan } from "../environments/layer-plan.ts";
 import { npmLayer } from "../environments/npm.ts";
 

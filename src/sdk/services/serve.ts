@@ -4,12 +4,12 @@ import { fileURLToPath } from "node:url";
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { checkServiceName } from "../../protocol/services/names.ts";
-import { exposureText } from "../../protocol/services/service-words.ts";
+import { exposureText } from "../../display/service-text.ts";
 import { put } from "../data/put.ts";
 import { nameOfModule, sendCode, type CommandFolder } from "./code.ts";
 import { informGateways, routeUrls, sendChange, untilDone } from "./deploy.ts";
 import { toChange, type ServiceSettings } from "./settings.ts";
-import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import type { EnvironmentOptions } from "../../options/policy.ts";
 
 /** The path or URL of a module, or a program with its arguments. */
 export type Servable = string | URL | readonly [program: string, ...args: string[]];

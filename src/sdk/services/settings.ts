@@ -5,9 +5,9 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { parseRoute } from "../../protocol/services/names.ts";
 import type { ServiceChangeInput } from "../../protocol/services/service-routes.ts";
-import type { TaskNeeds } from "../../protocol/policy/policy.ts";
-import { amountsOf, defined, ms } from "../../protocol/policy/policy-spec.ts";
-import type { Duration } from "../../protocol/policy/units.ts";
+import type { TaskNeeds } from "../../options/policy.ts";
+import { amountsOf, defined, ms } from "../../options/policy-spec.ts";
+import type { Duration } from "../../protocol/units/sizes.ts";
 
 /** The settings of a service. Omitted settings keep their current values. */
 export interface ServiceSettings {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { commandArguments } from "../../protocol/data/command-input.ts";
+import { commandArguments } from "../../values/command-input.ts";
 import { defineCommand } from "../define-task.ts";
 import { oneOutput } from "../refs.ts";
 import { ambiguousPlaceholders } from "./ambiguous-placeholders.ts";

@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import { isThenable } from "../values/task-codec.ts";
 import type { PartBuilder } from "./inputs.ts";
 import type { JobWriter } from "./job-writer.ts";
-import { checkList } from "../../protocol/data/plain-json.ts";
+import { checkList } from "../../options/checker/plain-json.ts";
 
 /** How long to wait for a slow source before sending an incomplete part. */
 const lingerMs = 20;

@@ -6,13 +6,15 @@
 // - A part never exceeds `partBytesMax`.
 
 import { createHash } from "node:crypto";
-import { dateAdvice, validateJson } from "../../lib/validate-json.ts";
-import { decodeValue, toPlain, type MakeFile } from "../../protocol/data/decode.ts";
-import { encodeValue, type EncodeOptions } from "../../protocol/data/encode.ts";
-import { inputRuleOf, unsendable } from "../../protocol/data/sent-value.ts";
+import { dateAdvice, validateJson } from "../../values/validate-json.ts";
+import { decodeValue, toPlain, type MakeFile } from "../../values/decode.ts";
+import { encodeValue, type EncodeOptions } from "../../values/encode.ts";
+import { inputRuleOf, unsendable } from "../../values/sent-value.ts";
 import { withDatesAsText } from "../../protocol/data/spellings.ts";
 import { storedLine } from "../values/stored-line.ts";
-import { fileTag, isTooLong, mayHaveTags, referenceMark } from "../../protocol/data/values.ts";
+import { fileTag, mayHaveTags } from "../../protocol/data/values.ts";
+import { isTooLong } from "../../values/bad-value.ts";
+import { referenceMark } from "../../values/inspect.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { jobIdPattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";

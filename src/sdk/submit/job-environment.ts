@@ -2,8 +2,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Client } from "../../client/index.ts";
-import { defined } from "../../protocol/policy/policy-spec.ts";
-import type { EnvironmentOptions } from "../../protocol/policy/policy.ts";
+import { defined } from "../../options/policy-spec.ts";
+import type { EnvironmentOptions } from "../../options/policy.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
 import { checkEnvironmentNames } from "../environments/plan.ts";
 import { sendEnvironment } from "../environments/send.ts";

@@ -2,8 +2,8 @@
 // leader, so a small input would otherwise overtake one that must be uploaded first.
 
 import { unlessAborted } from "../../lib/abort.ts";
-import { keysFromOf } from "../../protocol/policy/policy-spec.ts";
-import type { TaskPolicy } from "../../protocol/policy/policy.ts";
+import { keysFromOf } from "../../options/policy-spec.ts";
+import type { TaskPolicy } from "../../options/policy.ts";
 
 type Keyed = Pick<TaskPolicy, "concurrency">;
 

@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import type { CallOptions, Client } from "../../client/index.ts";
 import { readEntries } from "../../lib/tar/reader.ts";
-import { isSentLayout } from "../../protocol/data/layout.ts";
+import { isSentLayout } from "../../values/layout.ts";
 import type { CommandFile } from "../../protocol/model.ts";
 import { download } from "../data/download.ts";
 

@@ -1,7 +1,7 @@
 // Finds the `code` of a task's spec, and the bundle that a master may ask for.
 
 import type { JobSpecInput } from "../../client/index.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed } from "../../text/format.ts";
 import { bundleTask } from "../bundling/bundle.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
 import { warnOnce } from "../warn-once.ts";

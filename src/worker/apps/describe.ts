@@ -6,7 +6,7 @@ import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Devices } from "../../protocol/model/workers.ts";
-import { duration } from "../../protocol/text.ts";
+import { duration } from "../../text/format.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
 import { PausingClock } from "../slots/parent/pausing-clock.ts";
 import { sandboxCommand, type SandboxOptions } from "../slots/parent/sandbox.ts";

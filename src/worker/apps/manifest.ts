@@ -3,8 +3,8 @@
 import { readFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { manifestTaskSchema } from "../../protocol/apps/manifest-schema.ts";
-import { batchSettingsOf } from "../../protocol/policy/batch-settings.ts";
-import { checkNames } from "../../protocol/calls/check-call.ts";
+import { batchSettingsOf } from "../../options/batch-settings.ts";
+import { checkNames } from "../../options/checker/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -15,9 +15,9 @@ import {
   defined,
   policySpec,
   subscriptionOf,
-} from "../../protocol/policy/policy-spec.ts";
+} from "../../options/policy-spec.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
-import { count, sizeText } from "../../protocol/text.ts";
+import { count, sizeText } from "../../text/format.ts";
 import { type AppExports, type ExportedTask, functionText } from "../slots/common/app-launch.ts";
 import { appFailed } from "./app-options.ts";
 import { nearestFiles } from "./own-files.ts";

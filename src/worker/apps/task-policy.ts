@@ -2,17 +2,13 @@
 // defaults and ranges to the leader, because the schemas would add megabytes to its application.
 
 import { undoName } from "../../protocol/apps/undos.ts";
-import { checkNames } from "../../protocol/calls/check-call.ts";
+import { checkNames } from "../../options/checker/check-call.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { policyNames } from "../../protocol/model/job-options.ts";
-import {
-  type AnyPolicy,
-  type OlderPolicy,
-  withOlderNames,
-} from "../../protocol/policy/older-names.ts";
-import { checkFitsNamed } from "../../protocol/policy/fits-named.ts";
-import { addedNames } from "../../protocol/policy/policy-spec.ts";
+import { type AnyPolicy, type OlderPolicy, withOlderNames } from "../../options/older-names.ts";
+import { checkFitsNamed } from "../../options/fits-named.ts";
+import { addedNames } from "../../options/policy-spec.ts";
 import { functionText } from "../slots/common/app-launch.ts";
 
 /** Checks that the settings are known, and are data. `policySpec` checks the rest. @throws SkeinError `invalid` */

@@ -2,8 +2,8 @@
 // does not tell an empty prefix from none, and the workers of 0.11.0 must still be accepted.
 
 import type { KeySource } from "../../protocol/model.ts";
-import { keysFromOf } from "../../protocol/policy/policy-spec.ts";
-import { listed } from "../../protocol/text.ts";
+import { keysFromOf } from "../../options/policy-spec.ts";
+import { listed } from "../../text/format.ts";
 
 interface DefinedTask {
   readonly name: string;

@@ -4,7 +4,7 @@ import { unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import { isNoSpace } from "../../lib/files/no-space.ts";
 import { limits } from "../../protocol/limits.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import type { BlobSource } from "../payloads/inputs.ts";
 import { type NeedOptions, NoInputError, type WantedFile } from "../payloads/task-files.ts";
 import type { Blobs } from "./blobs.ts";

@@ -4,7 +4,7 @@
 import type { Layer } from "../../protocol/compute/environment.ts";
 import { endReasons, type Labels, type TaskError } from "../../protocol/model.ts";
 import { trialJob } from "../health.ts";
-import { MaskedOutput, type Secret, SecretMask } from "../slots/common/secret-mask.ts";
+import { MaskedOutput, type Secret, SecretMask } from "../secrets/secret-mask.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 import type { SlotExecutor } from "../slots/parent/process-executor.ts";
 import { activate, withoutUserSite } from "./layer-files.ts";

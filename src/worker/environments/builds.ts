@@ -6,7 +6,7 @@ import { isNoSpace, saysNoSpace } from "../../lib/files/no-space.ts";
 import { buildMarks } from "../../protocol/compute/build-marks.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Labels } from "../../protocol/model.ts";
-import { duration, shortId } from "../../protocol/text.ts";
+import { duration, shortId } from "../../text/format.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 import type { SlotExecutor } from "../slots/parent/process-executor.ts";
 import { OutputTail } from "../slots/common/command-output.ts";

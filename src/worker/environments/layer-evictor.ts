@@ -1,7 +1,7 @@
 // Decides which environment layers to evict. A layer that a slot or a build is using is never evicted.
 
 import { statfs } from "node:fs/promises";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import { type DiskSpace, excessBytes, isTooFullForTasks } from "../data/room.ts";
 import type { LayerStore, StoredLayer } from "./layer-store.ts";
 

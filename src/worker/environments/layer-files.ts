@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { mapLimited } from "../../lib/map-limited.ts";
 import { isLinux } from "../../lib/platform.ts";
 import type { Labels } from "../../protocol/model.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import { defaultPath, gpuNames } from "../slots/common/kept-environment.ts";
 import type { PreparedEnvironment } from "../slots/common/prepared-environment.ts";
 import { cookieName } from "../slots/common/process-tree.ts";

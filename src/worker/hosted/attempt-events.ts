@@ -6,14 +6,14 @@ import { isInstance } from "../../lib/untrusted.ts";
 import { errorOf } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { isLastAttempt, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
-import { errorJson } from "../slots/common/task-errors.ts";
-import type { FunctionEnd } from "../slots/steps/step-port.ts";
+import { errorJson } from "../outcomes/task-errors.ts";
+import type { FunctionEnd } from "../steps/step-port.ts";
 import type { Listeners } from "./listeners.ts";
 import type { RunnerWatcher } from "./hosted-runner.ts";
 import type { FinalOutcome } from "./thread-wire.ts";
 import type { JobEvent } from "./types.ts";
-import { asInput } from "../../protocol/data/codec.ts";
-import { decodeValue } from "../../protocol/data/decode.ts";
+import { asInput } from "../../values/codec.ts";
+import { decodeValue } from "../../values/decode.ts";
 
 interface Ended {
   readonly event: JobEvent;

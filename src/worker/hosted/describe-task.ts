@@ -3,13 +3,8 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
-import { batchSettingsOf } from "../../protocol/policy/batch-settings.ts";
-import {
-  defined,
-  policySpec,
-  subscriptionOf,
-  type PolicySpec,
-} from "../../protocol/policy/policy-spec.ts";
+import { batchSettingsOf } from "../../options/batch-settings.ts";
+import { defined, policySpec, subscriptionOf, type PolicySpec } from "../../options/policy-spec.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
 import { isTask, type Task } from "../../sdk/task.ts";
 import { namedPolicy, statedDefaultsOf } from "../apps/task-policy.ts";

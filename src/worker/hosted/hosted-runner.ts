@@ -15,7 +15,7 @@ import { SharedRunner } from "../slots/child/slot-sharing.ts";
 import { refuseAbortedEnqueues } from "./aborted-enqueues.ts";
 import { AttemptTransports } from "./attempt-transports.ts";
 import { collectHostGarbage } from "./host-garbage.ts";
-import { processMask, readSecrets } from "../slots/common/process-secrets.ts";
+import { processMask, readSecrets } from "../secrets/process-secrets.ts";
 import { RowBuffer } from "../slots/common/rows.ts";
 import { taskLogAt } from "../slots/common/task-log.ts";
 import type { ToRunner } from "./thread-wire.ts";

@@ -6,7 +6,7 @@ import { undoneName } from "../../protocol/apps/undos.ts";
 import { ModuleProblem, SharedSetups, SlotEnd } from "../slots/child/slot-scope.ts";
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import type { Wrap } from "../slots/child/slot-wrap.ts";
-import { codeDigest } from "../slots/steps/code-digest.ts";
+import { codeDigest } from "../steps/code-digest.ts";
 import { declareChild } from "./declarations.ts";
 import { describeChild } from "./describe-task.ts";
 import type { HostedTasks } from "./hosted-runner.ts";

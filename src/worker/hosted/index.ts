@@ -25,7 +25,7 @@ export { defineTask } from "../../sdk/define-task.ts";
 export type { TaskOptions } from "../../sdk/define-task.ts";
 export type { Task } from "../../sdk/task.ts";
 export { defineLimit } from "../../sdk/define-limit.ts";
-export type { Limit, LimitOptions, LimitScope, LimitUse } from "../../protocol/data/limit-types.ts";
+export type { Limit, LimitOptions, LimitScope, LimitUse } from "../../options/limit-types.ts";
 export { defineTopic } from "../../protocol/topics/topic.ts";
 export type { Topic } from "../../protocol/topics/topic.ts";
 export { typeOnly } from "../../sdk/type-only.ts";

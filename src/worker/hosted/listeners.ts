@@ -3,7 +3,7 @@
 import { asError } from "../../lib/as-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { asCodeOf } from "../slots/calls/task-code.ts";
-import { toTaskError } from "../slots/common/task-errors.ts";
+import { toTaskError } from "../outcomes/task-errors.ts";
 import { ProblemPrinter } from "./problem-printer.ts";
 import type { WorkerEvents, WorkerListener, WorkerProblem } from "./types.ts";
 

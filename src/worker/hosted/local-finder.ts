@@ -5,7 +5,7 @@ import { delay, unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import { backoffMs } from "../../lib/backoff.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { packageAround } from "../../lib/project-data.ts";
+import { packageAround } from "../../locations/project-data.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { ClusterFinder, FinderHost } from "./cluster-finder.ts";
 import { CodeWatch } from "./code-watch.ts";

@@ -4,7 +4,7 @@
 // It takes Node's modules from `getBuiltinModule` for the same reason as launcher.ts.
 
 import { stampOf, type StampedFiles } from "../../lib/files/file-stamp.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { fromProblem, SkeinError } from "../../protocol/errors.ts";
 import { checkLaunchable, findCli, launch, launcherEnv, ownPaths } from "./launcher.ts";
 

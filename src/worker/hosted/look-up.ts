@@ -1,7 +1,7 @@
 // The library's side of the option `database`: runs the launcher, which reads the masters' addresses from PostgreSQL
 // and derives the app's token. So the application neither bundles a driver nor holds a connection.
 
-import { postgresUrlParts, unescaped } from "../../lib/journal-file.ts";
+import { postgresUrlParts, unescaped } from "../../locations/journal-url.ts";
 import { fromProblem, SkeinError } from "../../protocol/errors.ts";
 import { checkLaunchable, findCli, launch, launcherEnv, ownPaths } from "./launcher.ts";
 import type { ClusterAccess } from "./thread-wire.ts";

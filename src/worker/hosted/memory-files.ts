@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import { busyController } from "../payloads/busy-signal.ts";
 import type { InputResolver } from "../payloads/inputs.ts";
 import type { TaskFiles, WantedFile } from "../payloads/task-files.ts";

@@ -3,11 +3,11 @@
 // Changes are registered in batches, one at a time, so a refusal is always about one known batch. It does not say which
 // task has caused it, so that task is found by bisection. The limits go with the first half, or jobs could exceed them.
 
-import { defaultVersion } from "../../lib/default-version.ts";
+import { defaultVersion } from "../../hashes/default-version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
-import { count } from "../../protocol/text.ts";
+import { count } from "../../text/format.ts";
 import { unprefixedKeysFault } from "../apps/unprefixed-keys.ts";
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import { checkName, describeTask } from "./describe-task.ts";

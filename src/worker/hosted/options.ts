@@ -1,6 +1,6 @@
 // Checks the options of `createWorker`, and derives those of its producer. No message quotes the database's URL.
 
-import { isPostgresUrl, postgresUrlParts, schemaFault } from "../../lib/journal-file.ts";
+import { isPostgresUrl, postgresUrlParts, schemaFault } from "../../locations/journal-url.ts";
 import type { ProducerOptions } from "../../producer/producer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { checkName } from "./describe-task.ts";

@@ -8,7 +8,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { endReasons } from "../../protocol/model.ts";
-import { duration, shortId } from "../../protocol/text.ts";
+import { duration, shortId } from "../../text/format.ts";
 import { SlotFrameReader } from "../slots/common/frames.ts";
 import { RowWatch } from "../slots/common/rows.ts";
 import type { FromSlot, SharedNews, ToSlot } from "../slots/common/wire.ts";

@@ -1,10 +1,10 @@
 // Prints the problems of a hosted worker that has no listener for them, at a bounded rate.
 
 import { Console } from "node:console";
-import { plural } from "../../protocol/text.ts";
-import { visibleMessage } from "../../protocol/visible-text.ts";
+import { plural } from "../../text/format.ts";
+import { visibleMessage } from "../../text/visible-text.ts";
 import { withoutIds } from "../parked-notices.ts";
-import { processMask } from "../slots/common/process-secrets.ts";
+import { processMask } from "../secrets/process-secrets.ts";
 import type { WorkerProblem } from "./types.ts";
 
 const periodMs = 60_000;

@@ -1,6 +1,6 @@
 // The signatures of `createWorker` and of a worker's calls, for `checkCall`.
 
-import { atOnce, names, type Names, type Signatures } from "../../protocol/calls/signature.ts";
+import { atOnce, names, type Names, type Signatures } from "../../options/checker/signature.ts";
 import type { HostedWorker, HostedWorkerOptions } from "./types.ts";
 
 export const workerNames = {

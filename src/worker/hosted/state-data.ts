@@ -1,9 +1,9 @@
 // Chooses the folder of `data: true`, and tells the developer about it (M9).
 // It takes Node's modules from `getBuiltinModule` for the same reason as launcher.ts.
 
-import { canonicalPath, pointedTo, stateDirOf } from "../../lib/project-data.ts";
-import { statePointerName, usualName } from "../../lib/project-data.ts";
-import { shellWord } from "../../protocol/command-line.ts";
+import { canonicalPath, pointedTo, stateDirOf } from "../../locations/project-data.ts";
+import { statePointerName, usualName } from "../../locations/project-data.ts";
+import { shellWord } from "../../text/shell/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { printLine } from "./problem-printer.ts";
 

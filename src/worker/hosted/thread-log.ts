@@ -1,7 +1,7 @@
 // Turns the warnings of a hosted worker's parts into sentences for the application.
 
 import { type Log, type LogFields, silentLog } from "../../lib/log.ts";
-import { capitalized } from "../../protocol/text.ts";
+import { capitalized } from "../../text/format.ts";
 
 export function warningLog(onWarning: (text: string) => void, common: LogFields = {}): Log {
   const warn = (message: string, fields?: LogFields) => {

@@ -7,7 +7,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { shortenedUnstored, type UnstoredResult } from "../../protocol/messages.ts";
-import { sizeText } from "../../protocol/text.ts";
+import { sizeText } from "../../text/format.ts";
 import type { LeaderFailure } from "./master-http.ts";
 
 export interface StoreDeadlineOptions {

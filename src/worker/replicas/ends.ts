@@ -6,7 +6,7 @@ import { exitCause } from "../slots/parent/exit-cause.ts";
 import type { ChildExit } from "../slots/parent/slot-child.ts";
 import type { Fault } from "./checks.ts";
 import type { StartStep } from "./wire.ts";
-import { timeSpan } from "../../protocol/text.ts";
+import { timeSpan } from "../../text/format.ts";
 
 export interface ReplicaEnd {
   readonly code: number;

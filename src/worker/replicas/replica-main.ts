@@ -6,7 +6,7 @@
 // Do not move this file. A running worker still starts replicas from this path after the package is upgraded
 // under it.
 
-import { readSecrets, reportSecrets } from "../slots/common/process-secrets.ts";
+import { readSecrets, reportSecrets } from "../secrets/process-secrets.ts";
 import { cookieName, markProcess } from "../slots/common/process-tree.ts";
 import { ReplicaHost } from "./child/replica-host.ts";
 import type { ReplicaOrder } from "./wire.ts";

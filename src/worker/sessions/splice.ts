@@ -1,7 +1,7 @@
 // Puts the results of other jobs into an input that refers to them (protocol/lines.ts). They have come with the
 // order, or were fetched (payloads/inputs.ts). Results are spliced in as bytes, and only the slot parses them.
 
-import { JsonText } from "../../protocol/data/exact-json.ts";
+import { JsonText } from "../../text/exact-json.ts";
 import { mustKeepSpelling, parseSpelled } from "../../protocol/data/spellings.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";

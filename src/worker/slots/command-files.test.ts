@@ -2,7 +2,7 @@
 
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
-import { sentFileKey } from "../../protocol/data/command-input.ts";
+import { sentFileKey } from "../../values/command-input.ts";
 import { type CommandCode, endReasons } from "../../protocol/model.ts";
 import { FakeStore, filesTrial } from "./files-trial.fixture.ts";
 

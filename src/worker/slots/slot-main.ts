@@ -39,13 +39,13 @@ import { confineChdir } from "./child/working-directory.ts";
 import { trackDescendants } from "./common/descendants.ts";
 import { assignedVariables } from "./common/device-variables.ts";
 import { SlotFrameReader } from "./common/frames.ts";
-import { readSecrets, reportSecrets } from "./common/process-secrets.ts";
+import { readSecrets, reportSecrets } from "../secrets/process-secrets.ts";
 import { cookieName } from "./common/process-tree.ts";
 import { RealPipes } from "./common/real-pipes.ts";
 import { cell, phase, RowBuffer, rowsFile } from "./common/rows.ts";
-import { errorJson, toTaskError } from "./common/task-errors.ts";
+import { errorJson, toTaskError } from "../outcomes/task-errors.ts";
 import type { SlotJob, ToSlot } from "./common/wire.ts";
-import { suspensionBehind } from "./steps/step-port.ts";
+import { suspensionBehind } from "../steps/step-port.ts";
 import { takeForAbortedRead } from "./child/abandoned-functions.ts";
 
 const mib = 1_048_576;

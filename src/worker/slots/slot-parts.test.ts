@@ -10,7 +10,7 @@ import {
 } from "./common/command-output.ts";
 import { encodeSlotFrame, SlotFrameReader } from "./common/frames.ts";
 import { decodeRows, RowBuffer } from "./common/rows.ts";
-import { errorJson } from "./common/task-errors.ts";
+import { errorJson } from "../outcomes/task-errors.ts";
 
 describe("frames", () => {
   test("arrive whole however they are cut", () => {

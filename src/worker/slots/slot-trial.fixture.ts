@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "../../lib/log.ts";
-import { unusableIn } from "../../protocol/data/unusable.ts";
+import { unusableIn } from "../../values/unusable.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { type Code, endReason } from "../../protocol/model.ts";
 import { decodeStored, type OutcomeItem, storedBit } from "../../protocol/outcome-block.ts";

@@ -1,6 +1,6 @@
 // A named cluster keeps other masters away from its database and from every copy of it (M13).
 import { beforeEach, describe, expect, test } from "vitest";
-import { shownUrl } from "../../../src/lib/journal-file.ts";
+import { shownUrl } from "../../../src/locations/journal-url.ts";
 import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import { listening, newFolder, patient } from "../../../src/master/listening.fixture.ts";
 import type { MasterOptions } from "../../../src/master/master.ts";

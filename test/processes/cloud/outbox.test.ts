@@ -9,7 +9,7 @@ import pg from "pg";
 import type { Skein } from "skein";
 import { createProducer, type SqlStatement } from "skein/producer";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { stepKey } from "../../../src/lib/step-key.ts";
+import { stepKey } from "../../../src/hashes/step-key.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";

@@ -1,7 +1,7 @@
 // `--cache`, as users type it.
 
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { shellWord } from "../../../src/protocol/command-line.ts";
+import { shellWord } from "../../../src/text/shell/command-line.ts";
 import { Terminal } from "../../tools/terminal.ts";
 
 const terminal = await Terminal.open();

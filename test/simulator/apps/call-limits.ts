@@ -2,7 +2,7 @@
 
 import { attemptOf, isTerminating, stateOf } from "../../../src/core/columns.ts";
 import { undoneName } from "../../../src/protocol/apps/undos.ts";
-import type { Limit, LimitUse } from "../../../src/protocol/data/limit-types.ts";
+import type { Limit, LimitUse } from "../../../src/options/limit-types.ts";
 import { taskState } from "../../../src/protocol/model.ts";
 import { defineLimit } from "../../../src/sdk/define-limit.ts";
 import { exempt } from "../../exemptions.ts";

@@ -9,22 +9,18 @@ import {
   isRetryAfter,
   RetryAfter,
   type RetryAfterOptions,
-} from "../../../src/protocol/data/retry-after.ts";
+} from "../../../src/options/retry-after.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
 import { stepLabel, type FollowUp } from "../../../src/protocol/model/steps.ts";
 import type { SlotAttempt } from "../../../src/worker/slots/executor.ts";
-import { errorFields } from "../../../src/worker/slots/common/error-fields.ts";
-import { isFinalError } from "../../../src/worker/slots/common/task-errors.ts";
-import type {
-  Invocation,
-  StepAnswer,
-  FunctionEnd,
-} from "../../../src/worker/slots/steps/step-port.ts";
-import type { StepPort, StepRequest } from "../../../src/worker/slots/steps/step-port.ts";
-import { droppedTries } from "../../../src/worker/slots/steps/step-texts.ts";
-import { StepRun } from "../../../src/worker/slots/steps/step-run.ts";
+import { errorFields } from "../../../src/worker/outcomes/error-fields.ts";
+import { isFinalError } from "../../../src/worker/outcomes/task-errors.ts";
+import type { Invocation, StepAnswer, FunctionEnd } from "../../../src/worker/steps/step-port.ts";
+import type { StepPort, StepRequest } from "../../../src/worker/steps/step-port.ts";
+import { droppedTries } from "../../../src/worker/steps/step-texts.ts";
+import { StepRun } from "../../../src/worker/steps/step-run.ts";
 import { partInput } from "../clients.ts";
 import type { SimInput } from "../executor.ts";
 import type { Process } from "../process.ts";
@@ -32,8 +28,8 @@ import type { SimApps } from "../world.ts";
 import { SimCaller } from "./caller.ts";
 import { callOf } from "./context.ts";
 import { drawStages, type Act, type Stage } from "./plans.ts";
-import { Bursts } from "../../../src/worker/slots/steps/bursts.ts";
-import type { Halt } from "../../../src/worker/slots/steps/step-halts.ts";
+import { Bursts } from "../../../src/worker/steps/bursts.ts";
+import type { Halt } from "../../../src/worker/steps/step-halts.ts";
 import type { Use } from "./call-limits.ts";
 
 export interface FlowOptions {

@@ -1,7 +1,7 @@
 // The commands that equal the actions of this folder.
 
 import type { JobView } from "../../../../src/client/index.ts";
-import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { commandLine } from "../../../../src/text/shell/command-line.ts";
 import type { CliLine } from "../../ui/cli.tsx";
 
 /** The CLI would take an operand such as -5 for an option, unless it follows "--". */

@@ -5,7 +5,7 @@ import { useEffect } from "react";
 import type { TaskDetailView } from "../../../../src/client/index.ts";
 import { endReasons, isEndState } from "../../../../src/protocol/model.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
-import { shortId } from "../../../../src/protocol/text.ts";
+import { shortId } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { shownState, State } from "../../ui/states.tsx";
 import { Outcome } from "./action-form.tsx";

@@ -3,7 +3,7 @@
 import { useMemo, useState } from "react";
 import type { Client, JobView } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
-import { JsonText, stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
+import { JsonText, stringifyExact } from "../../../../src/text/exact-json.ts";
 import { fromProblem, type Problem } from "../../../../src/protocol/errors.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";

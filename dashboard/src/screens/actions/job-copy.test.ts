@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseForView } from "../../../../src/protocol/data/decode.ts";
+import { parseForView } from "../../../../src/values/decode.ts";
 import { copiedInput, copiedOptions, flagsOf } from "./job-copy.ts";
 
 test.each(["null", '{"id":9007199254740993}', '["2027-03-01T09:00:00.000Z","19.99","12e45678"]'])(

@@ -2,7 +2,7 @@
 // show every input exactly.
 
 import type { JobView } from "../../../../src/client/index.ts";
-import { isRounded } from "../../../../src/protocol/data/exact-json.ts";
+import { isRounded } from "../../../../src/text/exact-json.ts";
 import { mayHaveTags } from "../../../../src/protocol/data/values.ts";
 import { hookInputStart } from "../../../../src/protocol/model/hooks.ts";
 import { isStoredApart, textOfView } from "./json-view.ts";

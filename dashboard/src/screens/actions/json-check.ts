@@ -1,11 +1,11 @@
 // Checks the JSON that a person has typed or pasted. The errors of JSON.parse differ between browsers, and many
 // name no place. It would also round numbers and drop repeated keys in silence.
 
-import { isRounded, isWhole } from "../../../../src/protocol/data/exact-json.ts";
-import { stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
+import { isRounded, isWhole } from "../../../../src/text/exact-json.ts";
+import { stringifyExact } from "../../../../src/text/exact-json.ts";
 import { parseSpelled } from "../../../../src/protocol/data/spellings.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
-import { count, sizeText } from "../../../../src/protocol/text.ts";
+import { count, sizeText } from "../../../../src/text/format.ts";
 
 export type CheckedJson =
   /** `json` is compact, and has all digits of its numbers. It is undefined for an empty field. */

@@ -1,8 +1,8 @@
 // Converts between the JSON that a person types and the values in a master's views.
 
-import { parseForView } from "../../../../src/protocol/data/decode.ts";
-import { isRounded } from "../../../../src/protocol/data/exact-json.ts";
-import { isSameJson } from "../../../../src/protocol/data/same-value.ts";
+import { parseForView } from "../../../../src/values/decode.ts";
+import { isRounded } from "../../../../src/text/exact-json.ts";
+import { isSameJson } from "../../../../src/values/same-value.ts";
 
 /**
  * A view has a tag in place of a long integer. A small bigint keeps its tag, because its digits would be a number.

@@ -1,8 +1,8 @@
 // Names what an action applies to, so that nobody confirms it for something else.
 
 import type { JobView } from "../../../../src/client/index.ts";
-import { callerIdOf } from "../../../../src/protocol/summary-text.ts";
-import { count, listed, plural, shortId } from "../../../../src/protocol/text.ts";
+import { callerIdOf } from "../../../../src/display/summary-text.ts";
+import { count, listed, plural, shortId } from "../../../../src/text/format.ts";
 
 /** "job 4f2a91c0 (order 595)". */
 export function jobName(job: Pick<JobView, "id" | "task" | "callerId">): string {

@@ -5,7 +5,7 @@ import { useEffect, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
 import { SkeinError } from "../../../../src/protocol/errors.ts";
-import { plural, shortId } from "../../../../src/protocol/text.ts";
+import { plural, shortId } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { useSteps, useTasks } from "../../api/queries.ts";

@@ -5,7 +5,7 @@ import type { Client } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import type { EventOutcome } from "../../../../src/protocol/model/steps.ts";
-import { shortId } from "../../../../src/protocol/text.ts";
+import { shortId } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { Name } from "../../ui/parts.tsx";

@@ -2,9 +2,9 @@
 
 import { useState } from "react";
 import type { AppView } from "../../../../src/client/index.ts";
-import { rateText } from "../../../../src/protocol/data/rate.ts";
-import { batchOptionText } from "../../../../src/protocol/apps/batch-text.ts";
-import { amount, count, duration, plural } from "../../../../src/protocol/text.ts";
+import { rateText } from "../../../../src/protocol/units/rate.ts";
+import { batchOptionText } from "../../../../src/display/batch-text.ts";
+import { amount, count, duration, plural } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { useAppActivity } from "../../api/app-activity.ts";
 import type { Span } from "../../api/summaries.ts";

@@ -3,9 +3,9 @@
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
 import type { AppView } from "../../../../src/client/index.ts";
-import { adviceText, slotText } from "../../../../src/protocol/compute/use-text.ts";
+import { adviceText, slotText } from "../../../../src/display/use-text.ts";
 import { declaredVersion } from "../../../../src/protocol/model/apps.ts";
-import { listed, plural } from "../../../../src/protocol/text.ts";
+import { listed, plural } from "../../../../src/text/format.ts";
 import { usePrefetchAppActivity } from "../../api/app-activity.ts";
 import { useApps } from "../../api/queries.ts";
 import type { Span } from "../../api/summaries.ts";

@@ -1,7 +1,7 @@
 // The topics that an app's tasks subscribe to.
 
 import type { SubscriptionView } from "../../../../src/protocol/topics/topic-routes.ts";
-import { plural } from "../../../../src/protocol/text.ts";
+import { plural } from "../../../../src/text/format.ts";
 import { useSubscriptions } from "../../api/queries.ts";
 import { Ago, Card, Command, Name } from "../../ui/parts.tsx";
 

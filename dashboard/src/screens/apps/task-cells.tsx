@@ -13,12 +13,12 @@ import {
   recentJobsText,
   timeText,
   totalOf,
-} from "../../../../src/protocol/apps/task-activity-text.ts";
+} from "../../../../src/display/task-activity-text.ts";
 import type { TaskActivity } from "../../../../src/protocol/apps/task-activity.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { countsIn, notReadyPhases } from "../../../../src/protocol/states/shown-states.ts";
-import { paceText } from "../../../../src/protocol/summary-text.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { countsIn, notReadyPhases } from "../../../../src/display/shown-states.ts";
+import { paceText } from "../../../../src/display/summary-text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { shownStateTerms } from "../../api/filter.ts";
 import { percent } from "../../ui/format.ts";
 import { Ago, Name } from "../../ui/parts.tsx";

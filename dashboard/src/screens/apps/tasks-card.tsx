@@ -1,8 +1,8 @@
 // What the Overview says about named tasks: the card with the worst ones, and their part of the tile "Failing".
 
 import { Link } from "@tanstack/react-router";
-import { failedShare, totalOf } from "../../../../src/protocol/apps/task-activity-text.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { failedShare, totalOf } from "../../../../src/display/task-activity-text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { useWorstTasks } from "../../api/app-activity.ts";
 import type { Span } from "../../api/summaries.ts";
 import { percent } from "../../ui/format.ts";

@@ -1,7 +1,7 @@
 // Lists stored payloads with the places of their copies.
 
 import type { CopiesView } from "../../../../src/client/index.ts";
-import { sizeText } from "../../../../src/protocol/text.ts";
+import { sizeText } from "../../../../src/text/format.ts";
 import { Name } from "../../ui/parts.tsx";
 
 type Payload = CopiesView & { readonly name?: string | null };

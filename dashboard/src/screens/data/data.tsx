@@ -2,7 +2,7 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { BlobsView } from "../../../../src/client/index.ts";
-import { count, sizeText } from "../../../../src/protocol/text.ts";
+import { count, sizeText } from "../../../../src/text/format.ts";
 import { useBlobs } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Card, Empty, Fact, Loading, Name, LoadError } from "../../ui/parts.tsx";

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { NameView } from "../../../../src/client/index.ts";
-import { shortId, sizeText } from "../../../../src/protocol/text.ts";
+import { shortId, sizeText } from "../../../../src/text/format.ts";
 import { useNameInfo, useNames } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
 import { NamedList } from "../../ui/named-list.tsx";

@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { IncidentView } from "../../../../src/protocol/past/incident-routes.ts";
 import { pastLimits } from "../../../../src/protocol/limits/past.ts";
-import { count, duration } from "../../../../src/protocol/text.ts";
+import { count, duration } from "../../../../src/text/format.ts";
 import { useIncidents } from "../../api/incidents.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { dayAndTime, exactTime, localTimes } from "../../ui/format.ts";

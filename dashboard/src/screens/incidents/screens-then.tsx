@@ -5,7 +5,7 @@ import { Link, linkOptions } from "@tanstack/react-router";
 import { subjectOf } from "../../../../src/protocol/alerts.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import type { ReportView } from "../../../../src/protocol/past/incident-routes.ts";
-import { count, shortId } from "../../../../src/protocol/text.ts";
+import { count, shortId } from "../../../../src/text/format.ts";
 import { clockTime, dayAndTime } from "../../ui/format.ts";
 import { Card, Name } from "../../ui/parts.tsx";
 

@@ -5,7 +5,7 @@ import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useCallback, useLayoutEffect, useState } from "react";
 import { SkeinError, type JobView, type TaskView } from "../../../../src/client/index.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { count } from "../../../../src/text/format.ts";
 import { imageQuery, useImageShape, useTaskRange } from "../../api/images.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useWidth } from "../../ui/canvas.ts";

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { useTasks } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Card, Loading, LoadError } from "../../ui/parts.tsx";

@@ -5,7 +5,7 @@ import { useNavigate } from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { SkeinError } from "../../../../src/protocol/errors.ts";
-import { count, plural, shortId } from "../../../../src/protocol/text.ts";
+import { count, plural, shortId } from "../../../../src/text/format.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Prose } from "../../ui/prose.tsx";
 import { useActionDialog } from "../actions/action-dialog.tsx";

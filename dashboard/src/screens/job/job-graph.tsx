@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobGraphView, JobView } from "../../../../src/client/index.ts";
-import { count, shortId } from "../../../../src/protocol/text.ts";
+import { count, shortId } from "../../../../src/text/format.ts";
 import { useGraph } from "../../api/queries.ts";
 import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";

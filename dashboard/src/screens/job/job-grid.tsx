@@ -5,12 +5,12 @@ import { useNavigate } from "@tanstack/react-router";
 import { useCallback, useMemo, useState, type PointerEvent } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { pictureStates } from "../../../../src/protocol/picture-states.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";
-import { stateWord, waitingWord } from "../../../../src/protocol/states/shown-states.ts";
+import { stateWord, waitingWord } from "../../../../src/display/shown-states.ts";
 
 type States = TaskGrid["states"];
 

@@ -2,12 +2,12 @@
 
 import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { count } from "../../../../src/text/format.ts";
 import { useTask, useTasks } from "../../api/queries.ts";
 import { Empty, Loading } from "../../ui/parts.tsx";
 import { LogView } from "../../ui/log-view.tsx";
 import { MergedLogs } from "./merged-logs.tsx";
-import { shownState } from "../../../../src/protocol/states/shown-states.ts";
+import { shownState } from "../../../../src/display/shown-states.ts";
 
 export function JobLogs({ job }: { readonly job: JobView }) {
   const [one, setOne] = useState(false);

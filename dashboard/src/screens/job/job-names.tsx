@@ -3,11 +3,11 @@
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { shortId } from "../../../../src/protocol/text.ts";
+import { shortId } from "../../../../src/text/format.ts";
 import { isMounted } from "../../api/mount.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Copy, Fact, Name } from "../../ui/parts.tsx";
-import { lossWait } from "../../../../src/protocol/past/loss-words.ts";
+import { lossWait } from "../../../../src/display/loss-text.ts";
 
 const waitWords = {
   sleep: "Suspended in",

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
-import { plural } from "../../../../src/protocol/text.ts";
+import { plural } from "../../../../src/text/format.ts";
 import { useRounds } from "../../api/queries.ts";
 import type { GangRound, RankRange } from "../../api/rounds.ts";
 import { Ago, Card, Empty, Loading, LoadError } from "../../ui/parts.tsx";

@@ -6,7 +6,7 @@ import { useNavigate } from "@tanstack/react-router";
 import { useCallback, useEffect, useMemo, useState } from "react";
 import type { KeyboardEvent, PointerEvent, RefObject } from "react";
 import type { JobView, StreamView } from "../../../../src/client/index.ts";
-import { count, duration, plural } from "../../../../src/protocol/text.ts";
+import { count, duration, plural } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { useTaskStream } from "../../api/queries.ts";
 import { useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
@@ -23,7 +23,7 @@ import {
   stateName,
 } from "./stream-drawing.ts";
 import type { Range, Scale, LaidOutStream } from "./stream-drawing.ts";
-import { stateWord } from "../../../../src/protocol/states/shown-states.ts";
+import { stateWord } from "../../../../src/display/shown-states.ts";
 
 export function Stream({ job, compact }: { readonly job: JobView; readonly compact?: boolean }) {
   const stream = useTaskStream(job.id, job.ended === null);

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { ErrorGroupsView, JobView } from "../../../../src/client/index.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
@@ -16,7 +16,7 @@ import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
 import { JobUse } from "./job-use.tsx";
-import { shownCounts } from "../../../../src/protocol/states/shown-states.ts";
+import { shownCounts } from "../../../../src/display/shown-states.ts";
 import { isEndState } from "../../../../src/protocol/model.ts";
 import { Prose } from "../../ui/prose.tsx";
 

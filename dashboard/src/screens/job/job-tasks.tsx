@@ -4,7 +4,7 @@ import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import type { AnyItem, JobView } from "../../../../src/client/index.ts";
 import { endStates } from "../../../../src/protocol/model.ts";
-import { count, duration, plural } from "../../../../src/protocol/text.ts";
+import { count, duration, plural } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
@@ -17,11 +17,7 @@ import { Empty, Loading, Name, Refused, LoadError } from "../../ui/parts.tsx";
 import { shownState, State, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { HeldActions } from "../task/held-actions.tsx";
-import {
-  countsText,
-  shownCounts,
-  waitingWord,
-} from "../../../../src/protocol/states/shown-states.ts";
+import { countsText, shownCounts, waitingWord } from "../../../../src/display/shown-states.ts";
 
 type TaskView = AnyItem<"tasks">;
 

@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { count, shortId } from "../../../../src/protocol/text.ts";
+import { count, shortId } from "../../../../src/text/format.ts";
 import { Fact } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 

@@ -1,8 +1,8 @@
 // What a job's attempts have used, beside what they reserve.
 
 import type { JobView } from "../../../../src/client/index.ts";
-import { adviceText, useLines as linesOf } from "../../../../src/protocol/compute/use-text.ts";
-import { capitalized } from "../../../../src/protocol/text.ts";
+import { adviceText, useLines as linesOf } from "../../../../src/display/use-text.ts";
+import { capitalized } from "../../../../src/text/format.ts";
 import { useJobUse } from "../../api/queries.ts";
 import { Card, Command, Fact, LoadError } from "../../ui/parts.tsx";
 

@@ -1,14 +1,14 @@
 // The screen of one job: its header, actions and tabs.
 
 import { Link, useNavigate, useParams, useSearch } from "@tanstack/react-router";
-import { whom } from "../../../../src/protocol/access/whom.ts";
+import { whom } from "../../../../src/display/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
-import { batchOptionText } from "../../../../src/protocol/apps/batch-text.ts";
-import { shownCommand } from "../../../../src/protocol/shown-command.ts";
+import { batchOptionText } from "../../../../src/display/batch-text.ts";
+import { shownCommand } from "../../../../src/display/shown-command.ts";
 import { environmentText } from "../../../../src/protocol/compute/environment.ts";
-import { isSingle } from "../../../../src/protocol/summary-text.ts";
+import { isSingle } from "../../../../src/display/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { cacheText, count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
+import { cacheText, count, duration, plural, shortId } from "../../../../src/text/format.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { isGone } from "../../api/lists.ts";
 import { useLiveJob } from "../../api/live.ts";
@@ -35,7 +35,7 @@ import { Tasks } from "./job-tasks.tsx";
 import { UndoFacts } from "./job-undos.tsx";
 import { SingleTask } from "./single-task.tsx";
 import { VersionHead } from "./version-head.tsx";
-import { shownCounts } from "../../../../src/protocol/states/shown-states.ts";
+import { shownCounts } from "../../../../src/display/shown-states.ts";
 
 /** The tabs, as they appear in the URL. */
 export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "children", "logs"] as const;

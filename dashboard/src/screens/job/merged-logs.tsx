@@ -2,7 +2,7 @@
 
 import { useMemo, useState } from "react";
 import type { JobView, LogLineView } from "../../../../src/client/index.ts";
-import { plural, shortId } from "../../../../src/protocol/text.ts";
+import { plural, shortId } from "../../../../src/text/format.ts";
 import { isRefused } from "../../api/lists.ts";
 import { useJobLogs } from "../../api/queries.ts";
 import { runsOf } from "../../ui/ansi.ts";

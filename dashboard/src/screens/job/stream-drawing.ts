@@ -2,7 +2,7 @@
 
 import type { StreamView } from "../../../../src/client/index.ts";
 import { pictureStates } from "../../../../src/protocol/picture-states.ts";
-import { latency } from "../../../../src/protocol/text.ts";
+import { latency } from "../../../../src/text/format.ts";
 import { themeColour, type Canvas } from "../../ui/canvas.ts";
 import { lookOf } from "../../ui/states.tsx";
 

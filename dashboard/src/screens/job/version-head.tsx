@@ -1,10 +1,10 @@
 // The header of a job that is a version of a service. Such a job has no progress, and only its service changes it.
 
 import { Link } from "@tanstack/react-router";
-import { whom } from "../../../../src/protocol/access/whom.ts";
+import { whom } from "../../../../src/display/whom.ts";
 import type { JobView } from "../../../../src/client/index.ts";
-import { shownCommand } from "../../../../src/protocol/shown-command.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { shownCommand } from "../../../../src/display/shown-command.ts";
+import { count } from "../../../../src/text/format.ts";
 import { Ago, Command, Fact, Id, Name } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";

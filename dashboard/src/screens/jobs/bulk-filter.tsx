@@ -5,7 +5,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { bulkMs } from "../../../../src/protocol/endpoints.ts";
 import { SkeinError, type BulkView } from "../../../../src/client/index.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";

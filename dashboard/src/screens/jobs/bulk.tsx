@@ -3,7 +3,7 @@
 
 import { useState } from "react";
 import { SkeinError, type JobView } from "../../../../src/client/index.ts";
-import { count, listed, plural } from "../../../../src/protocol/text.ts";
+import { count, listed, plural } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
@@ -16,7 +16,7 @@ import { ReleaseDialog } from "./release-dialog.tsx";
 import { Remarks, type Remark } from "./remarks.tsx";
 import { RetryDialog } from "./retry-dialog.tsx";
 import { Tenants } from "./tenants.tsx";
-import { shownCounts, type ShownCounts } from "../../../../src/protocol/states/shown-states.ts";
+import { shownCounts, type ShownCounts } from "../../../../src/display/shown-states.ts";
 
 type Verb = "retry" | "release" | "cancel";
 

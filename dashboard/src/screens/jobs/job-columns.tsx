@@ -2,15 +2,15 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
-import { jobTitle } from "../../../../src/protocol/shown-command.ts";
+import { jobTitle } from "../../../../src/display/shown-command.ts";
 import {
   callerIdOf,
   errorOf,
   inputOf,
   isSingle,
   waitingText,
-} from "../../../../src/protocol/summary-text.ts";
-import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
+} from "../../../../src/display/summary-text.ts";
+import { count, duration, plural, shortId } from "../../../../src/text/format.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useShownTime } from "../../api/moment.ts";
 import { versionOfJob } from "../../api/services.ts";

@@ -3,8 +3,8 @@
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import { unreplaced } from "../../../../src/protocol/filter-fields.ts";
-import { messagesOf } from "../../../../src/protocol/summary-text.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { messagesOf } from "../../../../src/display/summary-text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { withValues } from "../../api/filter.ts";
 import { useJobErrors } from "../../api/summaries.ts";

@@ -8,7 +8,7 @@ import {
   type filterFields,
 } from "../../../../src/protocol/filter-fields.ts";
 import { endStates, jobPhases } from "../../../../src/protocol/model.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { count } from "../../../../src/text/format.ts";
 import { termsOf, typedFilter, valuesOf, without, withoutState } from "../../api/filter.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { State } from "../../ui/states.tsx";

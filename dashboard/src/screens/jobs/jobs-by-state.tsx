@@ -3,8 +3,8 @@
 import { Link } from "@tanstack/react-router";
 import type { QueueView } from "../../../../src/client/index.ts";
 import { isTerm, stateTerm } from "../../../../src/protocol/filter-fields.ts";
-import { countsIn } from "../../../../src/protocol/states/shown-states.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { countsIn } from "../../../../src/display/shown-states.ts";
+import { count } from "../../../../src/text/format.ts";
 import { State } from "../../ui/states.tsx";
 
 export function JobsByState(props: {

@@ -3,8 +3,8 @@
 import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { jobTitle } from "../../../../src/protocol/shown-command.ts";
-import { plural, shortId } from "../../../../src/protocol/text.ts";
+import { jobTitle } from "../../../../src/display/shown-command.ts";
+import { plural, shortId } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { filterOption, meantField, valuesOf, withoutState } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";

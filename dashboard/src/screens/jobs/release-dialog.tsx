@@ -5,7 +5,7 @@ import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { byIds } from "../../../../src/client/bulk-parts.ts";
 import type { BulkView } from "../../../../src/client/index.ts";
-import { plural } from "../../../../src/protocol/text.ts";
+import { plural } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";

@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import { namesText } from "../../../../src/client/recovery-text.ts";
 import type { JobNames } from "../../../../src/protocol/routes/bulk-view.ts";
-import { count, shortId } from "../../../../src/protocol/text.ts";
+import { count, shortId } from "../../../../src/text/format.ts";
 import { Prose } from "../../ui/prose.tsx";
 
 export interface Remark extends JobNames {

@@ -5,7 +5,7 @@ import { useState, type ReactNode } from "react";
 import { recoverySummary } from "../../../../src/client/recovery-text.ts";
 import { offersRestart, planRecovery, runRecovery } from "../../../../src/client/recovery.ts";
 import type { Recovery, RecoveryChoices, Selection } from "../../../../src/client/recovery.ts";
-import { plural } from "../../../../src/protocol/text.ts";
+import { plural } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog, DialogFooter } from "../../ui/dialog.tsx";

@@ -1,7 +1,7 @@
 // The limits on calls, and their current use.
 
 import type { LimitView } from "../../../../src/protocol/apps/limit-routes.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { useLimits } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Card, Command, Name } from "../../ui/parts.tsx";

@@ -7,9 +7,9 @@ import {
   paceText,
   shownTotals,
   type QueueActivity,
-} from "../../../../src/protocol/summary-text.ts";
+} from "../../../../src/display/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { age, count } from "../../../../src/protocol/text.ts";
+import { age, count } from "../../../../src/text/format.ts";
 import { masterNow } from "../../api/clock.ts";
 import { shownStateTerms } from "../../api/filter.ts";
 import { useQueueActivity, type Span } from "../../api/summaries.ts";

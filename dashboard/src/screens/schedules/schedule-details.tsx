@@ -2,12 +2,12 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import { SkeinError, type ScheduleView } from "../../../../src/client/index.ts";
-import { whom } from "../../../../src/protocol/access/whom.ts";
-import { shownCommand } from "../../../../src/protocol/shown-command.ts";
+import { whom } from "../../../../src/display/whom.ts";
+import { shownCommand } from "../../../../src/display/shown-command.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { localTime, missedWords } from "../../../../src/protocol/schedules/schedule-words.ts";
-import { overlapWords, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
-import { age, plural, shortId } from "../../../../src/protocol/text.ts";
+import { localTime, missedWords } from "../../../../src/display/schedule-text.ts";
+import { overlapWords, timingText } from "../../../../src/display/schedule-text.ts";
+import { age, plural, shortId } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";

@@ -1,8 +1,8 @@
 // The Schedules screen: when each schedule runs next, and how its last run ended. A row opens its details.
 
 import type { ScheduleView } from "../../../../src/client/index.ts";
-import { scheduleState, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
-import { shownLine } from "../../../../src/protocol/shown-command.ts";
+import { scheduleState, timingText } from "../../../../src/display/schedule-text.ts";
+import { shownLine } from "../../../../src/display/shown-command.ts";
 import { useSchedules } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { NamedList } from "../../ui/named-list.tsx";

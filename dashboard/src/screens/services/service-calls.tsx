@@ -1,7 +1,7 @@
 // A service's calls, failures, latency and replicas over time.
 
 import type { AnyView } from "../../../../src/client/index.ts";
-import { age, count, latency, plural } from "../../../../src/protocol/text.ts";
+import { age, count, latency, plural } from "../../../../src/text/format.ts";
 import { percent, rate } from "../../ui/format.ts";
 import { Spark } from "../../ui/spark.tsx";
 

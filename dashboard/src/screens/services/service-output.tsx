@@ -2,8 +2,8 @@
 
 import { useMemo, useState } from "react";
 import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
-import { newestVersion } from "../../../../src/protocol/services/service-words.ts";
-import { plural } from "../../../../src/protocol/text.ts";
+import { newestVersion } from "../../../../src/display/service-text.ts";
+import { plural } from "../../../../src/text/format.ts";
 import { useVersionLines } from "../../api/services.ts";
 import { Lines } from "../../ui/log-view.tsx";
 import { Card, Loading, LoadError } from "../../ui/parts.tsx";

@@ -2,8 +2,8 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyView } from "../../../../src/client/index.ts";
-import { replicaLabel } from "../../../../src/protocol/services/service-words.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { replicaLabel } from "../../../../src/display/service-text.ts";
+import { count } from "../../../../src/text/format.ts";
 import { Ago, Card, Empty, Name } from "../../ui/parts.tsx";
 import { ServiceState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";

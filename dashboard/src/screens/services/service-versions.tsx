@@ -1,9 +1,9 @@
 // The versions that a service keeps, newest first, with their code and settings.
 
 import { Link } from "@tanstack/react-router";
-import { whom } from "../../../../src/protocol/access/whom.ts";
+import { whom } from "../../../../src/display/whom.ts";
 import type { AnyView, ServiceVersionView } from "../../../../src/client/index.ts";
-import { amount, count, duration, shortId } from "../../../../src/protocol/text.ts";
+import { amount, count, duration, shortId } from "../../../../src/text/format.ts";
 import { Ago, Card, Name } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 import { ServiceState } from "../../ui/states.tsx";

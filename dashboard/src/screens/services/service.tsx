@@ -1,10 +1,10 @@
 // The screen of one service: what it is doing and why, its calls, replicas, versions and output.
 
 import { Link, useParams } from "@tanstack/react-router";
-import { whom } from "../../../../src/protocol/access/whom.ts";
+import { whom } from "../../../../src/display/whom.ts";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
-import { shellWord } from "../../../../src/protocol/command-line.ts";
-import { replicasText } from "../../../../src/protocol/services/service-words.ts";
+import { shellWord } from "../../../../src/text/shell/command-line.ts";
+import { replicasText } from "../../../../src/display/service-text.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useService, useServiceWhy } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";

@@ -1,8 +1,8 @@
 // The Overview's card of services. The unhealthy ones come first.
 
 import { Link } from "@tanstack/react-router";
-import { replicasText, worstFirst } from "../../../../src/protocol/services/service-words.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { replicasText, worstFirst } from "../../../../src/display/service-text.ts";
+import { count } from "../../../../src/text/format.ts";
 import { useServices } from "../../api/services.ts";
 import { rate } from "../../ui/format.ts";
 import { Card } from "../../ui/parts.tsx";

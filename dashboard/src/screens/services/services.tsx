@@ -2,8 +2,8 @@
 
 import { useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
-import { replicasText } from "../../../../src/protocol/services/service-words.ts";
-import { count, latency, plural } from "../../../../src/protocol/text.ts";
+import { replicasText } from "../../../../src/display/service-text.ts";
+import { count, latency, plural } from "../../../../src/text/format.ts";
 import { useServices } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { rate } from "../../ui/format.ts";

@@ -1,7 +1,7 @@
 // The buttons for held tasks: Retry and Cancel.
 
 import { SkeinError } from "../../../../src/protocol/errors.ts";
-import { count, listed, plural, shortId } from "../../../../src/protocol/text.ts";
+import { count, listed, plural, shortId } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { ChangeButton, Confirm, ConfirmButton } from "../actions/change-buttons.tsx";
 import { sendWithKey } from "../actions/send-once.ts";

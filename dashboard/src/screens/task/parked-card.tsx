@@ -1,9 +1,9 @@
 // The card that says why a job or a task is parked, and what to do about it.
 
 import { Link } from "@tanstack/react-router";
-import { prospectText, refusersText } from "../../../../src/protocol/apps/parked-text.ts";
+import { prospectText, refusersText } from "../../../../src/display/parked-text.ts";
 import type { ParkedView } from "../../../../src/protocol/apps/parked-view.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/text/format.ts";
 import { Ago, Card } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";
 

@@ -1,6 +1,6 @@
 // An error's stack: the application's frames, and the full stack on request.
 
-import { applicationStack } from "../../../../src/protocol/stack-text.ts";
+import { applicationStack } from "../../../../src/display/stack-text.ts";
 
 export function Stack({ text }: { readonly text: string }) {
   const own = applicationStack(text);

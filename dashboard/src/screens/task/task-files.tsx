@@ -5,7 +5,7 @@ import { useMutation, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { fileOf, type FileRef } from "../../../../src/protocol/data/values.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
-import { count, plural, sizeText } from "../../../../src/protocol/text.ts";
+import { count, plural, sizeText } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { downloadName, percent } from "../../ui/format.ts";
 import { Card, messageOf, Name, LoadError } from "../../ui/parts.tsx";

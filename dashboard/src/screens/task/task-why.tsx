@@ -1,11 +1,11 @@
 // Shows the master's explanation of a task's state, in the same sentences as `skein why`.
 
 import type { AnyView } from "../../../../src/client/index.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { count } from "../../../../src/text/format.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { Command, Loading } from "../../ui/parts.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
-import { latestAttempts } from "../../../../src/protocol/latest-attempts.ts";
+import { latestAttempts } from "../../../../src/display/latest-attempts.ts";
 import { Prose } from "../../ui/prose.tsx";
 
 type WhyView = AnyView<"why">;

@@ -3,10 +3,10 @@
 import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
 import { devicesText } from "../../../../src/protocol/compute/devices.ts";
-import { shownLine } from "../../../../src/protocol/shown-command.ts";
-import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
+import { shownLine } from "../../../../src/display/shown-command.ts";
+import { placeholderText } from "../../../../src/values/command-input.ts";
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
-import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
+import { count, duration, plural, shortId } from "../../../../src/text/format.ts";
 import { masterNow } from "../../api/clock.ts";
 import { isGone } from "../../api/lists.ts";
 import { useLiveJob } from "../../api/live.ts";
@@ -23,7 +23,7 @@ import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, LoadError } from "..
 import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
-import { shownAttemptState } from "../../../../src/protocol/states/shown-states.ts";
+import { shownAttemptState } from "../../../../src/display/shown-states.ts";
 import { ParkedCard } from "./parked-card.tsx";
 import { HeldActions } from "./held-actions.tsx";
 import { saysMore, Why } from "./task-why.tsx";
@@ -31,7 +31,7 @@ import { Waited } from "./waited.tsx";
 import { TaskFiles } from "./task-files.tsx";
 import { Timeline } from "./timeline/timeline.tsx";
 import { jsonOf, Value } from "./value.tsx";
-import { cpuText, peakText } from "../../../../src/protocol/compute/use-text.ts";
+import { cpuText, peakText } from "../../../../src/display/use-text.ts";
 import { Stack } from "./stack.tsx";
 import { Prose } from "../../ui/prose.tsx";
 

@@ -1,6 +1,6 @@
 // Shows an input, a result, or the value or error of a step.
 
-import { plainParsed } from "../../../../src/protocol/data/decode.ts";
+import { plainParsed } from "../../../../src/values/decode.ts";
 import { Copy } from "../../ui/parts.tsx";
 
 /** It is empty for undefined. */

@@ -2,7 +2,7 @@
 // asks only when the user does.
 
 import { useState } from "react";
-import { duration } from "../../../../src/protocol/text.ts";
+import { duration } from "../../../../src/text/format.ts";
 import { useWaited } from "../../api/queries.ts";
 import { Card, Loading, LoadError } from "../../ui/parts.tsx";
 import { Prose } from "../../ui/prose.tsx";

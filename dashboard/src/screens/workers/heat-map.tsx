@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { AnyItem, OverviewView } from "../../../../src/client/index.ts";
 import { countPlaces } from "../../../../src/protocol/apps/places.ts";
-import { tasksRunning } from "../../../../src/protocol/states/worker-words.ts";
+import { tasksRunning } from "../../../../src/display/worker-text.ts";
 import { percent } from "../../ui/format.ts";
 import { Command, Empty } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";

@@ -2,8 +2,8 @@
 
 import { useNavigate } from "@tanstack/react-router";
 import type { AnyView } from "../../../../src/client/index.ts";
-import { drainEffect, isOutage } from "../../../../src/protocol/states/worker-words.ts";
-import { plural } from "../../../../src/protocol/text.ts";
+import { drainEffect, isOutage } from "../../../../src/display/worker-text.ts";
+import { plural } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
 import { useWorkers } from "../../api/queries.ts";
 import { ChangeButton, Confirm, ConfirmButton } from "../actions/change-buttons.tsx";

@@ -2,7 +2,7 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { ListedAttemptView } from "../../../../src/client/index.ts";
-import { count, duration, shortId } from "../../../../src/protocol/text.ts";
+import { count, duration, shortId } from "../../../../src/text/format.ts";
 import { useWorkerAttempts } from "../../api/queries.ts";
 import { Ago, Empty, Loading, Name, LoadError } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";

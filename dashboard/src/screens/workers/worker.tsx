@@ -3,10 +3,10 @@
 import { Link, useParams } from "@tanstack/react-router";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import { devicesText } from "../../../../src/protocol/compute/devices.ts";
-import { measuredText } from "../../../../src/protocol/compute/use-text.ts";
+import { measuredText } from "../../../../src/display/use-text.ts";
 import { returnHint, startCommand } from "../../../../src/protocol/model/workers.ts";
-import { loadText } from "../../../../src/protocol/states/worker-words.ts";
-import { amount, count } from "../../../../src/protocol/text.ts";
+import { loadText } from "../../../../src/display/worker-text.ts";
+import { amount, count } from "../../../../src/text/format.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useWorker } from "../../api/queries.ts";
 import { Allowed } from "../../ui/allowed.tsx";

@@ -3,9 +3,9 @@
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
 import { countPlaces } from "../../../../src/protocol/apps/places.ts";
-import { measuredText } from "../../../../src/protocol/compute/use-text.ts";
-import { loadText, tasksRunning } from "../../../../src/protocol/states/worker-words.ts";
-import { amount, count, plural } from "../../../../src/protocol/text.ts";
+import { measuredText } from "../../../../src/display/use-text.ts";
+import { loadText, tasksRunning } from "../../../../src/display/worker-text.ts";
+import { amount, count, plural } from "../../../../src/text/format.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useWorkers } from "../../api/queries.ts";
 import { AddMachine } from "../../ui/add-machine.tsx";

@@ -7,8 +7,8 @@ import { clusterOptions, described, jsonOption } from "../../invocation/options.
 import { usageError } from "../../text/errors.ts";
 import { table, type Column } from "../../text/render.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
-import { endedJobsNote, heldBackText, partOfText } from "../../../protocol/past/loss-words.ts";
-import { plural } from "../../../protocol/text.ts";
+import { endedJobsNote, heldBackText, partOfText } from "../../../display/loss-text.ts";
+import { plural } from "../../../text/format.ts";
 
 const description = `Release the jobs that a restore or a loss of batches holds back.
 

@@ -13,7 +13,7 @@ import {
 } from "../../invocation/options.ts";
 import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
 import { usageError } from "../../text/errors.ts";
-import { between, plural } from "../../../protocol/text.ts";
+import { between, plural } from "../../../text/format.ts";
 
 interface InviteOptions extends ClusterOptions {
   readonly role?: Invitation["role"];

@@ -7,9 +7,10 @@ import {
   readJoinedMaster,
   writeJoinedMaster,
   type JoinedMaster,
-} from "../../../lib/joined-master.ts";
-import { journalFile, readJournalUrl, unreadableFiles } from "../../../lib/journal-file.ts";
-import { writeJournalUrl } from "../../../lib/journal-file.ts";
+} from "../../../locations/joined-master.ts";
+import { journalFile, readJournalUrl } from "../../../locations/journal-file.ts";
+import { unreadableFiles } from "../../../locations/journal-url.ts";
+import { writeJournalUrl } from "../../../locations/journal-file.ts";
 import type { JoinedView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashOfToken } from "../../connection/invitation.ts";

@@ -2,8 +2,8 @@
 
 import { dirname } from "node:path";
 import { InvalidArgumentError, type Command } from "commander";
-import { readJoinedMaster, type JoinedMaster } from "../../../lib/joined-master.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
+import { readJoinedMaster, type JoinedMaster } from "../../../locations/joined-master.ts";
+import { shellWord } from "../../../text/shell/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { shortAddress, urlOfAddress } from "../../../client/address.ts";
 import {

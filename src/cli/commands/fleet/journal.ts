@@ -2,11 +2,12 @@
 
 import { resolve } from "node:path";
 import type { Command } from "commander";
-import { readJoinedMaster } from "../../../lib/joined-master.ts";
-import { engineName, isPostgresUrl, shownUrl, withoutMajority } from "../../../lib/journal-file.ts";
+import { readJoinedMaster } from "../../../locations/joined-master.ts";
+import { engineName, isPostgresUrl, shownUrl } from "../../../locations/journal-url.ts";
+import { withoutMajority } from "../../../locations/journal-advice.ts";
 import { levelCaps } from "../../../master/installation.ts";
 import type { MoveBackStep } from "../../../master/storage/moving/move-back.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
+import { shellWord } from "../../../text/shell/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { defaultDataDir, secretVariable } from "../../../sdk/locate.ts";
 import { databaseUrlOf } from "../../connection/database-url.ts";
@@ -18,7 +19,7 @@ import { storeSettings } from "../../daemon/store-flags.ts";
 import { givenClusterName } from "../../daemon/variables.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 import { usageError } from "../../text/errors.ts";
 import { stopUnusedMaster } from "../master-local.ts";
 import { defineAcknowledge } from "./acknowledge.ts";

@@ -6,8 +6,9 @@ import { dirname } from "node:path";
 import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { delay } from "../../../lib/abort.ts";
-import { isPostgresUrl, readJournalUrl } from "../../../lib/journal-file.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
+import { isPostgresUrl } from "../../../locations/journal-url.ts";
+import { readJournalUrl } from "../../../locations/journal-file.ts";
+import { shellWord } from "../../../text/shell/command-line.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { shortAddress, urlOfAddress } from "../../../client/address.ts";
 import {
@@ -21,7 +22,7 @@ import {
   type Joined,
 } from "../../../sdk/joined.ts";
 import { defaultDataDir } from "../../../sdk/locate.ts";
-import { parseDuration } from "../../../protocol/policy/units.ts";
+import { parseDuration } from "../../../protocol/units/sizes.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { hasLastCopies, lookAt, lookMs, soon } from "../../joining/last-copies.ts";
@@ -29,7 +30,7 @@ import { chooseWorkerFile, renameHint } from "../../joining/own-worker.ts";
 import { workerRuns } from "../../joining/place.ts";
 import { clientAt } from "../../joining/redeem.ts";
 import { usageError } from "../../text/errors.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 
 interface LeaveOptions {
   readonly data?: string;

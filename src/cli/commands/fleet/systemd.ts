@@ -3,12 +3,12 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
-import { readJoinedMaster } from "../../../lib/joined-master.ts";
+import { readJoinedMaster } from "../../../locations/joined-master.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { checkPosix } from "../../../sdk/posix-only.ts";
 import { readIntact, workerFile } from "../../../sdk/joined.ts";
 import { defaultDataDir, type Environment } from "../../../sdk/locate.ts";
-import { parseMemoryMiB } from "../../../protocol/policy/units.ts";
+import { parseMemoryMiB } from "../../../protocol/units/sizes.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
 import { withSkeinCode } from "../../../protocol/errors.ts";

@@ -3,10 +3,10 @@
 import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { endpoints } from "../../../protocol/endpoints.ts";
-import { whom } from "../../../protocol/access/whom.ts";
+import { whom } from "../../../display/whom.ts";
 import type { EndedTokensView, TokenView } from "../../../protocol/access/token-views.ts";
 import { newToken } from "../../../protocol/access/token.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
+import { shellWord } from "../../../text/shell/command-line.ts";
 import { fromLeader, type ClusterOptions } from "../../connection/connection.ts";
 import { byFixedName, hashOfToken } from "../../connection/invitation.ts";
 import type { Cli } from "../../invocation/cli.ts";
@@ -21,7 +21,7 @@ import { hasLastCopies } from "../../joining/last-copies.ts";
 import { tokenPlace } from "../../joining/token-place.ts";
 import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
 import { usageError } from "../../text/errors.ts";
-import { ago, between, duration, plural, shortId } from "../../../protocol/text.ts";
+import { ago, between, duration, plural, shortId } from "../../../text/format.ts";
 import { table } from "../../text/render.ts";
 import { roleText } from "../../../protocol/access/app-scope.ts";
 

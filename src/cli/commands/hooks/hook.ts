@@ -2,8 +2,8 @@
 
 import type { Command } from "commander";
 import type { HookView } from "../../../client/index.ts";
-import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
-import { ago, count, plural, shortId } from "../../../protocol/text.ts";
+import { restoredReason } from "../../../display/schedule-text.ts";
+import { ago, count, plural, shortId } from "../../../text/format.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, dryRunOption, jsonOption } from "../../invocation/options.ts";

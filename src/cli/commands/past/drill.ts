@@ -13,7 +13,7 @@ import { clusterOptions, described, jsonOption } from "../../invocation/options.
 import { exitCodes } from "../../process/exit-codes.ts";
 import { onInterrupts } from "../../process/interrupts.ts";
 import { Quit } from "../../text/errors.ts";
-import { duration, plural } from "../../../protocol/text.ts";
+import { duration, plural } from "../../../text/format.ts";
 import { wrapped } from "../../text/wrap.ts";
 
 interface DrillOptions extends ClusterOptions {

@@ -1,16 +1,16 @@
 // skein incident [list|get]: lists the incidents, or prints the report on one of them or on a span.
 
 import type { Command } from "commander";
-import { byTime } from "../../../protocol/past/by-time.ts";
+import { byTime } from "../../../display/by-time.ts";
 import type { IncidentView, ReportView } from "../../../client/index.ts";
-import { withLocalTimes } from "../../../protocol/past/local-times.ts";
+import { withLocalTimes } from "../../../text/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { usageError } from "../../text/errors.ts";
-import { between, plural } from "../../../protocol/text.ts";
+import { between, plural } from "../../../text/format.ts";
 import { fieldList, table, type PageField } from "../../text/render.ts";
 import { linesOf, wrapped } from "../../text/wrap.ts";
 

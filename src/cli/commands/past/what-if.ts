@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { WhatIfInput, WhatIfView } from "../../../client/index.ts";
-import { withLocalTimes } from "../../../protocol/past/local-times.ts";
+import { withLocalTimes } from "../../../text/local-times.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, collected, described, jsonOption } from "../../invocation/options.ts";
@@ -10,7 +10,7 @@ import { localError } from "../../past/look-back.ts";
 import { parseMoment } from "../../past/moment-flag.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
 import { usageError } from "../../text/errors.ts";
-import { count, duration, plural } from "../../../protocol/text.ts";
+import { count, duration, plural } from "../../../text/format.ts";
 import { table } from "../../text/render.ts";
 import { linesOf } from "../../text/wrap.ts";
 import { weightOf } from "../queue.ts";

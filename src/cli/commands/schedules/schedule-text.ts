@@ -1,15 +1,11 @@
 // Renders schedules for the terminal. Times are those of each schedule's own zone.
 
 import type { ScheduleView } from "../../../client/index.ts";
-import { shownCommand, shownLine } from "../../../protocol/shown-command.ts";
-import {
-  localTime,
-  missedWords,
-  overlapWords,
-} from "../../../protocol/schedules/schedule-words.ts";
-import { scheduleState, timingText } from "../../../protocol/schedules/schedule-words.ts";
+import { shownCommand, shownLine } from "../../../display/shown-command.ts";
+import { localTime, missedWords, overlapWords } from "../../../display/schedule-text.ts";
+import { scheduleState, timingText } from "../../../display/schedule-text.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { ago, duration, labelText, plural, shortId } from "../../../protocol/text.ts";
+import { ago, duration, labelText, plural, shortId } from "../../../text/format.ts";
 import { fieldList, state, table } from "../../text/render.ts";
 
 export function scheduleTable(schedules: readonly ScheduleView[], cli: Cli): string {

@@ -2,10 +2,10 @@
 
 import { InvalidArgumentError, type Command } from "commander";
 import { isTerm } from "../../../protocol/filter-fields.ts";
-import { shellOperand, shellWord } from "../../../protocol/command-line.ts";
+import { shellOperand, shellWord } from "../../../text/shell/command-line.ts";
 import type { Client, ScheduleChangedView } from "../../../client/index.ts";
-import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
-import { exactTime } from "../../../protocol/data/time.ts";
+import { restoredReason } from "../../../display/schedule-text.ts";
+import { exactTime } from "../../../protocol/units/time.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli, ReadOptions } from "../../invocation/cli.ts";
 import { printPage, sayPart, take } from "../../invocation/lists.ts";
@@ -18,7 +18,7 @@ import {
 } from "../../invocation/options.ts";
 import { wholeNumber } from "../../invocation/options.ts";
 import { nothingRestored, usageError } from "../../text/errors.ts";
-import { plural, shortId } from "../../../protocol/text.ts";
+import { plural, shortId } from "../../../text/format.ts";
 import { stepsText } from "../../text/wrap.ts";
 import { nextSentence, schedulePage, scheduleTable, stoppedText } from "./schedule-text.ts";
 import { defineSet } from "./set.ts";

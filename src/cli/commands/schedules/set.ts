@@ -1,9 +1,9 @@
 // skein schedule set NAME --cron … | --every …, followed by a command, a task module or --task NAME.
 
 import { Command } from "commander";
-import { shellOperand } from "../../../protocol/command-line.ts";
+import { shellOperand } from "../../../text/shell/command-line.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { timingText } from "../../../protocol/schedules/schedule-words.ts";
+import { timingText } from "../../../display/schedule-text.ts";
 import type { Task } from "../../../sdk/task.ts";
 import type { ScheduleTiming } from "../../../client/named/schedules.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";

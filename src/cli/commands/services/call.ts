@@ -2,9 +2,9 @@
 
 import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
-import { toPlain } from "../../../protocol/data/decode.ts";
-import { fitsStack } from "../../../protocol/data/exact-json.ts";
-import { encodeValue } from "../../../protocol/data/encode.ts";
+import { toPlain } from "../../../values/decode.ts";
+import { fitsStack } from "../../../text/exact-json.ts";
+import { encodeValue } from "../../../values/encode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { callWithJson, limitOf } from "../../../sdk/services/call.ts";
 import { fetchService } from "../../../sdk/services/fetch.ts";

@@ -2,7 +2,7 @@
 
 import { Option, type Command } from "commander";
 import type { Client } from "../../../client/index.ts";
-import { commandLine, shellWord } from "../../../protocol/command-line.ts";
+import { commandLine, shellWord } from "../../../text/shell/command-line.ts";
 import { checkServiceName } from "../../../protocol/services/names.ts";
 import { nameOfModule, sendCode } from "../../../sdk/services/code.ts";
 import type { CommandFolder } from "../../../sdk/services/code.ts";

@@ -14,7 +14,7 @@ import { versionNumber } from "../../services/service-name.ts";
 import { servicePage, serviceTable } from "../../services/service-text.ts";
 import { checkAmountNames } from "../../submit/amount-names.ts";
 import { usageError } from "../../text/errors.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 
 interface DryRunOptions extends ChangeOptions {
   readonly dryRun?: boolean;

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { refusal } from "../../../core/parking/parking.fixture.ts";
-import { deferralsOf, enqueueRate, totalOf } from "../../../protocol/apps/task-activity-text.ts";
+import { deferralsOf, enqueueRate, totalOf } from "../../../display/task-activity-text.ts";
 import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";

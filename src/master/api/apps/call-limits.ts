@@ -5,7 +5,7 @@ import { splitBucketId } from "../../../core/call-limits/ledger.ts";
 import { byText } from "../../../core/classes.ts";
 import type { State } from "../../../core/state.ts";
 import type { LimitView } from "../../../protocol/apps/limit-routes.ts";
-import { rateText } from "../../../protocol/data/rate.ts";
+import { rateText } from "../../../protocol/units/rate.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";

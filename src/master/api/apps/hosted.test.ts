@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { hostedInfo, shop } from "../../../core/hosted/hosted.fixture.ts";
-import { useLines } from "../../../protocol/compute/use-text.ts";
+import { useLines } from "../../../display/use-text.ts";
 import { jobUseSchema } from "../../../protocol/compute/use-view.ts";
 import type { WorkerRegister } from "../../../protocol/messages.ts";
 import { propose } from "../../deciding/loop/propose.ts";

@@ -3,7 +3,7 @@
 import { pauseReason } from "../../../core/explain/retry-later.ts";
 import type { QueueChange } from "../../../core/jobs/queue.ts";
 import type { Queue, State } from "../../../core/state.ts";
-import { parseRate } from "../../../protocol/data/rate.ts";
+import { parseRate } from "../../../protocol/units/rate.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";

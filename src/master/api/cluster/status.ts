@@ -11,7 +11,7 @@ import { clientProtocol } from "../../../protocol/messages.ts";
 import type { TaskCounts } from "../../../protocol/model.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
-import { lasting, plural, count } from "../../../protocol/text.ts";
+import { lasting, plural, count } from "../../../text/format.ts";
 import type { MasterView } from "../../../protocol/masters/master-views.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
@@ -32,7 +32,7 @@ import { attentionOf } from "../../health/alerts/health-checks.ts";
 import { mastersIn } from "./masters.ts";
 import { storeStatus } from "./store-status.ts";
 import { survives } from "./survives.ts";
-import { countsIn, countsText, notReadyPhases } from "../../../protocol/states/shown-states.ts";
+import { countsIn, countsText, notReadyPhases } from "../../../display/shown-states.ts";
 
 export async function handleVersion({ master }: ApiContext): Promise<RouteResponse<"version">> {
   return { version: master.version, protocol: clientProtocol, node: process.version };

@@ -2,7 +2,7 @@
 // survives, and the metrics all come from here.
 
 import { databaseOf } from "../../../journal/postgres/database.ts";
-import { listed, plural } from "../../../protocol/text.ts";
+import { listed, plural } from "../../../text/format.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -2,7 +2,7 @@
 // copies of its blobs.
 
 import { awaitsRepair } from "../../../protocol/masters/archive-gaps.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import { standbysOf } from "../../masters/peers/addresses.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -4,7 +4,7 @@ import { Readable } from "node:stream";
 import { checkKeep, findName } from "../../../core/data/names.ts";
 import { may } from "../../../protocol/access/may.ts";
 import type { NameView } from "../../../protocol/data/data-views.ts";
-import { parseDuration } from "../../../protocol/data/duration.ts";
+import { parseDuration } from "../../../protocol/units/duration.ts";
 import { fileTag } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";

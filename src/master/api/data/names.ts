@@ -4,7 +4,7 @@ import { findName, noSuchName } from "../../../core/data/names.ts";
 import { jobsUsing } from "../../../core/data/users.ts";
 import type { KeptValue } from "../../../core/state.ts";
 import type { NameDetailView } from "../../../protocol/data/data-views.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { afterCursor, cursorOf, firstByName } from "./by-name.ts";
 import { answered, JsonText } from "../http/handler.ts";

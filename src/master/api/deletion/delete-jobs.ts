@@ -7,7 +7,7 @@
 import { checkDeletion } from "../../../core/deletion/delete.ts";
 import { endStates, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { changeAll, fittingJobs, joined, planned, tried } from "../jobs/bulk.ts";

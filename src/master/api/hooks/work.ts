@@ -6,7 +6,7 @@ import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import { isHookJob } from "../../../core/hooks/fire.ts";
 import { present } from "../../../core/invariants.ts";
 import { isoTime } from "../../../lib/clock.ts";
-import { parseForView } from "../../../protocol/data/decode.ts";
+import { parseForView } from "../../../values/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hash } from "../../../protocol/fields.ts";
 import type { HookEvent, JobHookEvent } from "../../../protocol/hooks/hook-event.ts";

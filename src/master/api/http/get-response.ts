@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import { hash } from "node:crypto";
 import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { nearest } from "../../../protocol/text.ts";
+import { nearest } from "../../../text/format.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { isCompressed } from "./compression.ts";
 

@@ -1,7 +1,7 @@
 // Estimates the heap that JSON will take once it is parsed, without parsing it. The length alone says little: a string
 // takes about as much as its text, but `{},` takes 64 bytes. The figures are upper bounds for V8 on 64 bits.
 
-import { stringEnd } from "../../../protocol/data/exact-json.ts";
+import { stringEnd } from "../../../text/exact-json.ts";
 
 /** A character is in the text, in a string, and often in the text that is written from the value again. */
 const charBytes = 3;

@@ -8,7 +8,7 @@ import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { ErrorCode, Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { routes } from "../../../protocol/routes.ts";
-import { sizeText } from "../../../protocol/text.ts";
+import { sizeText } from "../../../text/format.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import { adviceOnEngine, journalFailure } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -1,7 +1,7 @@
 // Refuses a query parameter that its route would ignore (Y8). `?dryRun=true` must not delete a job.
 
 import { z } from "zod";
-import { misspelled } from "../../../protocol/calls/advice.ts";
+import { misspelled } from "../../../options/checker/advice.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery } from "../../../protocol/routes.ts";

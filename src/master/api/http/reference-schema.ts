@@ -1,6 +1,6 @@
 // Renders a JSON schema as nested lists of names and types, for the reference page.
 
-import { escapeHtml } from "../../../protocol/text.ts";
+import { escapeHtml } from "../../../text/format.ts";
 
 export interface JsonSchema {
   readonly type?: string | readonly string[];

@@ -7,7 +7,7 @@ import { serviceRoutes } from "../../../protocol/services/service-routes.ts";
 import { errorCauses } from "../../../protocol/error-causes.ts";
 import { errorKinds, type ErrorCode } from "../../../protocol/errors.ts";
 import { filterFields, type FieldKind } from "../../../protocol/filter-fields.ts";
-import { escapeHtml } from "../../../protocol/text.ts";
+import { escapeHtml } from "../../../text/format.ts";
 import { isUnchanged } from "./get-response.ts";
 import { answered, type Handler } from "./handler.ts";
 import { openApi } from "./openapi.ts";

@@ -5,7 +5,7 @@
 
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/own-headers.ts";
-import { count } from "../../../protocol/text.ts";
+import { count } from "../../../text/format.ts";
 import type { BareRequest } from "./problems.ts";
 
 /** Multi-Status. */

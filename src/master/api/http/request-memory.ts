@@ -9,7 +9,7 @@
 import { mustKeepSpelling } from "../../../protocol/data/spellings.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { sizeText } from "../../../protocol/text.ts";
+import { sizeText } from "../../../text/format.ts";
 import type { MemoryBudget } from "../../deciding/memory-budget.ts";
 import { parseCost, parseCostPerCharMax } from "./parse-cost.ts";
 

@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import { asError } from "../../../lib/as-error.ts";
-import { stringifyExact } from "../../../protocol/data/exact-json.ts";
-import { hasTagKey } from "../../../protocol/data/sent-value.ts";
+import { stringifyExact } from "../../../text/exact-json.ts";
+import { hasTagKey } from "../../../values/sent-value.ts";
 import { mustKeepSpelling, parseSpelled } from "../../../protocol/data/spellings.ts";
 import { hasMoreValues } from "../../../lib/has-more-values.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";

@@ -4,7 +4,7 @@
 import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { count } from "../../../protocol/text.ts";
+import { count } from "../../../text/format.ts";
 
 type Schema = z.core.$ZodType;
 

@@ -4,7 +4,7 @@
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseWhen } from "../../../protocol/past/as-of.ts";
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { changeRows } from "../../health/incidents/changes.ts";
 import type { Finding } from "../../health/incidents/finding.ts";

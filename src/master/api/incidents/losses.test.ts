@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { lossAt } from "../../../core/losses/losses.fixture.ts";
-import { heldBackText } from "../../../protocol/past/loss-words.ts";
+import { heldBackText } from "../../../display/loss-text.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { checkLosses } from "../../health/alerts/check-losses.ts";

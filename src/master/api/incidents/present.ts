@@ -6,7 +6,7 @@ import { stuckTasks } from "../../../core/explain/stuck.ts";
 import { retryOfJob } from "../../../core/packing/scanned.ts";
 import type { State } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import { firstFailingJob, type Advice, type Now } from "../../health/incidents/advice.ts";
 import { readArrival, type Arrival } from "../../health/incidents/arrivals.ts";
 import type { Finding } from "../../health/incidents/finding.ts";

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { inputsOf } from "../../../core/parts.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import { demandOf, shapeOf } from "../../controllers/scaling/pool-demand.ts";
 import { scalingTimes } from "../../../autoscaler/times.ts";
 import { ApiWorld } from "../api-world.fixture.ts";

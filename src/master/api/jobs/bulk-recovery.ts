@@ -7,7 +7,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkItem, OwedUndoView } from "../../../protocol/routes/bulk-view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { originalsOf, sameWorkOf, type Lineage } from "../../lineage/lineage.ts";
 import { failedTasks } from "../../lineage/load.ts";

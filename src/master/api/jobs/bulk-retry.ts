@@ -4,10 +4,10 @@
 
 import { invalid, SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
-import { removed } from "../../../protocol/removed-names.ts";
+import { removed } from "../../../options/checker/removed-names.ts";
 import { behindOlder, cannotRunNow } from "../../../protocol/routes/bulk-order.ts";
 import type { BulkItem, BulkView } from "../../../protocol/routes/bulk-view.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

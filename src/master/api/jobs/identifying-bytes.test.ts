@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { encodeValue } from "../../../protocol/data/encode.ts";
+import { encodeValue } from "../../../values/encode.ts";
 import { identifyingBytes } from "./identifying-bytes.ts";
 
 test("an input with a date is identified by the bytes that 0.11.0 sent for it", () => {

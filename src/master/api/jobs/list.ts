@@ -18,7 +18,7 @@ import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
-import { count } from "../../../protocol/text.ts";
+import { count } from "../../../text/format.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsPage, JobsQuery } from "../../storage/archive/archive.ts";
 import { checkErrorGroup } from "../../storage/archive/job-summaries.ts";

@@ -1,7 +1,7 @@
 // Renders outcomes as JSON for clients without the SDK. Values are inserted verbatim.
 
-import { parseForView } from "../../../protocol/data/decode.ts";
-import { unusableIn } from "../../../protocol/data/unusable.ts";
+import { parseForView } from "../../../values/decode.ts";
+import { unusableIn } from "../../../values/unusable.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { EndReason, StoredPayload, TaskError } from "../../../protocol/model.ts";
 import { decodeStored, storedBit, type OutcomeItem } from "../../../protocol/outcome-block.ts";

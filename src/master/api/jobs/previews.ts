@@ -1,13 +1,13 @@
 // Adds to each job of a list what tells small jobs apart: the start of its input and its error, or its whole values.
 
 import { timeoutSignal } from "../../../lib/deadline.ts";
-import { shownInput, toPlain } from "../../../protocol/data/decode.ts";
-import { fitsStack } from "../../../protocol/data/exact-json.ts";
+import { shownInput, toPlain } from "../../../values/decode.ts";
+import { fitsStack } from "../../../text/exact-json.ts";
 import { withoutSpellings } from "../../../protocol/data/spellings.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
-import { previewCharsMax } from "../../../protocol/summary-text.ts";
+import { previewCharsMax } from "../../../display/summary-text.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";

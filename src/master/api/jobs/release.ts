@@ -5,7 +5,7 @@ import type { ScannedJob } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed } from "../../../text/format.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

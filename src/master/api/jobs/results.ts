@@ -10,7 +10,7 @@
 //
 // So line n always belongs to task `from` + n. With follow=1, each line waits for its task to end.
 
-import { unusableResult } from "../../../protocol/data/unusable.ts";
+import { unusableResult } from "../../../values/unusable.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { archiveLimits } from "../../storage/archive/archive.ts";

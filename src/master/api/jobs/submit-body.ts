@@ -3,7 +3,7 @@
 
 import { z } from "zod";
 import type { Parent } from "../../../core/flows/flow.ts";
-import { stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { stringifyExact } from "../../../text/exact-json.ts";
 import { mustKeepSpelling, parseSpelled } from "../../../protocol/data/spellings.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import {
@@ -30,7 +30,7 @@ import type { MemoryClaim } from "../http/request-memory.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { givenSchema, namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";
-import { checkMemoryMax, checkUndo } from "../../../protocol/policy/policy-spec.ts";
+import { checkMemoryMax, checkUndo } from "../../../options/policy-spec.ts";
 import { checkCache } from "../../../protocol/compute/cache.ts";
 
 export interface SubmitHead {

@@ -16,7 +16,7 @@ import type { Resume } from "../../../protocol/job-spec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { type JobSpec, environmentHash } from "../../../protocol/model.ts";
 import { outsideSteps } from "../../../protocol/model/steps.ts";
-import { age, shortId } from "../../../protocol/text.ts";
+import { age, shortId } from "../../../text/format.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { toError } from "../../deciding/loop/propose.ts";

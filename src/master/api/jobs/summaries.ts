@@ -8,7 +8,7 @@ import { fieldIs, parseFilter, type Term } from "../../../protocol/filter.ts";
 import { endStates, jobStates, type JobState } from "../../../protocol/model.ts";
 import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
-import { count } from "../../../protocol/text.ts";
+import { count } from "../../../text/format.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";

@@ -4,7 +4,7 @@
 import type { State } from "../../../core/state.ts";
 import { maySetQueue, type AppScope } from "../../../protocol/access/app-scope.ts";
 import { fieldIs } from "../../../protocol/filter.ts";
-import { nearest } from "../../../protocol/text.ts";
+import { nearest } from "../../../text/format.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext } from "../http/handler.ts";

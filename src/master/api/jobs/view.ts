@@ -7,7 +7,7 @@ import { waitLeft } from "../../../core/explain/wait-left.ts";
 import { heldTasksOf } from "../../../core/flows/held.ts";
 import { blockerOf, phaseOf } from "../../../core/jobs/phases.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
-import { listedCommand } from "../../../protocol/shown-command.ts";
+import { listedCommand } from "../../../display/shown-command.ts";
 import { withoutResumeLabels } from "../../../protocol/compute/resume.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";

@@ -6,7 +6,7 @@
 import { setImmediate } from "node:timers/promises";
 import { limits } from "../../../protocol/limits.ts";
 import { LogRecordReader } from "../../../protocol/log-record.ts";
-import { sizeText } from "../../../protocol/text.ts";
+import { sizeText } from "../../../text/format.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { AttemptEnd, StreamedAttempt } from "./streamed-attempts.ts";
 import { expectsLastPush, isComing, WorkerLog } from "./worker-log.ts";

@@ -9,8 +9,8 @@
 //   for every step that runs: before its first value in an attempt, or else at the attempt's end.
 
 import { onInterval } from "../../../lib/deadline.ts";
-import { withField } from "../../../protocol/data/exact-json.ts";
-import type { StreamItem } from "../../../protocol/data/stream-items.ts";
+import { withField } from "../../../text/exact-json.ts";
+import type { StreamItem } from "../../../values/stream-items.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import { eventText, writeEvents } from "../http/event-stream.ts";

@@ -2,7 +2,7 @@
 
 import { attemptOf, isEnded, isTerminating, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
-import type { StreamEnd } from "../../../protocol/data/stream-items.ts";
+import type { StreamEnd } from "../../../values/stream-items.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";

@@ -5,7 +5,7 @@ import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { unmaskedEraser } from "../../../protocol/log-record.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { capitalized } from "../../../protocol/text.ts";
+import { capitalized } from "../../../text/format.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { BodyStream } from "../http/body-stream.ts";

@@ -3,8 +3,8 @@
 
 import type { Definition } from "../../../core/apps/app.ts";
 import { namedSpec } from "../../../core/apps/named-spec.ts";
-import { unsendable } from "../../../protocol/data/sent-value.ts";
-import { ChangedValue } from "../../../protocol/data/values.ts";
+import { unsendable } from "../../../values/sent-value.ts";
+import { ChangedValue } from "../../../values/bad-value.ts";
 import type { SkeinError } from "../../../protocol/errors.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";

@@ -1,8 +1,8 @@
 // Converts the SQL values in the options of an outbox row. The row is committed before Skein can reject it, so the
 // values that `json_build_object` produces from ordinary columns must be accepted.
 
-import { durationUnits } from "../../../protocol/data/duration.ts";
-import { JsonNumber, parseExact } from "../../../protocol/data/exact-json.ts";
+import { durationUnits } from "../../../protocol/units/duration.ts";
+import { JsonNumber, parseExact } from "../../../text/exact-json.ts";
 import { durationOptions, enqueueOptions } from "../../../protocol/model/job-options.ts";
 import { isObject } from "../http/validation.ts";
 

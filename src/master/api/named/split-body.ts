@@ -1,7 +1,7 @@
 // Splits the body of a large enqueue into its jobs without parsing it. They are then parsed one at a time, so the heap
 // limits the largest job and not the request.
 
-import { stringEnd } from "../../../protocol/data/exact-json.ts";
+import { stringEnd } from "../../../text/exact-json.ts";
 import { limits } from "../../../protocol/limits.ts";
 
 /** The depth of a job in `{"jobs": [job]}`. */

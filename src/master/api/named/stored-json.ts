@@ -1,8 +1,8 @@
 // Compares the input or the event of a call with the one that a job has, which may be a payload (I26).
 
 import { timeoutSignal } from "../../../lib/deadline.ts";
-import { mayRound } from "../../../protocol/data/exact-json.ts";
-import { isSameJson } from "../../../protocol/data/same-value.ts";
+import { mayRound } from "../../../text/exact-json.ts";
+import { isSameJson } from "../../../values/same-value.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { checkRoomToParse } from "../http/request-memory.ts";

@@ -25,7 +25,7 @@ import {
 } from "../tasks/view.ts";
 import { parkedView } from "../../records/parked-view.ts";
 import { whyView } from "../tasks/why.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 
 const recorded: TaskSight = { isRunning: () => false, view: recordedTaskView };
 

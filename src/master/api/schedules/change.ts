@@ -2,7 +2,7 @@
 
 import { storedName } from "../../../core/schedules/app-names.ts";
 import { may } from "../../../protocol/access/may.ts";
-import { exactTime } from "../../../protocol/data/time.ts";
+import { exactTime } from "../../../protocol/units/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ScheduleChangedView } from "../../../protocol/schedules/schedule-routes.ts";

@@ -4,7 +4,7 @@
 import { hash } from "node:crypto";
 import type { Bounds, ScheduleSettings, Timing } from "../../../core/schedules/schedule.ts";
 import { checkOrderedKeySize } from "../../../core/settling/key-checks.ts";
-import { exactTime } from "../../../protocol/data/time.ts";
+import { exactTime } from "../../../protocol/units/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hashPattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";

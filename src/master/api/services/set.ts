@@ -10,7 +10,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { ServiceRoute } from "../../../protocol/model/services.ts";
 import { checkServiceName } from "../../../protocol/services/names.ts";
 import type { ServiceChangedView } from "../../../protocol/services/service-views.ts";
-import { exposureOf } from "../../../protocol/services/service-words.ts";
+import { exposureOf } from "../../../display/service-text.ts";
 import { isAmong } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

@@ -5,7 +5,7 @@ import { isHealthy, jobOf, replicasOf } from "../../../core/services/replicas.ts
 import { servesOf, takesCalls, zoneOf, type Replica } from "../../../core/services/replicas.ts";
 import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
-import { fullCommand } from "../../../protocol/shown-command.ts";
+import { fullCommand } from "../../../display/shown-command.ts";
 import type { AnyItem } from "../../../protocol/past/moment-views.ts";
 import { replicaId } from "../../../protocol/services/calls.ts";
 import { routeText } from "../../../protocol/services/names.ts";

@@ -2,7 +2,7 @@
 
 import { serviceState } from "../../../core/services/status.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
-import { exposureText } from "../../../protocol/services/service-words.ts";
+import { exposureText } from "../../../display/service-text.ts";
 import { explained, lostSecrets, missingGateway } from "../../controllers/services/obstacles.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

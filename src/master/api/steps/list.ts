@@ -3,8 +3,8 @@
 import pLimit, { type LimitFunction } from "p-limit";
 import { isEnded } from "../../../core/columns.ts";
 import type { StepsView, StepView, TryView } from "../../../protocol/apps/step-views.ts";
-import { parseForView } from "../../../protocol/data/decode.ts";
-import { fitsStack } from "../../../protocol/data/exact-json.ts";
+import { parseForView } from "../../../values/decode.ts";
+import { fitsStack } from "../../../text/exact-json.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import {
   isInterrupted,

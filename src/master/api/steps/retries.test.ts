@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
-import { stepKey } from "../../../lib/step-key.ts";
+import { stepKey } from "../../../hashes/step-key.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons, stepsLabel } from "../../../protocol/model.ts";
 import { stepLabel, type StepAsk } from "../../../protocol/model/steps.ts";

@@ -4,7 +4,7 @@
 // reached the leader some time after the measurement, so each gives a latest possible start. The earliest of these is
 // the best estimate: a record that has waited out an outage does not move its step.
 
-import { latestStartOf } from "../../../protocol/apps/step-durations.ts";
+import { latestStartOf } from "../../../display/step-durations.ts";
 import type { RunningStepView, TryView } from "../../../protocol/apps/step-views.ts";
 import type { StepTiming } from "../../../protocol/model/steps.ts";
 import type { JobView, TaskDetailView } from "../../../protocol/views.ts";

@@ -9,7 +9,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { duration } from "../../../protocol/text.ts";
+import { duration } from "../../../text/format.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import { abandonOrder, overdueOf } from "../../workers/overdue-attempts.ts";

@@ -1,10 +1,10 @@
 // Builds the command line of a task from its job's command and its own input.
 
-import { commandArguments } from "../../../protocol/data/command-input.ts";
-import { shownInput } from "../../../protocol/data/decode.ts";
+import { commandArguments } from "../../../values/command-input.ts";
+import { shownInput } from "../../../values/decode.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { Code } from "../../../protocol/model.ts";
-import { fullCommand } from "../../../protocol/shown-command.ts";
+import { fullCommand } from "../../../display/shown-command.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { specOfRow } from "../jobs/view.ts";

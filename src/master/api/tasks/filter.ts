@@ -16,7 +16,7 @@ import {
   type JobPhase,
   type TaskState,
 } from "../../../protocol/model.ts";
-import { count } from "../../../protocol/text.ts";
+import { count } from "../../../text/format.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { Listing } from "../http/list-query.ts";
 import { StateSearch } from "./state-search.ts";

@@ -3,7 +3,7 @@
 import { assignedWall, attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
-import { isSentLayout } from "../../../protocol/data/layout.ts";
+import { isSentLayout } from "../../../values/layout.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import { endReasons, taskState, type Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";

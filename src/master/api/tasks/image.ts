@@ -7,7 +7,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
-import { sizeText } from "../../../protocol/text.ts";
+import { sizeText } from "../../../text/format.ts";
 import { readStart, sendPayload } from "../data/downloads.ts";
 import { answered, type ApiContext, type Call } from "../http/handler.ts";
 import { checkArchived, findJob } from "../jobs/lookup.ts";

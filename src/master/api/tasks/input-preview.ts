@@ -1,6 +1,6 @@
 // Adds each task's input to a list, because people look for "the task for order 4711".
 
-import { inputLabel } from "../../../protocol/data/input-label.ts";
+import { inputLabel } from "../../../display/input-label.ts";
 import { splitLines } from "../../../protocol/lines.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { archiveLimits, type Archive } from "../../storage/archive/archive.ts";

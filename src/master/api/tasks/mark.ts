@@ -7,7 +7,7 @@ import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { listed, shortId, sizeText } from "../../../protocol/text.ts";
+import { listed, shortId, sizeText } from "../../../text/format.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

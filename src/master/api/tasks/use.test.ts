@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { advisedAmounts } from "../../../protocol/compute/advice.ts";
-import { adviceText, useLines } from "../../../protocol/compute/use-text.ts";
+import { adviceText, useLines } from "../../../display/use-text.ts";
 import { jobUseSchema } from "../../../protocol/compute/use-view.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";

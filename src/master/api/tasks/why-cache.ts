@@ -2,8 +2,8 @@
 
 import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 import type { AttemptFacts, CacheMiss } from "../../../protocol/compute/facts.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
+import { shortId } from "../../../text/format.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 
 const misses: Record<CacheMiss["why"], (job: string) => string> = {

@@ -7,7 +7,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { FetchProgress } from "../../../protocol/data/blob-messages.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { taskState, sentFiles } from "../../../protocol/model.ts";
-import { shortId, sizeText } from "../../../protocol/text.ts";
+import { shortId, sizeText } from "../../../text/format.ts";
 import type { HolderFacts } from "../../data/blobs/blobs.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { whereText } from "../../data/relay/words.ts";

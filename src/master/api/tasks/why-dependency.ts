@@ -2,7 +2,7 @@
 
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, type Dependency } from "../../../protocol/model.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, isNotFound, seeJob } from "../jobs/lookup.ts";

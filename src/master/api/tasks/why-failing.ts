@@ -4,7 +4,7 @@ import type { Change } from "../../../core/explain/change.ts";
 import type { Explanation } from "../../../core/explain/explain.ts";
 import type { Outlook } from "../../../core/explain/outlook.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { recentJobsText } from "../../../protocol/apps/task-activity-text.ts";
+import { recentJobsText } from "../../../display/task-activity-text.ts";
 import { stillFailing } from "../../health/alerts/check-apps.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import type { Master } from "../../wiring/parts.ts";

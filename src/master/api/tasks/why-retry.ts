@@ -1,6 +1,6 @@
 // Adds to the explanation of a failed task what speaks against a plain retry.
 
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import type { JobView, WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { seeJob, storedJob } from "../jobs/lookup.ts";

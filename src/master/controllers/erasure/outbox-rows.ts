@@ -7,7 +7,7 @@ import type { JobOutline } from "../../../core/tenancy/inheritance.ts";
 import { databaseOf } from "../../../journal/postgres/database.ts";
 import { OutboxTable, type RowOwner } from "../../../journal/postgres/outbox.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";
-import { JsonNumber, parseExact } from "../../../protocol/data/exact-json.ts";
+import { JsonNumber, parseExact } from "../../../text/exact-json.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
 import { addressOf, topicAt } from "../../../protocol/model/topics.ts";
 import { decodeJob } from "../../storage/archive/job-json.ts";

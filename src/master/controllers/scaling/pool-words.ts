@@ -4,7 +4,7 @@ import { keyRoom, queueRoom } from "../../../core/placement/filters.ts";
 import { isAllowed } from "../../../core/placement/gang-room.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { machineName, type PoolBeat } from "../../../protocol/services/pool-routes.ts";
-import { listed, plural } from "../../../protocol/text.ts";
+import { listed, plural } from "../../../text/format.ts";
 import { fits, roomWithPool, failsToBuild } from "./pool-demand.ts";
 import { keptText, type Pool } from "./pool.ts";
 

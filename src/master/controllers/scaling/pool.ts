@@ -11,7 +11,7 @@ import type { Request } from "../../../core/machine.ts";
 import { words } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import type { PoolBeat, PoolOrders } from "../../../protocol/services/pool-routes.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed } from "../../../text/format.ts";
 import { demandOf, shapeOf, type Shape, type DemandQuery } from "./pool-demand.ts";
 import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
 

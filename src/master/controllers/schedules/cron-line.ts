@@ -2,7 +2,7 @@
 // Quartz and systemd. A schedule stores the translation, so masters of every version plan the same runs.
 
 import type { Timing } from "../../../core/schedules/schedule.ts";
-import { parseDuration } from "../../../protocol/data/duration.ts";
+import { parseDuration } from "../../../protocol/units/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 interface Field {

@@ -8,7 +8,7 @@ import type { Service } from "../../../core/services/service.ts";
 import type { State } from "../../../core/state.ts";
 import type { Serves } from "../../../protocol/model.ts";
 import type { ServiceWhyView } from "../../../protocol/services/service-views.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed } from "../../../text/format.ts";
 import { unseal } from "../../access/sealing.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { preparingReasons } from "../../workers/why-preparing.ts";

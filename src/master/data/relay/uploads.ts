@@ -9,7 +9,7 @@ import { StoreUnavailable } from "../../../lib/objects/object-store.ts";
 import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { sizeText } from "../../../protocol/text.ts";
+import { sizeText } from "../../../text/format.ts";
 import { NoDurablePlace } from "../blobs/replication.ts";
 import { listsKnown, type RelayParts } from "./relay-parts.ts";
 

@@ -1,6 +1,6 @@
 // The phrases about blobs that errors, `skein why` and `skein status` share.
 
-import { lasting, listed } from "../../../protocol/text.ts";
+import { lasting, listed } from "../../../text/format.ts";
 import type { UnavailableCopies } from "../blobs/blobs.ts";
 
 /** Says where the copies of a blob are, when none of them can be read. */

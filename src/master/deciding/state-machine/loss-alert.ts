@@ -6,8 +6,8 @@ import type { Election, State } from "../../../core/state.ts";
 import { lossAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import type { StorageIdentity } from "../../../protocol/model/cluster.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { lossHint } from "../../../protocol/past/loss-words.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
+import { lossHint } from "../../../display/loss-text.ts";
 
 const copied = "the data directory was copied, restored or moved to another disk";
 

@@ -14,7 +14,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { asWaiting, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import { raise } from "./raise.ts";
 
 interface BlockedTask extends PassAttempt {

@@ -3,7 +3,7 @@
 import { jobsUsing, largestJobs } from "../../../core/data/users.ts";
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { count, listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
+import { count, listed, plural, shortId, sizeText } from "../../../text/format.ts";
 import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
 import { anyOf } from "../../data/relay/words.ts";
 import { raise, warn } from "./raise.ts";

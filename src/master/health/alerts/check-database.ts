@@ -4,7 +4,7 @@ import type { Alert } from "../../../protocol/model/alerts.ts";
 import { alertTable } from "../../../protocol/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { plural, sizeText } from "../../../protocol/text.ts";
+import { plural, sizeText } from "../../../text/format.ts";
 import { admissionShare } from "../../storage/disk/database-quota.ts";
 import type { DatabaseQuota, RoomFacts } from "../../storage/disk/database-quota.ts";
 import { stopsWork } from "../../storage/disk/usage-watch.ts";

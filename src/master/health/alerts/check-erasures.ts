@@ -2,7 +2,7 @@
 
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { age } from "../../../protocol/text.ts";
+import { age } from "../../../text/format.ts";
 import type { Erasures } from "../../controllers/erasure/erasures.ts";
 import { bad, warn } from "./raise.ts";
 

@@ -7,7 +7,7 @@ import type { Job, State, Worker } from "../../../core/state.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
 import type { Ages, Alert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, listed, shortId } from "../../../protocol/text.ts";
+import { count, listed, shortId } from "../../../text/format.ts";
 import {
   failsMoreThanOthers,
   shareOf,

@@ -3,10 +3,10 @@
 
 import type { JobLine, Queue, ScannedJob, State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
+import { shellWord } from "../../../text/shell/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
-import { whom } from "../../../protocol/access/whom.ts";
-import { lasting } from "../../../protocol/text.ts";
+import { whom } from "../../../display/whom.ts";
+import { lasting } from "../../../text/format.ts";
 import { warn } from "./raise.ts";
 
 /** A flood is this many waiting jobs that arrived within this time. */

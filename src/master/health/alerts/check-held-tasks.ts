@@ -5,7 +5,7 @@ import { findUnderway } from "../../../core/jobs/underway.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 import { warn } from "./raise.ts";
 

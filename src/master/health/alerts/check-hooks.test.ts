@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { appWorker, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { FlowCluster } from "../../../core/flows/flows.fixture.ts";
 import type { HookChange } from "../../../core/hooks/hook.ts";
-import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
+import { restoredReason } from "../../../display/schedule-text.ts";
 import { checkHooks } from "./check-hooks.ts";
 
 test("a hook that a restore has paused is a warning until somebody pauses it by name", () => {

@@ -5,7 +5,7 @@ import { checkSubmitter } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
+import { restoredReason } from "../../../display/schedule-text.ts";
 import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
 import { raise } from "./raise.ts";
 import { restoredText } from "./sentences.ts";

@@ -6,7 +6,7 @@ import { lacksKey } from "../../../core/apps/lacking-keys.ts";
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 import { warn } from "./raise.ts";
 
 export function checkKeys({ kinds, definitions }: State): Alert[] {

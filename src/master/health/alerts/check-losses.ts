@@ -4,8 +4,8 @@
 import type { State } from "../../../core/state.ts";
 import { lossAlert } from "../../../core/alerts/alert.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { lossHint } from "../../../protocol/past/loss-words.ts";
-import { listed } from "../../../protocol/text.ts";
+import { lossHint } from "../../../display/loss-text.ts";
+import { listed } from "../../../text/format.ts";
 import { bad } from "./raise.ts";
 
 export function checkLosses(state: State): Alert[] {

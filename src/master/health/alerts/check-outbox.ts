@@ -1,7 +1,7 @@
 // Finds rows of the outbox that do not become jobs (I9). Their transactions have committed, so no caller is told.
 
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { age, count, plural } from "../../../protocol/text.ts";
+import { age, count, plural } from "../../../text/format.ts";
 import type { OutboxFacts } from "../../controllers/outbox/drain.ts";
 import { raise } from "./raise.ts";
 

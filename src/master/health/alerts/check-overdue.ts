@@ -5,7 +5,7 @@ import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
-import { count, duration, shortId } from "../../../protocol/text.ts";
+import { count, duration, shortId } from "../../../text/format.ts";
 import type { Overdue } from "../../workers/overdue-attempts.ts";
 import { raise } from "./raise.ts";
 

@@ -9,9 +9,9 @@ import {
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed } from "../../../text/format.ts";
 import { raise } from "./raise.ts";
 
 /** Of the tokens that let a name submit: when the newest was made, and when the last one ends. */

@@ -7,7 +7,7 @@ import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { undoable, UndoCluster } from "../../../core/undos/undos.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import { checkParked } from "./check-parked.ts";
 import { checkUndos } from "./check-undos.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";

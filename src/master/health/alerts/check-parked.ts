@@ -5,10 +5,10 @@ import { codeText, parkedIn, parkedTasks } from "../../../core/parking/parking.t
 import { isRefusedByAll } from "../../../core/parking/trials.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { isOfBundle, refusersText } from "../../../protocol/apps/parked-text.ts";
+import { isOfBundle, refusersText } from "../../../display/parked-text.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, listed, shortId } from "../../../protocol/text.ts";
+import { count, listed, shortId } from "../../../text/format.ts";
 import { raise } from "./raise.ts";
 
 interface RefusedTask {

@@ -8,7 +8,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { RecordedAlert } from "../../../core/alerts/alert.ts";
 import type { Alert, NamedAlert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, duration, listed, shortId } from "../../../protocol/text.ts";
+import { count, duration, listed, shortId } from "../../../text/format.ts";
 import type { Interruption } from "../progress/interruptions.ts";
 import type { Deferring } from "../progress/deferrals.ts";
 import type { ProgressWatch, WorkStall } from "../progress/progress-watch.ts";

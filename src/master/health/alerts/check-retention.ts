@@ -7,7 +7,7 @@ import type { Alert } from "../../../protocol/model/alerts.ts";
 import { moreSpace } from "../../../protocol/data/archive-bounds.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
-import { age, listed, sizeText } from "../../../protocol/text.ts";
+import { age, listed, sizeText } from "../../../text/format.ts";
 import type { ArchiveExtent } from "../../storage/archive/archive.ts";
 import { isAtLimit, type ArchiveLimit } from "../../storage/disk/archive-limit.ts";
 import { chosenKeepMs } from "../../storage/disk/value-retention.ts";

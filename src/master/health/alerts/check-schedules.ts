@@ -2,7 +2,7 @@
 // views of schedules all ask here. A run that fails by itself is a job like any other, and does not stop its schedule.
 
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { shellOperand } from "../../../protocol/command-line.ts";
+import { shellOperand } from "../../../text/shell/command-line.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
 import { stallAfterMs } from "../../../core/jobs/queue.ts";
@@ -18,9 +18,9 @@ import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { vouchingCommand } from "../../../core/tokens/token-table.ts";
 import { alertKey } from "../../../core/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
-import { count, lasting, plural, shortId } from "../../../protocol/text.ts";
-import { lossHint } from "../../../protocol/past/loss-words.ts";
+import { restoredReason } from "../../../display/schedule-text.ts";
+import { count, lasting, plural, shortId } from "../../../text/format.ts";
+import { lossHint } from "../../../display/loss-text.ts";
 import type { StallLevel } from "../progress/stall-timers.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./check-owners.ts";

@@ -6,7 +6,7 @@ import type { Alert } from "../../../protocol/model/alerts.ts";
 import { archiveLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, sizeText } from "../../../protocol/text.ts";
+import { count, sizeText } from "../../../text/format.ts";
 import type { OwnCode } from "../../installation.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { archiveShare, shortageText, type Shortage } from "../../storage/disk/usage-watch.ts";

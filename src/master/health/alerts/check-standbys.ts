@@ -7,7 +7,7 @@ import { isAlertName } from "../../../protocol/alerts.ts";
 import { clockLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { lasting } from "../../../protocol/text.ts";
+import { lasting } from "../../../text/format.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import type { AnnouncedStandby } from "../../masters/peers/presence.ts";
 import { raise, warn } from "./raise.ts";

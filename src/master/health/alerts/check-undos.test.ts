@@ -9,7 +9,7 @@ import { checkStuck } from "./check-tasks.ts";
 import { checkUndos } from "./check-undos.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 import { unlimitedAttempts } from "../../../protocol/model/unlimited-attempts.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 
 const alerts = (state: State) => checkUndos(state, state.time);
 

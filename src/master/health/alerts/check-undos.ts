@@ -9,10 +9,10 @@ import type { Job, State } from "../../../core/state.ts";
 import { overdueUndos, type OverdueUndo } from "../../../core/undos/failing.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
+import { shellWord } from "../../../text/shell/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, duration, shortId } from "../../../protocol/text.ts";
+import { count, duration, shortId } from "../../../text/format.ts";
 import { raise } from "./raise.ts";
 
 interface FailedUndos {

@@ -13,9 +13,9 @@ import type { Alert } from "../../../protocol/model/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
-import { withoutAdvice } from "../../../protocol/old-messages.ts";
+import { withoutAdvice } from "../../old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { listed, plural } from "../../../protocol/text.ts";
+import { listed, plural } from "../../../text/format.ts";
 import { clusterWork, inQueues } from "../metrics/series.ts";
 import { bad, raise, tasksWait, warn, workersLink } from "./raise.ts";
 

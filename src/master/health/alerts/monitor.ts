@@ -24,7 +24,7 @@ import { definitionOf, isStall, subjectOf } from "../../../protocol/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { PeerAlert } from "../../../protocol/peer-messages.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
-import { truncateText } from "../../../protocol/text.ts";
+import { truncateText } from "../../../text/format.ts";
 
 export interface MonitorPorts {
   readonly clock: Clock;

@@ -2,9 +2,9 @@
 // facts of their alert, and in the past tense if the alert is over.
 
 import { timeOfDay } from "../../../core/explain/silence.ts";
-import { who } from "../../../protocol/access/whom.ts";
+import { who } from "../../../display/whom.ts";
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
-import { count, listed, shortId } from "../../../protocol/text.ts";
+import { count, listed, shortId } from "../../../text/format.ts";
 
 export function failingTaskText(
   task: string,

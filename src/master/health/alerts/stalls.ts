@@ -11,7 +11,7 @@ import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { NamedAlert } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { lasting } from "../../../protocol/text.ts";
+import { lasting } from "../../../text/format.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { raise } from "./raise.ts";
 

@@ -16,7 +16,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { Alert, FactsOf } from "../../../protocol/model/alerts.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import { lasting, shortId } from "../../../protocol/text.ts";
+import { lasting, shortId } from "../../../text/format.ts";
 import { measuresOf, type Measure } from "../../storage/archive/named/measures.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import { raise } from "./raise.ts";

@@ -5,8 +5,8 @@
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
+import { listed, plural, shortId, sizeText } from "../../../text/format.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import { factsOf, isOngoing, hasNewCode, isUncomparable, type Finding } from "./finding.ts";
 

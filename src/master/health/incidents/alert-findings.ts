@@ -4,10 +4,10 @@
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import { definitionOf } from "../../../protocol/alerts.ts";
 import { isDrillWorker } from "../../../protocol/model/drills.ts";
-import { retellOldAlert } from "../../../protocol/old-messages.ts";
+import { retellOldAlert } from "../../old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { took } from "../../../protocol/text.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
+import { took } from "../../../text/format.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { failingTaskText, uncomparedWorkerText, pausedQueueText } from "../alerts/sentences.ts";
 import { absorb, factsOf, isUncomparable, named, type Finding } from "./finding.ts";

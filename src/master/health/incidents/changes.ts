@@ -1,9 +1,9 @@
 // Lists what changed around an incident. A report shows these as changes, never as the cause (X18).
 
-import { whom } from "../../../protocol/access/whom.ts";
+import { whom } from "../../../display/whom.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
-import { listed, shortId } from "../../../protocol/text.ts";
+import { listed, shortId } from "../../../text/format.ts";
 import type { ArchiveReads, TimelineRow } from "../../storage/archive/archive.ts";
 import type { NewCode, NewVersion, SpanFacts } from "../../past/incident-facts.ts";
 import { named } from "./finding.ts";

@@ -2,9 +2,9 @@
 
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
-import { oldAlertFacts } from "../../../protocol/old-messages.ts";
+import { oldAlertFacts } from "../../old-messages.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed } from "../../../text/format.ts";
 
 export interface Finding {
   /** An alert's name, or WorkerLost, LeaderLost or LeaderSilent. */

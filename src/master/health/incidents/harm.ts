@@ -1,7 +1,7 @@
 // Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
 
 import { definitionOf } from "../../../protocol/alerts.ts";
-import { count, listed, plural, shortId, took } from "../../../protocol/text.ts";
+import { count, listed, plural, shortId, took } from "../../../text/format.ts";
 import type { AttemptCounts, Failures, NamedJob } from "../../past/incident-facts.ts";
 import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { isOngoing, type Finding } from "./finding.ts";

@@ -9,7 +9,7 @@ import {
   subjectOf,
   type AlertName,
 } from "../../../protocol/alerts.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed } from "../../../text/format.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import {
   aboutAbsence,

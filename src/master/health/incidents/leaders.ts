@@ -4,9 +4,9 @@
 
 import { isStall } from "../../../protocol/alerts.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { took } from "../../../protocol/text.ts";
+import { took } from "../../../text/format.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import type { Arrival } from "./arrivals.ts";
 import { absorb, stopOf, type LeaderEnd, type Finding } from "./finding.ts";

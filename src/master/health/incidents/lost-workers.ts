@@ -1,7 +1,7 @@
 // Finds the workers that were lost, apart from those whose loss was planned (X16).
 
 import { isDrillWorker } from "../../../protocol/model/drills.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { absorb, named, type LeaderEnd, type Finding } from "./finding.ts";

@@ -3,8 +3,8 @@
 
 import { isoTime } from "../../../lib/clock.ts";
 import type { IncidentView, ReportView } from "../../../protocol/past/incident-routes.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { count, plural } from "../../../protocol/text.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
+import { count, plural } from "../../../text/format.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { retries, type Advice, type Now } from "./advice.ts";

@@ -7,7 +7,7 @@ import type { Answer } from "../../../core/refusal.ts";
 import { delay } from "../../../lib/abort.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { PeerStanding } from "../../../protocol/peer-messages.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Standby } from "../peers/peer-ports.ts";
 import type { AnnouncedStandby } from "../peers/presence.ts";

@@ -2,9 +2,9 @@
 
 import type { Leader } from "../../../core/state.ts";
 import type { Journal } from "../../../journal/journal.ts";
-import { withoutMajority } from "../../../lib/journal-file.ts";
+import { withoutMajority } from "../../../locations/journal-advice.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { lasting } from "../../../protocol/text.ts";
+import { lasting } from "../../../text/format.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 const ifSilent: Readonly<Record<string, string>> = {

@@ -10,7 +10,7 @@ import {
   type PeerMessage,
   type ToStandby,
 } from "../../../protocol/peer-messages.ts";
-import { truncateText } from "../../../protocol/text.ts";
+import { truncateText } from "../../../text/format.ts";
 import { checkMessage, kindOf } from "../../access/sockets/check-message.ts";
 
 const schemasFromStandby = byKind(fromStandby);

@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { count, sizeText } from "../../../protocol/text.ts";
+import { count, sizeText } from "../../../text/format.ts";
 import type { Size } from "./recorder.ts";
 
 export type ReplayLimits = Readonly<

@@ -6,7 +6,7 @@ import type { QueueSettings } from "../../../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { WhatIfQuestion } from "../../../protocol/past/what-if-routes.ts";
-import { listed, plural } from "../../../protocol/text.ts";
+import { listed, plural } from "../../../text/format.ts";
 import type { Measured } from "./meter.ts";
 import type { Recorder, WorkerPresence } from "./recorder.ts";
 

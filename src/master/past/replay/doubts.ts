@@ -8,7 +8,7 @@ import type { Job, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import { lasting, plural, shortId } from "../../../protocol/text.ts";
+import { lasting, plural, shortId } from "../../../text/format.ts";
 import type { Counted, Measured } from "./meter.ts";
 import type { Recorder } from "./recorder.ts";
 

@@ -8,7 +8,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { When } from "../../../protocol/past/as-of.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-routes.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import type { Moment, Moments } from "../moments.ts";
 import { Budget, limitsFor } from "./budget.ts";

@@ -2,7 +2,7 @@
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { noPhaseCounts } from "../../../core/jobs/phases.ts";
-import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
+import { totalOf } from "../../../display/task-activity-text.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";

@@ -4,7 +4,7 @@
 import { hash } from "node:crypto";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
-import { failureText } from "../../../protocol/summary-text.ts";
+import { failureText } from "../../../display/summary-text.ts";
 import type { JobFailure } from "../../../protocol/summary-views.ts";
 import { bitOf, stateBit } from "./block-scan.ts";
 import { describeError, type DescribedError } from "./error-kinds.ts";

@@ -2,7 +2,7 @@
 // columns, and a job without them costs nothing.
 
 import type { JobSpec, Labels } from "../../../protocol/model.ts";
-import { shortId } from "../../../protocol/text.ts";
+import { shortId } from "../../../text/format.ts";
 import { decodeJob, type JobJson } from "./job-json.ts";
 
 const traitFields = [

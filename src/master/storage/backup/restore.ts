@@ -22,7 +22,7 @@ import { silentLog } from "../../../lib/log.ts";
 import { allowRemoval, takeFileLock } from "../../../lib/files/file-lock.ts";
 import { syncFolder } from "../../../lib/files/whole-file.ts";
 import { makeDir } from "../../../lib/files/make-dir.ts";
-import { mastersDir } from "../../../lib/master-addresses.ts";
+import { mastersDir } from "../../../locations/master-addresses.ts";
 import { openPayloadStore, type PayloadStore } from "../../../payloads/payload-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { outboxName, ownTokenName } from "../../../protocol/model/cluster.ts";
@@ -42,8 +42,8 @@ import { forgetStore } from "../../../core/store/change.ts";
 import { addLoss } from "../../../core/losses/apply.ts";
 import { lossAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
 import { systemClock } from "../../../lib/clock.ts";
-import { lossHint } from "../../../protocol/past/loss-words.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { lossHint } from "../../../display/loss-text.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 
 export interface RestoreOptions {
   readonly file: string;

@@ -19,12 +19,8 @@ import {
 } from "../../../journal/postgres/secrets.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import { makePrivateDir } from "../../../lib/files/private-files.ts";
-import {
-  isPostgresUrl,
-  journalFile,
-  readJournalUrl,
-  withAbsolutePaths,
-} from "../../../lib/journal-file.ts";
+import { isPostgresUrl, withAbsolutePaths } from "../../../locations/journal-url.ts";
+import { journalFile, readJournalUrl } from "../../../locations/journal-file.ts";
 import type { Log } from "../../../lib/log.ts";
 import { newKey, pinOf } from "../../../lib/tls/certificate.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";

@@ -16,7 +16,7 @@ import {
   type LockWaitOptions,
 } from "../../../lib/files/file-lock.ts";
 import { foreignFiles } from "../../../lib/files/foreign-files.ts";
-import { addressFile, leftAddresses, mastersDir } from "../../../lib/master-addresses.ts";
+import { addressFile, leftAddresses, mastersDir } from "../../../locations/master-addresses.ts";
 import { makeDatabasePrivate, makePrivateDir } from "../../../lib/files/private-files.ts";
 import { writeWholeSync } from "../../../lib/files/whole-file.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";

@@ -8,13 +8,9 @@ import { findJournal } from "../../../journal/postgres/layout.ts";
 import { sql } from "../../../journal/postgres/sql.ts";
 import { movedAway } from "../../../journal/sqlite/errors.ts";
 import { endOfSqliteJournal } from "../../../journal/sqlite/end.ts";
-import {
-  isPostgresUrl,
-  journalFile,
-  readJournalUrl,
-  readMovedTo,
-} from "../../../lib/journal-file.ts";
-import { foldersIn, mastersDir } from "../../../lib/master-addresses.ts";
+import { isPostgresUrl } from "../../../locations/journal-url.ts";
+import { journalFile, readJournalUrl, readMovedTo } from "../../../locations/journal-file.ts";
+import { foldersIn, mastersDir } from "../../../locations/master-addresses.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { DataDir } from "./data-dir.ts";
 

@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { State } from "../../../core/state.ts";
 import { writeWholeSync } from "../../../lib/files/whole-file.ts";
-import { leftAddresses, mastersDir } from "../../../lib/master-addresses.ts";
+import { leftAddresses, mastersDir } from "../../../locations/master-addresses.ts";
 import { networkId } from "../../../lib/network-id.ts";
 
 interface Process {

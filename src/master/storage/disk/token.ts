@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { decodeSaved } from "../../../lib/files/saved-text.ts";
 import { delay } from "../../../lib/abort.ts";
 import { takeFileLock, waitForFileLock } from "../../../lib/files/file-lock.ts";
-import { leftAddresses, mastersDir } from "../../../lib/master-addresses.ts";
+import { leftAddresses, mastersDir } from "../../../locations/master-addresses.ts";
 import { makeWholeSync, writeWholeSync } from "../../../lib/files/whole-file.ts";
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError } from "../../../protocol/errors.ts";

@@ -2,7 +2,8 @@
 
 import type { UrlSource } from "../../../journal/logins.ts";
 import { readSavedText } from "../../../lib/files/saved-text.ts";
-import { isPostgresUrl, journalFile, withAbsolutePaths } from "../../../lib/journal-file.ts";
+import { isPostgresUrl, withAbsolutePaths } from "../../../locations/journal-url.ts";
+import { journalFile } from "../../../locations/journal-file.ts";
 import type { Log } from "../../../lib/log.ts";
 import { setSharedFile } from "./key-files.ts";
 

@@ -7,7 +7,7 @@ import { systemClock, type CancelTimer } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { sizeText } from "../../../protocol/text.ts";
+import { sizeText } from "../../../text/format.ts";
 import type { Archive } from "../archive/archive.ts";
 import type { DatabaseQuota } from "./database-quota.ts";
 import type { EarlyTrims } from "./early-trims.ts";

@@ -27,7 +27,7 @@ import {
   pieceFlags,
   type LogPiece,
 } from "../../../protocol/log-push.ts";
-import { sentenceTime } from "../../../protocol/past/local-times.ts";
+import { sentenceTime } from "../../../text/local-times.ts";
 import { isBundled } from "./log-bundles.ts";
 import type { LogStore } from "./log-store.ts";
 

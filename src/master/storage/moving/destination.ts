@@ -9,7 +9,7 @@ import { beginPostgresJournal, reserveSchema } from "../../../journal/postgres/b
 import type { Database } from "../../../journal/postgres/database.ts";
 import { findJournal } from "../../../journal/postgres/layout.ts";
 import { setMoving } from "../../../journal/postgres/memos.ts";
-import { isPostgresUrl } from "../../../lib/journal-file.ts";
+import { isPostgresUrl } from "../../../locations/journal-url.ts";
 import type { Log } from "../../../lib/log.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { storeSecretsOf } from "../disk/cluster-secrets.ts";

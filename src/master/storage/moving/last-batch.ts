@@ -16,7 +16,7 @@ import { JournalHalt } from "../../../journal/halt.ts";
 import type { AppendResult, EncodedBatch, Journal } from "../../../journal/journal.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import { mastersDir } from "../../../lib/master-addresses.ts";
+import { mastersDir } from "../../../locations/master-addresses.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { openHistory } from "../history/history.ts";

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { openJournal } from "../../../journal/engines.ts";
 import { endSqliteJournal } from "../../../journal/sqlite/end.ts";
-import { writeJournalUrl } from "../../../lib/journal-file.ts";
+import { writeJournalUrl } from "../../../locations/journal-file.ts";
 import { silentLog as log } from "../../../lib/log.ts";
 import { prepareLastBatch } from "./last-batch.ts";
 

@@ -8,12 +8,12 @@ import { mayHoldData } from "../../../core/data/holders.ts";
 import { isAway } from "../../../core/workers/worker.ts";
 import type { State } from "../../../core/state.ts";
 import type { Log } from "../../../lib/log.ts";
-import { mastersDir } from "../../../lib/master-addresses.ts";
+import { mastersDir } from "../../../locations/master-addresses.ts";
 import { listBlobFiles } from "../../../payloads/blobs/blob-files.ts";
 import { openPayloadStore } from "../../../payloads/payload-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { namePattern } from "../../../protocol/ids.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed } from "../../../text/format.ts";
 
 export interface StoredOptions {
   readonly dataDir: string;

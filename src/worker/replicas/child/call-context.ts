@@ -1,14 +1,14 @@
 // The `ctx` argument of a task's `run` in a call. Job, task and attempt are those of the replica.
 
-import { checkMethods } from "../../../protocol/calls/check-call.ts";
-import { removedMembers } from "../../../protocol/removed-names.ts";
-import { contextSignatures, logSignatures } from "../../../protocol/policy/context-signatures.ts";
-import { correctionOf } from "../../../protocol/data/limit-uses.ts";
+import { checkMethods } from "../../../options/checker/check-call.ts";
+import { removedMembers } from "../../../options/checker/removed-names.ts";
+import { contextSignatures, logSignatures } from "../../../options/context-signatures.ts";
+import { correctionOf } from "../../../options/limit-uses.ts";
 import {
   RetryAfter,
   type RetryAfterOptions,
   type RetryTime,
-} from "../../../protocol/data/retry-after.ts";
+} from "../../../options/retry-after.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { taskLog } from "../../slots/child/process-scope.ts";
 import type { SlotTaskLog } from "../../slots/child/slot-scope.ts";

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { FastResponse, NodeRequest, patchGlobalRequest } from "srvx/node";
-import { toTaskError } from "../../slots/common/task-errors.ts";
+import { toTaskError } from "../../outcomes/task-errors.ts";
 import { sendResponse, withTrueFields } from "./fetch-response.ts";
 import type { Handler } from "./module-server.ts";
 

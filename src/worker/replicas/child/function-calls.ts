@@ -4,9 +4,9 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { isInstance } from "../../../lib/untrusted.ts";
-import { validateJson } from "../../../lib/validate-json.ts";
-import { asInput, codecMark } from "../../../protocol/data/codec.ts";
-import { parseDuration } from "../../../protocol/data/duration.ts";
+import { validateJson } from "../../../values/validate-json.ts";
+import { asInput, codecMark } from "../../../values/codec.ts";
+import { parseDuration } from "../../../protocol/units/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ServedFunction } from "../../../protocol/model/services.ts";
@@ -16,12 +16,12 @@ import { slotEnd, taskLog } from "../../slots/child/process-scope.ts";
 import { taskNamed } from "../../slots/child/slot-module.ts";
 import { ModuleProblem, type TaskDefinition } from "../../slots/child/slot-scope.ts";
 import { serialise } from "../../slots/child/slot-result.ts";
-import { toTaskError } from "../../slots/common/task-errors.ts";
+import { toTaskError } from "../../outcomes/task-errors.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import { CallContext, type ReplicaAccess } from "./call-context.ts";
 import { type Handler, sendJson, sendProblem } from "./module-server.ts";
 import { issuesText } from "../../slots/common/input-issues.ts";
-import { timeSpan, truncateText } from "../../../protocol/text.ts";
+import { timeSpan, truncateText } from "../../../text/format.ts";
 
 interface Prepared {
   readonly task: TaskDefinition;

@@ -4,7 +4,7 @@
 import { Socket } from "node:net";
 import { Worker } from "node:worker_threads";
 import type { EndReason, TaskError } from "../../../protocol/model.ts";
-import type { SlotSecrets } from "../../slots/common/process-secrets.ts";
+import type { SlotSecrets } from "../../secrets/process-secrets.ts";
 import { killSlot } from "../../slots/common/kill-slot.ts";
 import { slotFolder } from "../../slots/child/own-folder.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";

@@ -4,9 +4,9 @@
 // retry may see a shorter list. Jobs are stored under these keys, so their derivation must not change in later versions.
 
 import { hash } from "node:crypto";
-import { fitsStack } from "../../../protocol/data/exact-json.ts";
-import { canonicalText } from "../../../protocol/data/same-value.ts";
-import { hasTagKey, namedInput } from "../../../protocol/data/sent-value.ts";
+import { fitsStack } from "../../../text/exact-json.ts";
+import { canonicalText } from "../../../values/same-value.ts";
+import { hasTagKey, namedInput } from "../../../values/sent-value.ts";
 import type { JobToEnqueue } from "./slot-sdk.ts";
 
 /** The same length as a random id. */

@@ -4,12 +4,12 @@
 // create a second child. It then makes a call with another name instead, which parks its job.
 
 import { isStepName } from "../../../protocol/apps/step-name.ts";
-import { encodeValue } from "../../../protocol/data/encode.ts";
+import { encodeValue } from "../../../values/encode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { receiptsName } from "../../../protocol/model/steps.ts";
-import { effectName } from "../steps/effect-names.ts";
-import { hashInputs } from "../steps/invoke-inputs.ts";
-import type { EffectVerdict } from "../steps/step-call.ts";
+import { effectName } from "../../steps/effect-names.ts";
+import { hashInputs } from "../../steps/invoke-inputs.ts";
+import type { EffectVerdict } from "../../steps/step-call.ts";
 import { digestOf, Ranks } from "./call-keys.ts";
 import { declared, noteRejection, type EffectPorts } from "./tracking.ts";
 

@@ -1,7 +1,7 @@
 // The calls about named jobs, for a connection that is not open yet.
 
-import { capture } from "../../../protocol/data/capture.ts";
-import { checkList } from "../../../protocol/data/plain-json.ts";
+import { capture } from "../../../values/capture.ts";
+import { checkList } from "../../../options/checker/plain-json.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { standIn } from "../common/stand-in.ts";
 import { handledIfOver } from "./attempt-over.ts";

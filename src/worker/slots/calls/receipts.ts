@@ -8,7 +8,7 @@
 import { clearTimeout, setTimeout } from "node:timers";
 import { limits } from "../../../protocol/limits.ts";
 import { outsideSteps, receiptsName, type StepAsk } from "../../../protocol/model/steps.ts";
-import type { StepAnswer, StepPort, StepRequest } from "../steps/step-port.ts";
+import type { StepAnswer, StepPort, StepRequest } from "../../steps/step-port.ts";
 
 /** With 64 bits, a task would need billions of enqueues to confuse two of them. */
 const keyChars = 16;

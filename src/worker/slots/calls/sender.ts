@@ -3,7 +3,7 @@
 // This happens after a call has got its key, because the key of a task's call must be the same as before jobs inherited.
 
 import { jobSender, sendNamed } from "../../../protocol/data/slot-mark.ts";
-import { checkList } from "../../../protocol/data/plain-json.ts";
+import { checkList } from "../../../options/checker/plain-json.ts";
 import { senderFields, type NamedCalls, type SenderFields } from "./slot-sdk.ts";
 
 export function sentBy(sender: SenderFields | undefined, calls: NamedCalls): NamedCalls {

@@ -2,10 +2,10 @@
 
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
-import { checkMethods } from "../../../protocol/calls/check-call.ts";
-import { capture, captureInputs } from "../../../protocol/data/capture.ts";
-import { attemptSignatures, putSource } from "../../../protocol/policy/context-signatures.ts";
-import { removedMembers } from "../../../protocol/removed-names.ts";
+import { checkMethods } from "../../../options/checker/check-call.ts";
+import { capture, captureInputs } from "../../../values/capture.ts";
+import { attemptSignatures, putSource } from "../../../options/context-signatures.ts";
+import { removedMembers } from "../../../options/checker/removed-names.ts";
 import { standIn, type AtOnce } from "../common/stand-in.ts";
 import type { ChildCall } from "./child-names.ts";
 import { namedCallsBy } from "./named-stand-ins.ts";

@@ -2,7 +2,7 @@
 
 import { isProxy } from "node:util/types";
 import { handledIf } from "../../../lib/handled.ts";
-import type { EffectVerdict } from "../steps/step-call.ts";
+import type { EffectVerdict } from "../../steps/step-call.ts";
 import { isOfEndedAttempt } from "./attempt-over.ts";
 
 /** Settles as the call does. Call it before the function yields to the event loop. */

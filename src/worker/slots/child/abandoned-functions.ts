@@ -8,7 +8,7 @@ import { setImmediate } from "node:timers";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SlotFollowUps } from "../common/wire.ts";
-import { lateError } from "../steps/step-texts.ts";
+import { lateError } from "../../steps/step-texts.ts";
 import { collectGarbage } from "../../../lib/forced-gc.ts";
 
 const tickMs = 1_000;

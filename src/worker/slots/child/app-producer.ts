@@ -6,14 +6,14 @@
 // app, which every call outside an attempt uses.
 
 import { randomUUID } from "node:crypto";
-import { capture } from "../../../protocol/data/capture.ts";
+import { capture } from "../../../values/capture.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
 import { namedStandIn } from "../calls/named-stand-ins.ts";
 import { load, type NamedCalls, namedCallsOf, type Skein } from "../calls/slot-sdk.ts";
-import { checkList } from "../../../protocol/data/plain-json.ts";
+import { checkList } from "../../../options/checker/plain-json.ts";
 
 interface ProducerHost extends AttemptHost {
   readonly isInSetup: boolean;

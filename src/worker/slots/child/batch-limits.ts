@@ -1,10 +1,10 @@
 // Tells the leader what a batch has really cost, and when its call was sent (S19). Other tasks do that through their
 // steps, which a batch does not have.
 
-import { correctionOf, taskUsesOf } from "../../../protocol/data/limit-uses.ts";
+import { correctionOf, taskUsesOf } from "../../../options/limit-uses.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { LimitAsk } from "../../../protocol/model/call-limits.ts";
-import { nodeTimers } from "../steps/step-port.ts";
+import { nodeTimers } from "../../steps/step-port.ts";
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
 

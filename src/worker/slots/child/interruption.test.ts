@@ -6,7 +6,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import { isInterrupted, recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
 import { HostedRunner } from "../../hosted/hosted-runner.ts";
 import type { SlotJob } from "../common/wire.ts";
-import type { StepPort, FunctionEnd } from "../steps/step-port.ts";
+import type { StepPort, FunctionEnd } from "../../steps/step-port.ts";
 import type { SlotTaskContext } from "./slot-context.ts";
 import { SlotEnd } from "./slot-scope.ts";
 import { SlotSkein } from "./slot-skein.ts";

@@ -7,7 +7,7 @@
 
 import { asError } from "../../../lib/as-error.ts";
 import { timeoutCodes } from "../common/wire.ts";
-import { interruptedResult } from "../steps/step-texts.ts";
+import { interruptedResult } from "../../steps/step-texts.ts";
 import { abortError, type AttemptHost, type RunnerAttempt, warn } from "./slot-attempt.ts";
 
 /** Returns the abort that the attempt's code may have seen by now. */

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { checkCall } from "../../../protocol/calls/check-call.ts";
-import { names } from "../../../protocol/calls/signature.ts";
+import { checkCall } from "../../../options/checker/check-call.ts";
+import { names } from "../../../options/checker/signature.ts";
 import { judgeOldCall } from "./old-bundles.ts";
 
 test("stored code continues after an option that 0.11.0 ignored, but not after one that it refused", () => {

@@ -5,13 +5,13 @@
 // Code is old unless it carries `skeinCurrent`. A definition of 0.1.0 also lacks a codec, and gets plain JSON wherever
 // the slot looks for `codecMark`.
 
-import { offerJudge, type InvalidCall } from "../../../protocol/calls/invalid-call.ts";
-import type { Verdict } from "../../../protocol/calls/invalid-call.ts";
-import { setBufferFields } from "../../../protocol/data/binary.ts";
+import { offerJudge, type InvalidCall } from "../../../options/checker/invalid-call.ts";
+import type { Verdict } from "../../../options/checker/invalid-call.ts";
+import { setBufferFields } from "../../../values/binary.ts";
 import { sendNamed, skeinCurrent } from "../../../protocol/data/slot-mark.ts";
-import { valueRules } from "../../../protocol/data/values.ts";
+import { valueRules } from "../../../values/value-rules.ts";
 import { begunIn, type StepRecord } from "../../../protocol/model/steps.ts";
-import { eitherName, withOlderNames } from "../../../protocol/policy/older-names.ts";
+import { eitherName, withOlderNames } from "../../../options/older-names.ts";
 import {
   callsInTask,
   enqueueSql,

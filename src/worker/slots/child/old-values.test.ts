@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { decodeValue } from "../../../protocol/data/decode.ts";
-import { namedInput } from "../../../protocol/data/sent-value.ts";
+import { decodeValue } from "../../../values/decode.ts";
+import { namedInput } from "../../../values/sent-value.ts";
 import { skeinCurrent } from "../../../protocol/data/slot-mark.ts";
 import { chooseValueRules } from "./old-bundles.ts";
 

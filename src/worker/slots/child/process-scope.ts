@@ -2,9 +2,9 @@
 
 import { basename } from "node:path";
 import { limits } from "../../../protocol/limits.ts";
-import { readSecrets } from "../common/process-secrets.ts";
+import { readSecrets } from "../../secrets/process-secrets.ts";
 import { taskLogAt } from "../common/task-log.ts";
-import { codeDigest } from "../steps/code-digest.ts";
+import { codeDigest } from "../../steps/code-digest.ts";
 import { slotFolder } from "./own-folder.ts";
 import { checkInBundle, foundByName, hintForTask, loadTask, slotApp } from "./slot-module.ts";
 import { SlotEnd, type SlotScope, type SlotTaskLog } from "./slot-scope.ts";

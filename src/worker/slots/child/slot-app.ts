@@ -6,14 +6,14 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { appEnvName, functionText, hashOfNames } from "../common/app-launch.ts";
 import type { AppExports, AppOrder } from "../common/app-launch.ts";
 import { causePrefix } from "../../../protocol/model.ts";
-import { toTaskError } from "../common/task-errors.ts";
+import { toTaskError } from "../../outcomes/task-errors.ts";
 import type { SlotDescribed, SlotLeaving, SlotReady } from "../common/wire.ts";
 import { adoptApp, offerProducer, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
 import type { NamedCalls } from "../calls/slot-sdk.ts";
 import type { Wrap } from "./slot-wrap.ts";
-import { codeDigest } from "../steps/code-digest.ts";
-import { checkList } from "../../../protocol/data/plain-json.ts";
+import { codeDigest } from "../../steps/code-digest.ts";
+import { checkList } from "../../../options/checker/plain-json.ts";
 
 const appMark = Symbol.for("skein.app");
 const stackLinesMax = 12;

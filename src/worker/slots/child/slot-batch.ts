@@ -2,14 +2,14 @@
 //
 // The function runs in the context of the head. So that attempt has the batch's output, its timeouts and its abort.
 
-import { stepKey } from "../../../lib/step-key.ts";
-import { validateJson } from "../../../lib/validate-json.ts";
-import { asInput, codecMark } from "../../../protocol/data/codec.ts";
+import { stepKey } from "../../../hashes/step-key.ts";
+import { validateJson } from "../../../values/validate-json.ts";
+import { asInput, codecMark } from "../../../values/codec.ts";
 import type { SlotGive } from "../common/wire.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
 import { outcomesOf, refusedInBatch } from "../common/batch-outcomes.ts";
 import { issuesText } from "../common/input-issues.ts";
-import { errorJson, toTaskError } from "../common/task-errors.ts";
+import { errorJson, toTaskError } from "../../outcomes/task-errors.ts";
 import { setCostOf, untilTold } from "./batch-limits.ts";
 import { checkReturn } from "./interruption.ts";
 import { isLastAttempt } from "./slot-attempt.ts";

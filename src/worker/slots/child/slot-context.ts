@@ -6,19 +6,19 @@ import type { StoredFile } from "../../../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../../../lib/log.ts";
 import { orElse } from "../../../lib/untrusted.ts";
 import { withoutResumeLabels } from "../../../protocol/compute/resume.ts";
-import { checked, checkMethods } from "../../../protocol/calls/check-call.ts";
-import { removedMembers } from "../../../protocol/removed-names.ts";
+import { checked, checkMethods } from "../../../options/checker/check-call.ts";
+import { removedMembers } from "../../../options/checker/removed-names.ts";
 import {
   attemptSignatures,
   contextSignatures,
   logSignatures,
-} from "../../../protocol/policy/context-signatures.ts";
-import { capture } from "../../../protocol/data/capture.ts";
+} from "../../../options/context-signatures.ts";
+import { capture } from "../../../values/capture.ts";
 import {
   RetryAfter,
   type RetryAfterOptions,
   type RetryTime,
-} from "../../../protocol/data/retry-after.ts";
+} from "../../../options/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { makeAssignable } from "../common/assignable.ts";
@@ -45,12 +45,12 @@ import { encodeSave } from "./slot-result.ts";
 import { handledIfOver } from "../calls/attempt-over.ts";
 import { producerOf } from "./slot-producers.ts";
 import type { SlotSkein } from "./slot-skein.ts";
-import { Bursts } from "../steps/bursts.ts";
-import { stepCall, stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
-import { never } from "../steps/step-port.ts";
+import { Bursts } from "../../steps/bursts.ts";
+import { stepCall, stepCallsOf, type SlotStepCalls } from "../../steps/step-calls.ts";
+import { never } from "../../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
-import type { StepRun } from "../steps/step-run.ts";
-import { failuresIn } from "../steps/step-work.ts";
+import type { StepRun } from "../../steps/step-run.ts";
+import { failuresIn } from "../../steps/step-work.ts";
 import { attemptsAsNumber } from "../../../protocol/model/unlimited-attempts.ts";
 
 /** A task definition, and what its `setup` has returned. */

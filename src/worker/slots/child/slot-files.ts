@@ -6,7 +6,7 @@ import { Unanswered } from "../calls/attempt-over.ts";
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import { type FileAccess, type FileSlice, StoredFile } from "../../../files/stored-file.ts";
 import { handledIf } from "../../../lib/handled.ts";
-import { decodeValue } from "../../../protocol/data/decode.ts";
+import { decodeValue } from "../../../values/decode.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Answers, Question, Refusal, SlotAnswer } from "../common/file-questions.ts";

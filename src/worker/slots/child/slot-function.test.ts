@@ -4,7 +4,7 @@
 import { randomUUID } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
 import { z } from "zod";
-import { capture } from "../../../protocol/data/capture.ts";
+import { capture } from "../../../values/capture.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
 import { processScope } from "./process-scope.ts";
@@ -12,7 +12,7 @@ import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotTaskContext } from "./slot-context.ts";
 import { FunctionRunner } from "./slot-function.ts";
 import { SlotSkein } from "./slot-skein.ts";
-import type { StepPort } from "../steps/step-port.ts";
+import type { StepPort } from "../../steps/step-port.ts";
 
 let isPast = false;
 afterEach(() => void vi.restoreAllMocks());

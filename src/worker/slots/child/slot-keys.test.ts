@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { stepKey } from "../../../lib/step-key.ts";
+import { stepKey } from "../../../hashes/step-key.ts";
 import type { RangeOrigin } from "../../../protocol/model.ts";
 import type { RunnerAttempt } from "./slot-attempt.ts";
 import { stepKeyOf } from "./slot-keys.ts";

@@ -6,7 +6,7 @@ import type { NamedFiles } from "../../../protocol/compute/facts.ts";
 import type { Writable } from "node:stream";
 import { setImmediate } from "node:timers";
 import { encodeSlotFrame } from "../common/frames.ts";
-import type { SlotSecrets } from "../common/process-secrets.ts";
+import type { SlotSecrets } from "../../secrets/process-secrets.ts";
 import { encodeRow, printCode, type RowBuffer } from "../common/rows.ts";
 import type { FromSlot, SharedNews, SlotDescribed } from "../common/wire.ts";
 import type { UnstoredReason } from "../../../protocol/compute/cache.ts";

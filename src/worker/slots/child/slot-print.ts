@@ -6,8 +6,8 @@
 import type { Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { limits } from "../../../protocol/limits.ts";
-import { processMask } from "../common/process-secrets.ts";
-import { MaskedOutput, type Print } from "../common/secret-mask.ts";
+import { processMask } from "../../secrets/process-secrets.ts";
+import { MaskedOutput, type Print } from "../../secrets/secret-mask.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import type { SlotScope } from "./slot-scope.ts";

@@ -1,11 +1,11 @@
 // Ties the calls of every producer in the process to the attempt whose task makes them.
 
-import { offerJudge } from "../../../protocol/calls/invalid-call.ts";
+import { offerJudge } from "../../../options/checker/invalid-call.ts";
 import { sentBy } from "../calls/sender.ts";
 import { offerCalls, type CallingTask } from "../calls/slot-sdk.ts";
 import { currentCode } from "../calls/task-code.ts";
 import { TaskProducer } from "../calls/task-producer.ts";
-import { originOfCode } from "../steps/call-scope.ts";
+import { originOfCode } from "../../steps/call-scope.ts";
 import { type AttemptHost, mayHaveRecords, type RunnerAttempt } from "./slot-attempt.ts";
 import { effectsOf, skeinOf, stepsOf, warn } from "./slot-attempt.ts";
 import { judgeOldCall } from "./old-bundles.ts";

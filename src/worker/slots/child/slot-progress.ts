@@ -3,7 +3,7 @@
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import type { Progress } from "../../../protocol/apps/suspension.ts";
-import { processMask } from "../common/process-secrets.ts";
+import { processMask } from "../../secrets/process-secrets.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 
 const progressMs = 50;

@@ -18,7 +18,7 @@ import { processScope } from "./process-scope.ts";
 import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { cell, claim, phase, type RowBuffer } from "../common/rows.ts";
-import { errorJson } from "../common/task-errors.ts";
+import { errorJson } from "../../outcomes/task-errors.ts";
 import type {
   SlotAbort,
   SlotGive,

@@ -4,11 +4,11 @@
 import { getEventListeners } from "node:events";
 import { asError } from "../../../lib/as-error.ts";
 import type { LogFields, LogLevel } from "../../../lib/log.ts";
-import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
+import type { codecMark, ValueCodec } from "../../../values/codec.ts";
 import type { InputIssue } from "../common/input-issues.ts";
 import type { SlotJob } from "../common/wire.ts";
-import type { TaskChanges } from "../../../protocol/policy/policy.ts";
-import type { ErrorClass } from "../steps/error-shape.ts";
+import type { TaskChanges } from "../../../options/policy.ts";
+import type { ErrorClass } from "../../steps/error-shape.ts";
 import type { SkeinScope } from "./slot-skein.ts";
 import type { Wrap } from "./slot-wrap.ts";
 

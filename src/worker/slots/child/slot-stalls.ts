@@ -6,7 +6,7 @@
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import { waitsRetryMs } from "../../../protocol/errors.ts";
-import { capitalized } from "../../../protocol/text.ts";
+import { capitalized } from "../../../text/format.ts";
 import { stallNoticeMs, type Stall } from "../common/file-questions.ts";
 
 export interface StallsPorts {

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";
-import { nodeTimers, type StepPort } from "../steps/step-port.ts";
+import { nodeTimers, type StepPort } from "../../steps/step-port.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotTaskContext } from "./slot-context.ts";
 import { FunctionRunner } from "./slot-function.ts";

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { decodeValue } from "../../../protocol/data/decode.ts";
+import { decodeValue } from "../../../values/decode.ts";
 import { undoneFor } from "./old-bundles.ts";
 import { undoneTask } from "./undone-task.ts";
 import type { StepRecord } from "../../../protocol/model/steps.ts";

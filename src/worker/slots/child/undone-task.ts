@@ -1,17 +1,17 @@
 // Builds the third argument of an `undo` from the records of its task. It needs no slot, so `runTask` uses it too.
 
-import type { KeySource } from "../../../lib/step-key.ts";
-import { checkMethods } from "../../../protocol/calls/check-call.ts";
-import { removedMembers } from "../../../protocol/removed-names.ts";
-import { undoneSignatures } from "../../../protocol/policy/context-signatures.ts";
+import type { KeySource } from "../../../hashes/step-key.ts";
+import { checkMethods } from "../../../options/checker/check-call.ts";
+import { removedMembers } from "../../../options/checker/removed-names.ts";
+import { undoneSignatures } from "../../../options/context-signatures.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { checkStepName } from "../../../protocol/apps/step-name.ts";
 import type { StepEvidence } from "../../../protocol/model/step-evidence.ts";
 import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
-import { Renames } from "../steps/changes.ts";
-import { isSameCode } from "../steps/code-digest.ts";
-import type { StepHost, StepPort } from "../steps/step-port.ts";
-import { jsonOf, unusableValue, valueIn } from "../steps/step-values.ts";
+import { Renames } from "../../steps/changes.ts";
+import { isSameCode } from "../../steps/code-digest.ts";
+import type { StepHost, StepPort } from "../../steps/step-port.ts";
+import { jsonOf, unusableValue, valueIn } from "../../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { SkeinError } from "../../../protocol/errors.ts";

@@ -20,9 +20,9 @@ import { isLocalName, windowsNameRule, withSlashes } from "../../../lib/platform
 import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
 import { keptMode, partsOf, quoted, TarError } from "../../../lib/tar/format.ts";
 import { unpackFolder } from "../../../lib/tar/unpack.ts";
-import { toPlain } from "../../../protocol/data/decode.ts";
+import { toPlain } from "../../../values/decode.ts";
 import { withoutKept } from "../../../protocol/data/kept-files.ts";
-import { isSentLayout, layoutsIn, type SentFile } from "../../../protocol/data/layout.ts";
+import { isSentLayout, layoutsIn, type SentFile } from "../../../values/layout.ts";
 import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";

@@ -8,7 +8,7 @@ import { existsSync, readdirSync, readlinkSync, realpathSync } from "node:fs";
 import type { Clock } from "../../../lib/clock.ts";
 import { statFields } from "../../../lib/proc.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { duration, listed } from "../../../protocol/text.ts";
+import { duration, listed } from "../../../text/format.ts";
 import { isCommandLeft } from "../common/descendants.ts";
 import { cookieName, hasGroup, isOf, listPids, readProc } from "../common/process-tree.ts";
 import { isRealPipe } from "../common/real-pipes.ts";

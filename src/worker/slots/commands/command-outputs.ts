@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { ageOn, timeline } from "../../../lib/tar/ages.ts";
 import { keptMode, quoted } from "../../../lib/tar/format.ts";
 import { innerTarget } from "../../../lib/tar/pack.ts";
-import type { LayoutEntry } from "../../../protocol/data/layout.ts";
+import type { LayoutEntry } from "../../../values/layout.ts";
 import { usualFileMode } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { slotFolder } from "../child/own-folder.ts";

@@ -1,6 +1,6 @@
 // Gives a command of --here what its submitter's shell would: the variables, the functions and the umask (K11).
 
-import { readVariables, type SavedVariables } from "../../../lib/variables-file.ts";
+import { readVariables, type SavedVariables } from "../../../files/variables-file.ts";
 import { savedVariablesName } from "../../../protocol/compute/saved-variables.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { SlotCode, SlotJob } from "../common/wire.ts";

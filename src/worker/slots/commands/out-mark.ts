@@ -1,7 +1,7 @@
 // Replaces the mark that stands for {out} in a command that has its own working directory.
 
 import { isWindows } from "../../../lib/platform.ts";
-import { shellWord } from "../../../protocol/command-line.ts";
+import { shellWord } from "../../../text/shell/command-line.ts";
 import { outMark } from "../../../protocol/data/kept-files.ts";
 import type { CommandCode } from "../../../protocol/model.ts";
 import { shortPathTo } from "../common/short-folder.ts";

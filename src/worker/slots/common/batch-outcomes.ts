@@ -3,7 +3,7 @@
 import { types } from "node:util";
 import { fieldOf, isInstance } from "../../../lib/untrusted.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural } from "../../../text/format.ts";
 
 /** An error or a rejected promise fails its own input. @throws SkeinError `invalid` unless there are `count` outcomes */
 export async function outcomesOf(

@@ -1,7 +1,7 @@
 // Writes a command's stdout to its log. Stdout is a value, so whatever masking changes is also kept as it was (Y7).
 
 import { stdoutSecretMark } from "../../../protocol/data/command-result.ts";
-import type { Print, SecretMask } from "./secret-mask.ts";
+import type { Print, SecretMask } from "../../secrets/secret-mask.ts";
 
 export class CommandStdout {
   readonly #mask: SecretMask;

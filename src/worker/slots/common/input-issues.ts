@@ -1,6 +1,6 @@
 // Describes why an input failed the validation of a task's schema.
 
-import { dateAdvice } from "../../../lib/validate-json.ts";
+import { dateAdvice } from "../../../values/validate-json.ts";
 
 export interface InputIssue {
   readonly message: string;

@@ -2,7 +2,7 @@
 // once, while the SDK behind it takes longer to load than most tasks take to run.
 
 import { delegating } from "../../../lib/delegating.ts";
-import { capture } from "../../../protocol/data/capture.ts";
+import { capture } from "../../../values/capture.ts";
 
 type Method = (...values: unknown[]) => unknown;
 

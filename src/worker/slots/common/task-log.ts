@@ -3,17 +3,17 @@
 
 import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
 import { fieldOf, orElse } from "../../../lib/untrusted.ts";
-import { redact, redactError, redactField, redactResponse } from "../../../protocol/data/redact.ts";
+import { redact, redactError, redactField, redactResponse } from "../../../values/redact.ts";
 import {
   hasToJson,
   ignoreFailure,
   isError,
   isHttpResponse,
   isNodeStream,
-} from "../../../protocol/data/values.ts";
-import { processMask } from "./process-secrets.ts";
-import { whyNotStored } from "./returned-value.ts";
-import { toTaskError } from "./task-errors.ts";
+} from "../../../values/inspect.ts";
+import { processMask } from "../../secrets/process-secrets.ts";
+import { whyNotStored } from "../../outcomes/returned-value.ts";
+import { toTaskError } from "../../outcomes/task-errors.ts";
 
 const depthMax = 64;
 /** A line is truncated at about this size, so that it fits the buffer of a hosted worker. */

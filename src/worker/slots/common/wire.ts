@@ -6,10 +6,10 @@
 // may move or disappear while that release reads it.
 
 import type { NamedFiles } from "../../../protocol/compute/facts.ts";
-import type { LayoutEntry } from "../../../protocol/data/layout.ts";
+import type { LayoutEntry } from "../../../values/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
 import type { BatchOrder } from "../../../protocol/model/batching.ts";
-import type { readVariables } from "../../../lib/variables-file.ts";
+import type { readVariables } from "../../../files/variables-file.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type {
   Amounts,

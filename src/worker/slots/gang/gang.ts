@@ -1,9 +1,9 @@
 // `ctx.gang` as a task sees it. It checks the arguments, keeps the messages that a rank sends to itself, and
 // leaves the rest to the network (mesh.ts). A task outside a gang gets a gang of one, which has no network.
 
-import { checkMethods } from "../../../protocol/calls/check-call.ts";
-import { gangSignatures } from "../../../protocol/policy/context-signatures.ts";
-import type { Signatures } from "../../../protocol/calls/signature.ts";
+import { checkMethods } from "../../../options/checker/check-call.ts";
+import { gangSignatures } from "../../../options/context-signatures.ts";
+import type { Signatures } from "../../../options/checker/signature.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { Mailbox } from "./mailbox.ts";
 

@@ -14,7 +14,7 @@ import type { SlotRound } from "../common/wire.ts";
 import { GangError, type GangNetwork, loopback, type Message } from "./gang.ts";
 import { encryptAsCaller, encryptAsListener, greet, identify, isPlain, take } from "./handshake.ts";
 import { Link } from "./link.ts";
-import { timeSpan } from "../../../protocol/text.ts";
+import { timeSpan } from "../../../text/format.ts";
 
 export interface MeshOptions {
   readonly round: Round & Pick<SlotRound, "prepareMs">;

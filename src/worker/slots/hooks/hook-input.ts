@@ -1,7 +1,7 @@
 // Fetches the real input of a hook's job. What the job was given only names an occurrence (C9).
 
-import { parseForView } from "../../../protocol/data/decode.ts";
-import { JsonText, stringifyExact } from "../../../protocol/data/exact-json.ts";
+import { parseForView } from "../../../values/decode.ts";
+import { JsonText, stringifyExact } from "../../../text/exact-json.ts";
 import { hasSpellings } from "../../../protocol/data/spellings.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHookEvent } from "../../../protocol/hooks/hook-event.ts";

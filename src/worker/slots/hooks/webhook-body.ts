@@ -2,8 +2,8 @@
 
 import type { HookEvent } from "../../../protocol/hooks/hook-event.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { count, plural, shortId } from "../../../protocol/text.ts";
-import { visibleText, withoutColours } from "../../../protocol/visible-text.ts";
+import { count, plural, shortId } from "../../../text/format.ts";
+import { visibleText, withoutColours } from "../../../text/visible-text.ts";
 
 /** `events` are examples if `counts` has more. The body is the same in each attempt, unless a job was deleted. */
 export function webhookBody(

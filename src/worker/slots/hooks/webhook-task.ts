@@ -6,7 +6,7 @@
 import { createHmac } from "node:crypto";
 import type { HookWorkView } from "../../../protocol/hooks/hook-routes.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { duration } from "../../../protocol/text.ts";
+import { duration } from "../../../text/format.ts";
 import { webhookBody } from "./webhook-body.ts";
 
 export async function callWebhook(

@@ -8,7 +8,7 @@ import { extensionMarginMs, type Questions, stallNoticeMs } from "../common/file
 import { phase } from "../common/rows.ts";
 import type { SlotAbort } from "../common/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
-import { timeSpan } from "../../../protocol/text.ts";
+import { timeSpan } from "../../../text/format.ts";
 
 const loadMs = 120_000;
 const setupMs = 600_000;

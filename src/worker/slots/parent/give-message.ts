@@ -1,6 +1,6 @@
 // Builds the messages that tell a slot's process what to run.
 
-import { readVariables } from "../../../lib/variables-file.ts";
+import { readVariables } from "../../../files/variables-file.ts";
 import { savedVariablesName } from "../../../protocol/compute/saved-variables.ts";
 import { namedFilesLevel } from "../../../protocol/compute/facts.ts";
 import { resumeLabel } from "../../../protocol/compute/resume.ts";

@@ -4,7 +4,7 @@ import { delay } from "../../../lib/abort.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
-import { unusableIn, unusableText } from "../../../protocol/data/unusable.ts";
+import { unusableIn, unusableText } from "../../../values/unusable.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
@@ -20,7 +20,7 @@ import type { TaskFiles } from "../../payloads/task-files.ts";
 import type { ResultSource } from "../../payloads/upload.ts";
 import type { SlotAttempt, SlotOutcome } from "../executor.ts";
 import type { Row } from "../common/rows.ts";
-import { errorBytes, toTaskError } from "../common/task-errors.ts";
+import { errorBytes, toTaskError } from "../../outcomes/task-errors.ts";
 import type { SlotValue } from "../common/wire.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { checkedFile } from "./file-answers.ts";

@@ -9,7 +9,7 @@ import type { Log } from "../../../lib/log.ts";
 import { orElse } from "../../../lib/untrusted.ts";
 import { isFileName } from "../../../protocol/data/values.ts";
 import type { TaskError } from "../../../protocol/model.ts";
-import { errorBytes } from "../common/task-errors.ts";
+import { errorBytes } from "../../outcomes/task-errors.ts";
 import type { SlotOutcome } from "../executor.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 

@@ -11,10 +11,10 @@ import { limits } from "../../../protocol/limits.ts";
 import { appEnvName, type AppLaunch, folderEnvName } from "../common/app-launch.ts";
 import { encodeSlotFrame, SlotFrameReader } from "../common/frames.ts";
 import { buildOnlyNames, passEnvName } from "../common/kept-environment.ts";
-import type { SlotSecrets } from "../common/process-secrets.ts";
+import type { SlotSecrets } from "../../secrets/process-secrets.ts";
 import { cookieName, killGroup } from "../common/process-tree.ts";
 import type { Piped, RealPipes } from "../common/real-pipes.ts";
-import { MaskedOutput, SecretMask } from "../common/secret-mask.ts";
+import { MaskedOutput, SecretMask } from "../../secrets/secret-mask.ts";
 import type { FromSlot, SlotWithdraw, ToSlot } from "../common/wire.ts";
 import { outerPid, signalOfCode } from "./sandbox.ts";
 

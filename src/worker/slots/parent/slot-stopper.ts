@@ -3,7 +3,7 @@
 
 import type { CancelTimer } from "../../../lib/clock.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { duration } from "../../../protocol/text.ts";
+import { duration } from "../../../text/format.ts";
 import type { AppLaunch } from "../common/app-launch.ts";
 import type { SlotChild } from "./slot-child.ts";
 import type { SlotSupport } from "./slot-support.ts";

@@ -1,7 +1,7 @@
 // The rows that explain the time outside a task's calls: the gaps between its attempts, the stretches of an attempt in
 // which no step ran, and changes of the app's version.
 
-import { latestStartOf } from "../../../../../src/protocol/apps/step-durations.ts";
+import { latestStartOf } from "../../../../../src/display/step-durations.ts";
 import { endReasons, isEndState, type TaskError } from "../../../../../src/protocol/model.ts";
 import { lasting, moment, timeOf, type Attempt, type Flow, type Row } from "./row.ts";
 import { gapsIn, sweepOver, type Span } from "./time-scale.ts";

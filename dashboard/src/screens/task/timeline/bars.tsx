@@ -1,6 +1,6 @@
 // Draws a timeline's axis and its bars. The text of a row says the same, so screen readers skip them.
 
-import { duration } from "../../../../../src/protocol/text.ts";
+import { duration } from "../../../../../src/text/format.ts";
 import { dayAndTime } from "../../../ui/format.ts";
 import { isFailure, type Row } from "./row.ts";
 import type { Break, TimeScale } from "./time-scale.ts";

@@ -4,7 +4,7 @@ import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../../src/client/index.ts";
 import type { StepView } from "../../../../../src/protocol/apps/step-views.ts";
 import { fileOf } from "../../../../../src/protocol/data/values.ts";
-import { shortId } from "../../../../../src/protocol/text.ts";
+import { shortId } from "../../../../../src/text/format.ts";
 import { exactTime } from "../../../ui/format.ts";
 import { LogView } from "../../../ui/log-view.tsx";
 import { Fact, Name } from "../../../ui/parts.tsx";
@@ -12,7 +12,7 @@ import { RetryFromStep } from "../../actions/retry-from-step.tsx";
 import { Download } from "../task-files.tsx";
 import { jsonOf, Value } from "../value.tsx";
 import type { Row } from "./row.ts";
-import { applicationStack } from "../../../../../src/protocol/stack-text.ts";
+import { applicationStack } from "../../../../../src/display/stack-text.ts";
 import { FullStack } from "../stack.tsx";
 
 /** The task that a timeline shows. */

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { MouseEvent } from "react";
-import { runTime, shortId } from "../../../../../src/protocol/text.ts";
+import { runTime, shortId } from "../../../../../src/text/format.ts";
 import { useLinkedJob } from "../../../api/queries.ts";
 import { dayAndTime, exactTime } from "../../../ui/format.ts";
 import { Icon } from "../../../ui/icons.tsx";

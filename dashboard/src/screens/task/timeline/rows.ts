@@ -1,10 +1,10 @@
 // Builds the rows of a timeline. This file has the calls and the undo, and attempt-rows.ts has what lies between them.
 
-import { durationOf } from "../../../../../src/protocol/apps/step-durations.ts";
+import { durationOf } from "../../../../../src/display/step-durations.ts";
 import type { StepView, TryView } from "../../../../../src/protocol/apps/step-views.ts";
 import { isEndState } from "../../../../../src/protocol/model.ts";
-import { shownStepState } from "../../../../../src/protocol/states/shown-states.ts";
-import { stepNotes } from "../../../../../src/protocol/text.ts";
+import { shownStepState } from "../../../../../src/display/shown-states.ts";
+import { stepNotes } from "../../../../../src/text/format.ts";
 import { attemptRows } from "./attempt-rows.ts";
 import { lasting, moment, timeOf, type Attempt, type Flow, type Row } from "./row.ts";
 import type { Span } from "./time-scale.ts";

@@ -1,6 +1,6 @@
 // The top of a timeline, which says where the task's time went. Its list is also the legend of the bars.
 
-import { runTime } from "../../../../../src/protocol/text.ts";
+import { runTime } from "../../../../../src/text/format.ts";
 import { percent } from "../../../ui/format.ts";
 import { Name } from "../../../ui/parts.tsx";
 import type { Use } from "./row.ts";

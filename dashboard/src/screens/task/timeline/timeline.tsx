@@ -3,7 +3,7 @@
 import { useMemo, useState } from "react";
 import type { AnyView, JobView, TaskDetailView } from "../../../../../src/client/index.ts";
 import { isEndState } from "../../../../../src/protocol/model.ts";
-import { count, plural } from "../../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../../src/text/format.ts";
 import { masterNow } from "../../../api/clock.ts";
 import { useJob, useLinkedJob, useSteps, useTask } from "../../../api/queries.ts";
 import { Card, LoadError, useNow } from "../../../ui/parts.tsx";

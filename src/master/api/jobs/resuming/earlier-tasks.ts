@@ -1,7 +1,7 @@
 // Reads the tasks of the jobs that a resumed map continues (K17), for the copy of their results and for
 // POST /v1/jobs:earlier.
 
-import { inputIdentifier } from "../../../../protocol/compute/input-matcher.ts";
+import { inputIdentifier } from "../../../../values/input-matcher.ts";
 import type { EarlierTasks, InputIdentity } from "../../../../protocol/compute/resume-routes.ts";
 import { savedVariablesPath } from "../../../../protocol/compute/saved-variables.ts";
 import { limits } from "../../../../protocol/limits.ts";

@@ -10,7 +10,7 @@ import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { limits } from "../../../../protocol/limits.ts";
 import { jobStates, type JobSpec } from "../../../../protocol/model.ts";
-import { shortId } from "../../../../protocol/text.ts";
+import { shortId } from "../../../../text/format.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";

@@ -7,7 +7,7 @@ import { savedVariablesName } from "../../../../protocol/compute/saved-variables
 import { fileTag } from "../../../../protocol/data/values.ts";
 import { limits } from "../../../../protocol/limits.ts";
 import { commandsLabel, computeLabel, endReasons } from "../../../../protocol/model.ts";
-import { wrapLine } from "../../../../protocol/strict-bash.ts";
+import { wrapLine } from "../../../../text/shell/strict-bash.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 
 let world: ApiWorld;

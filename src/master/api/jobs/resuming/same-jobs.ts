@@ -2,11 +2,11 @@
 
 import { resumeLabel } from "../../../../protocol/compute/resume.ts";
 import { savedVariablesName } from "../../../../protocol/compute/saved-variables.ts";
-import { isSentLayout } from "../../../../protocol/data/layout.ts";
+import { isSentLayout } from "../../../../values/layout.ts";
 import { fieldIs } from "../../../../protocol/filter.ts";
 import { labelPrefix } from "../../../../protocol/filter-fields.ts";
 import { environmentHash, type JobSpec, type JobState } from "../../../../protocol/model.ts";
-import { withoutChecks } from "../../../../protocol/wrapped-line.ts";
+import { withoutChecks } from "../../../../text/shell/wrapped-line.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { matchingJobs } from "../list.ts";

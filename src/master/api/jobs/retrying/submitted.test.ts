@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
 import { present } from "../../../../core/invariants.ts";
 import { taskOrigin } from "../../../../core/steps/origin.ts";
-import { stepKey } from "../../../../lib/step-key.ts";
+import { stepKey } from "../../../../hashes/step-key.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { endReasons, stepsLabel } from "../../../../protocol/model.ts";
 import { childName, outsideSteps, type StepAsk } from "../../../../protocol/model/steps.ts";

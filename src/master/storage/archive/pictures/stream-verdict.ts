@@ -2,7 +2,7 @@
 
 import type { NumberColumn } from "../../../../lib/json-bytes.ts";
 import { pictureStates, type PictureState } from "../../../../protocol/picture-states.ts";
-import { listed, plural, duration } from "../../../../protocol/text.ts";
+import { listed, plural, duration } from "../../../../text/format.ts";
 
 /** A straggler takes more than this multiple of the median run time. */
 const stragglerFactor = 4;

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { totalOf } from "../../../../protocol/apps/task-activity-text.ts";
+import { totalOf } from "../../../../display/task-activity-text.ts";
 import { parseFilter } from "../../../../protocol/filter.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import type { ArchiveEvent, JobRow } from "../archive.ts";

@@ -3,7 +3,7 @@
 import type { Term } from "../../../../protocol/filter.ts";
 import type { StatementSync } from "node:sqlite";
 import { eventGroupOf, eventGroups, type EventFacts } from "../../../../protocol/event.ts";
-import { oldRowFacts } from "../../../../protocol/old-messages.ts";
+import { oldRowFacts } from "../../../old-messages.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { single, type ArchiveConnection } from "./connection.ts";
 import { blockAt } from "./task-reads.ts";

@@ -3,7 +3,7 @@
 import type { AlertNote } from "../../../../core/alerts/alert.ts";
 import { isoTime } from "../../../../lib/clock.ts";
 import { subjectOf } from "../../../../protocol/alerts.ts";
-import { took } from "../../../../protocol/text.ts";
+import { took } from "../../../../text/format.ts";
 import type { TimelineEvent } from "../archive.ts";
 
 type EventText = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;

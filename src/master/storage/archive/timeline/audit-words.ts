@@ -3,7 +3,7 @@
 import type { Asked } from "../../../../core/entry.ts";
 import type { DataNote } from "../../../../core/note.ts";
 import type { Token } from "../../../../core/state.ts";
-import { who, whom } from "../../../../protocol/access/whom.ts";
+import { who, whom } from "../../../../display/whom.ts";
 import { roleText } from "../../../../protocol/access/app-scope.ts";
 
 /** For each action, its words and the field of the row that names its object. */

@@ -1,7 +1,7 @@
 // The timeline's sentences about hooks. A hook that fires needs none, because its job has a row.
 
 import type { HookChange, HookNote } from "../../../../core/hooks/hook.ts";
-import { whom } from "../../../../protocol/access/whom.ts";
+import { whom } from "../../../../display/whom.ts";
 import type { TimelineEvent } from "../archive.ts";
 
 export function hookWords(note: HookNote): Pick<TimelineEvent, "text" | "level" | "by"> {

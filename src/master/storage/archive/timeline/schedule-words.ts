@@ -1,9 +1,9 @@
 // The timeline's sentences about schedules. A run that starts needs none, because its job has a row.
 
 import type { ScheduleChange, ScheduleNote } from "../../../../core/schedules/schedule.ts";
-import { whom } from "../../../../protocol/access/whom.ts";
+import { whom } from "../../../../display/whom.ts";
 import type { EventLevel } from "../../../../protocol/event.ts";
-import { timeSpan } from "../../../../protocol/text.ts";
+import { timeSpan } from "../../../../text/format.ts";
 
 interface EventText {
   readonly text: string;

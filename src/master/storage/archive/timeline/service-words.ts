@@ -1,7 +1,7 @@
 // The timeline's sentence for each change of a service.
 
 import type { ServiceNote } from "../../../../core/note.ts";
-import { whom } from "../../../../protocol/access/whom.ts";
+import { whom } from "../../../../display/whom.ts";
 import type { EventLevel } from "../../../../protocol/event.ts";
 
 interface EventText {

@@ -1,6 +1,6 @@
 // The texts of timeline rows. The functions are pure, so every master writes the same text.
 
-import { engineName } from "../../../../lib/journal-file.ts";
+import { engineName } from "../../../../locations/journal-url.ts";
 import { rateWords } from "../../../../core/explain/rates.ts";
 import type { Note, QueueFacts } from "../../../../core/note.ts";
 import { inactivityText } from "../../../../core/explain/silence.ts";
@@ -8,18 +8,18 @@ import { stoppedText } from "../../../../core/explain/stopped.ts";
 import type { EventKind, EventLevel } from "../../../../protocol/event.ts";
 import { endReason, type EndState } from "../../../../protocol/model.ts";
 import { isDrillWorker } from "../../../../protocol/model/drills.ts";
-import { count, plural } from "../../../../protocol/text.ts";
+import { count, plural } from "../../../../text/format.ts";
 import type { TimelineEvent } from "../archive.ts";
 import type { JobRecord } from "../job-json.ts";
-import { whom } from "../../../../protocol/access/whom.ts";
-import { oldLossCause } from "../../../../protocol/old-messages.ts";
+import { whom } from "../../../../display/whom.ts";
+import { oldLossCause } from "../../../old-messages.ts";
 import { askedWords, dataWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
 import { scheduleWords } from "./schedule-words.ts";
 import { serviceWords } from "./service-words.ts";
 import { alertWords } from "./alert-words.ts";
 import type { AppNote } from "../../../../core/apps/app.ts";
-import { keepText } from "../../../../protocol/apps/keep-text.ts";
-import { stallAfterText } from "../../../../protocol/apps/stall-after-text.ts";
+import { keepText } from "../../../../display/keep-text.ts";
+import { stallAfterText } from "../../../../display/stall-after-text.ts";
 import { hookWords } from "./hook-words.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };

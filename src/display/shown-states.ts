@@ -1,0 +1,131 @@
+// The one word for each state in all text for people (docs/states.md). The API's `state` keeps its released values,
+// some of which cover several of these. A view without a `phase` gets the best word that is known.
+
+import { endReasons, endStates, jobPhases } from "../protocol/model.ts";
+import type { JobPhase, PhaseCounts, TaskCounts } from "../protocol/model.ts";
+import { servicesQueue } from "../protocol/model/services.ts";
+import { count } from "../text/format.ts";
+
+/** A job, a task, an attempt, or the explanation of a task. */
+interface InState {
+  readonly state: string;
+  readonly phase?: JobPhase | undefined;
+  readonly asks?: unknown;
+  readonly asleep?: unknown;
+  readonly suspended?: unknown;
+}
+
+export function shownState(view: InState): string {
+  if (view.phase) return view.phase;
+  if (view.asks) return "held";
+  // A job with other tasks that run keeps its own state.
+  if (view.suspended && view.state !== "running") return "suspended";
+  return view.asleep === true ? "sleeping" : stateWord(view.state);
+}
+
+/** The API counts an attempt that has parked its task as given back, which would hide what matters. */
+export function shownAttemptState(attempt: InState & { readonly reason: string | null }): string {
+  return attempt.reason === endReasons.parked.name ? "parked" : shownState(attempt);
+}
+
+interface StepInState {
+  readonly state: string;
+  readonly childState?: string | undefined;
+  readonly started?: string | undefined;
+}
+
+/** The wait for a child is done even if the child has failed. A task with an open wait may also be running. */
+export function shownStepState(
+  { state, childState, started }: StepInState,
+  task: Pick<InState, "suspended">,
+): string {
+  if (started !== undefined && (state === "waiting" || state === "abandoned")) return "started";
+  return childState ?? (state === "waiting" && task.suspended ? "suspended" : stateWord(state));
+}
+
+/** For a value of the API about which nothing else is known. */
+export function stateWord(state: string): string {
+  return state === "backoff" ? "retrying" : state.replace("_", " ");
+}
+
+interface Counted {
+  readonly counts: TaskCounts;
+  readonly phase?: JobPhase | undefined;
+  readonly queue?: string | undefined;
+  readonly asks?: { readonly tasks: number } | undefined;
+  readonly asleep?: number | undefined;
+  readonly ahead?: number | undefined;
+  readonly suspended?: { readonly tasks: number } | undefined;
+  readonly parked?: { readonly tasks: number } | undefined;
+}
+
+export type ShownCounts = readonly (readonly [state: string, count: number])[];
+
+/** A job's tasks by their shown states. Zeros are omitted. */
+export function shownCounts(job: Counted): ShownCounts {
+  const { counts, asleep = 0, ahead = 0 } = job;
+  const [held, suspended] = [job.asks?.tasks ?? 0, job.suspended?.tasks ?? 0];
+  const parked = job.parked?.tasks ?? 0;
+  return Object.entries({
+    ready: counts.ready,
+    running: runningAmong(counts.assigned, job),
+    assigned: ahead,
+    sleeping: asleep,
+    [waitingWord(job)]: counts.waiting,
+    retrying: counts.backoff - held - suspended - parked,
+    suspended,
+    held,
+    parked,
+    ...Object.fromEntries(endStates.map((state) => [state, counts[state]])),
+  }).filter(([, n]) => n > 0);
+}
+
+/** Counts the assigned tasks of a job or a queue that neither sleep nor wait for a free slot. */
+export function runningAmong(
+  assigned: number,
+  { asleep = 0, ahead = 0 }: Pick<Counted, "asleep" | "ahead">,
+): number {
+  return Math.max(0, assigned - asleep - ahead);
+}
+
+/** The shown state of those tasks of a job whose `state` is "waiting". They all wait for the same thing. */
+export function waitingWord({ phase, queue }: Pick<Counted, "phase" | "queue">): string {
+  if (queue === servicesQueue) return "unused";
+  if (phase === undefined) return "waiting";
+  return phase === "delayed" ? phase : "blocked";
+}
+
+/** The phases of work that cannot start yet. It is not a backlog, because more workers would not start it. */
+export const notReadyPhases = [
+  "delayed",
+  "retrying",
+  "suspended",
+  "held",
+  "parked",
+  "blocked",
+] as const;
+
+/** The nonzero counts of these phases. */
+export function countsIn(
+  counts: PhaseCounts,
+  phases: readonly JobPhase[] = jobPhases,
+): ShownCounts {
+  return phases.map((phase) => [phase, counts[phase]] as const).filter(([, n]) => n > 0);
+}
+
+/** The unfinished tasks of a queue or a cluster. Their phase `running` covers every assigned task. */
+export function shownTasks(
+  view: Pick<Counted, "asleep" | "ahead"> & { readonly phases: { readonly tasks: PhaseCounts } },
+): ShownCounts {
+  const { asleep: sleeping = 0, ahead: assigned = 0 } = view;
+  return countsIn(view.phases.tasks).flatMap(([phase, n]): ShownCounts => {
+    if (phase !== "running") return [[phase, n]];
+    const parts = { running: runningAmong(n, view), assigned, sleeping };
+    return Object.entries(parts).filter(([, part]) => part > 0);
+  });
+}
+
+/** "3 ready, 90 suspended". */
+export function countsText(counts: ShownCounts, paint = (state: string) => state): string {
+  return counts.map(([state, n]) => `${count(n)} ${paint(state)}`).join(", ");
+}
