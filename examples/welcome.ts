@@ -1,4 +1,4 @@
-// The app of docs/app-processes.md: `skein up --app examples/welcome.ts`
+// The app of docs/workers.md: `skein up --app examples/welcome.ts`
 import { defineApp, defineTask } from "skein";
 
 export const app = defineApp({ name: "shop" }); // as in createWorker, because a task belongs to one app

@@ -50,13 +50,13 @@ export const exemptions = {
     "a rename of a step that was cut off before its record, or of a step inside an unfinished one;",
   ],
   "undo of an assigned task": [
-    "reference/apps.md",
+    "reference/undos.md",
     "A task counts as started once it is assigned to a worker, so its undo can run although its function never did.",
   ],
 
   // Retries, recoveries and deletions
   "started over": [
-    "reference/apps.md",
+    "reference/retries.md",
     "`--from-start` and `--again` rerun all steps and children with new idempotency keys.",
   ],
   "once added since": [
@@ -64,35 +64,35 @@ export const exemptions = {
     "A step that ran before a deploy gave it `once` is an ordinary step of that run, so it runs again if its job starts over.",
   ],
   discarded: [
-    "reference/apps.md",
+    "reference/retries.md",
     "This discards the call, its nested steps and children, and everything that followed its outcome except events.",
   ],
   forced: [
-    "reference/apps.md",
+    "reference/retries.md",
     "A retry that would reverse an outcome, or may repeat an effect, is refused unless it names the job and has `--force`",
   ],
   "decided by a person": [
-    "background-jobs.md",
+    "retries.md",
     "It was cancelled, marked or superseded, or its parent has handled the failure. | Nothing, because that is an outcome.",
   ],
   "caught error": [
-    "reference/apps.md",
+    "reference/retries.md",
     "A retry replays the final errors, and the waits that timed out.",
   ],
   "futile retry": [
-    "reference/apps.md",
+    "reference/retries.md",
     "If the job has failed with such an error, a retry warns, and a recovery skips the job.",
   ],
   "deployed since": [
-    "reference/apps.md",
+    "reference/retries.md",
     "The same applies if the function has thrown an error of its own and no call would run again, unless a newer version has been deployed since.",
   ],
   "open branch": [
-    "reference/apps.md",
+    "reference/retries.md",
     "It would continue a branch that was open when the function reacted to an error.",
   ],
   "unfinished compensation": [
-    "reference/apps.md",
+    "reference/retries.md",
     "If the job has failed inside a `catch`, a retry finishes that block without running the calls that failed beside the caught one, and fails if it rethrows.",
   ],
   "ended before an acknowledgement": [
@@ -100,25 +100,25 @@ export const exemptions = {
     "A job that had already failed is not listed, but may have been retried in the lost span. So its retry is refused",
   ],
   "once refused in bulk": [
-    "reference/apps.md",
+    "reference/retries.md",
     "It discards a `once` step that has begun, in the job or in a child that it creates again.",
   ],
   "no longer retained": [
-    "reference/apps.md",
+    "reference/retries.md",
     "A child or an earlier run that is no longer retained may have had one.",
   ],
   "retry joins the line": [
     "reference/jobs.md",
-    "A job that fails permanently loses its place. Its manual retry joins the end of the line",
+    "A job that fails permanently loses its position. Its manual retry goes to the end of the wait queue",
   ],
   "cancelled after its failure": [
-    "reference/apps.md",
+    "reference/retries.md",
     "Cancelling a failed job makes bulk retries skip it and its children.",
   ],
-  "left by a recovery": ["background-jobs.md", "A recovery reports what it leaves behind:"],
+  "left by a recovery": ["retries.md", "A recovery reports what it leaves behind:"],
   deleted: [
     "background-jobs.md",
-    "This cancels the job, and removes it with its children, undos, retries, steps and events. Deletion is permanent and does not run `undo`.",
+    "`delete` cancels the job, and removes it with its children, undos, retries, steps and events. Deletion is permanent and does not run `undo`.",
   ],
 
   // Restores

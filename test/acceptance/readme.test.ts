@@ -1,4 +1,4 @@
-// Someone who follows docs/app-processes.md sees their job in the dashboard within a minute.
+// Someone who follows docs/workers.md sees their job in the dashboard within a minute.
 
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { spawn } from "node:child_process";
@@ -15,7 +15,7 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 test.skipIf(chromiumFound === undefined)(
   "the manual's commands for an app, typed as they stand there, end in a dashboard that lists the job (skipped without Chromium)",
   async () => {
-    const manual = await readFile(join(root, "docs/app-processes.md"), "utf8");
+    const manual = await readFile(join(root, "docs/workers.md"), "utf8");
     const [up = "", ...typed] = commandsIn(manual, "Run jobs in separate processes");
     const upTo = typed.findIndex((line) => /\bskein ui\b/.test(line)) + 1;
     expect(up).toMatch(/\bskein up\b/);

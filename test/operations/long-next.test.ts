@@ -1,4 +1,4 @@
-// A Next.js app is built and served as docs/services.md says, and hosts a worker as docs/frameworks.md says.
+// A Next.js app is built and served as docs/services.md says, and hosts a worker as docs/testing-and-frameworks.md says.
 // Its folder has hundreds of megabytes.
 
 import { cp, readFile } from "node:fs/promises";

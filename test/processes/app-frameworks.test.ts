@@ -1,5 +1,5 @@
 // Workers load real projects unbundled: a NestJS module with decorators, and a pnpm workspace in TypeScript.
-// Express and NestJS also host a worker, with the code of the README, docs/production.md and docs/frameworks.md.
+// Express and NestJS also host a worker, with the code of the README, docs/production.md and docs/testing-and-frameworks.md.
 
 import { readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";

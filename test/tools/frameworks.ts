@@ -71,9 +71,11 @@ export async function installSkein(folder: string): Promise<void> {
   }
 }
 
-/** Returns the files of a recipe in docs/frameworks.md. */
+/** Returns the files of a recipe in docs/testing-and-frameworks.md. */
 export async function recipeOf(title: string): Promise<ReadonlyMap<string, string>> {
-  return programsIn(sectionOf(await readFile(join(root, "docs/frameworks.md"), "utf8"), title));
+  return programsIn(
+    sectionOf(await readFile(join(root, "docs/testing-and-frameworks.md"), "utf8"), title),
+  );
 }
 
 export function hasUvicorn(): boolean {

@@ -69,7 +69,7 @@ export async function openFront({ masters, random, nginx }: FrontOptions) {
 
 export type Front = Awaited<ReturnType<typeof openFront>>;
 
-/** The location is the one that docs/reference/apps.md recommends. */
+/** The location is the one that docs/reference/enqueuing.md recommends. */
 export async function startNginx(dir: string, port: number, target: number): Promise<ChildProcess> {
   const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
   // For root, nginx looks up a default group that some systems lack.

@@ -1,4 +1,4 @@
-// The first examples of docs/app-processes.md, docs/background-jobs.md and docs/steps.md work as they are written.
+// The first examples of docs/workers.md, docs/background-jobs.md and docs/steps.md work as they are written.
 
 import { mkdir, readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { Terminal } from "../../tools/terminal.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const apps = await readFile(join(root, "docs/background-jobs.md"), "utf8");
-const processes = await readFile(join(root, "docs/app-processes.md"), "utf8");
+const processes = await readFile(join(root, "docs/workers.md"), "utf8");
 const steps = await readFile(join(root, "docs/steps.md"), "utf8");
 const programs = programsIn(processes + apps + steps);
 

@@ -16,7 +16,8 @@ test("Jest runs the recipe with ts-jest and no configuration, and leaves no mast
   const options = { module: "commonjs", target: "es2021", strict: true, declaration: true };
   const compilerOptions = { ...options, skipLibCheck: true, noEmit: true };
   await terminal.write("tsconfig.json", JSON.stringify({ compilerOptions }));
-  for (const [name, text] of await recipeOf("Jest")) await terminal.write(name, text);
+  const files = [...(await recipeOf("Test a task")), ...(await recipeOf("Jest"))];
+  for (const [name, text] of files) await terminal.write(name, text);
   await terminal.ok("node_modules/.bin/tsc");
   const { stderr } = await terminal.ok("node_modules/.bin/jest --preset ts-jest -i --no-cache");
   expect(stderr).toMatch(/Tests: +5 passed, 5 total/);

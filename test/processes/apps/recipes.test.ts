@@ -21,7 +21,7 @@ async function recipeIn(page: string, title: string) {
 }
 
 test("Vitest runs the recipe without a configuration", async () => {
-  const task = (await recipeOf("Jest")).get("remind.ts") ?? "";
+  const task = (await recipeOf("Test a task")).get("remind.ts") ?? "";
   const files = await recipeOf("Vitest");
   await using project = await projectWith([...files, ["remind.ts", task]], ["vitest"]);
   expect(await project.compile()).toBe("");

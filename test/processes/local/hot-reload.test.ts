@@ -1,4 +1,4 @@
-// The recipes of docs/frameworks.md under real dev servers, with the packed files.
+// The recipes of docs/testing-and-frameworks.md under real dev servers, with the packed files.
 
 import { expect, test, type TestContext } from "vitest";
 import { bun, installApp, installSkein, recipeOf } from "../../tools/frameworks.ts";
