@@ -11,7 +11,7 @@ import { createProducer } from "../src/producer/index.ts";
 import { SkeinError } from "../src/protocol/errors.ts";
 import { filesOf } from "../src/sdk/data/files.ts";
 import { JobHandle } from "../src/sdk/job-handle.ts";
-import { standIn } from "../src/worker/slots/common/stand-in.ts";
+import { lazyProxy } from "../src/worker/slots/common/lazy-proxy.ts";
 
 type Items = AsyncGenerator<unknown, void, undefined>;
 
@@ -32,7 +32,7 @@ const readers: Record<string, () => Items> = {
     createProducer({ skein: { [namedCalls]: namedJobsOf(client()) } }).follow(acme),
   "client.followJobs": () => client().followJobs(acme),
   "a stream of ctx.skein": () =>
-    standIn<{ stream(): Items }>({}, { stream: true }, (act) =>
+    lazyProxy<{ stream(): Items }>({}, { stream: true }, (act) =>
       Promise.resolve(act(job())),
     ).stream(),
   "job.stream": () => job().stream(),

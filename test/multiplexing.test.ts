@@ -16,7 +16,7 @@ import { passOf, stall } from "../src/master/api/tokens/holders.fixture.ts";
 import { SkeinError, toProblem } from "../src/protocol/errors.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
-import { takeSeat } from "../src/sdk/flows/seats.ts";
+import { takePollPermit } from "../src/sdk/flows/long-polls.ts";
 import { defineCommand, type Task } from "../src/sdk/index.ts";
 import { RequestMultiplexer } from "../src/sdk/multiplexing/multiplexer.ts";
 import { Skein } from "../src/sdk/skein.ts";
@@ -426,7 +426,7 @@ test("an attempt carries the wait of newer ones until its pass ends, and then an
 
 test("a stream that a task has dropped gives its seat back once, when the attempt ends", async () => {
   const freeSeats = () => {
-    const taken = upTo(limits.slotConnectionsMax).flatMap(() => takeSeat() ?? []);
+    const taken = upTo(limits.slotConnectionsMax).flatMap(() => takePollPermit() ?? []);
     for (const leave of taken) leave();
     return taken.length;
   };

@@ -181,7 +181,7 @@ export class Caller {
   async #call<T>(request: CallRequest, options: CallOptions, read: Read<T>): Promise<T> {
     if (this.hasPass && request.method === "GET") await this.#announceWait(request, options);
     const lifetime = this.#lifetime;
-    const isPatient = lifetime !== undefined && options.retryMs === undefined;
+    const retriesForLifetime = lifetime !== undefined && options.retryMs === undefined;
     const signal = options.signal ?? lifetime;
     let begin = performance.now();
     const waitEnd = begin + (isBulk(request) ? 0 : (request.waitMs ?? 0));
@@ -194,7 +194,7 @@ export class Caller {
       const sentAt = performance.now();
       // Once the wait is over, any master that is up ends the call, even if it is killed again soon.
       const isWaitOver =
-        tries > 0 && request.waitMs && sentAt > waitEnd && !request.streams && !isPatient;
+        tries > 0 && request.waitMs && sentAt > waitEnd && !request.streams && !retriesForLifetime;
       const tried = await this.#try(isWaitOver ? withoutWait(request) : request, options, read);
       if (tried.ok) return tried.value;
       if (tried.refusal) {
@@ -209,14 +209,15 @@ export class Caller {
         [begin, tries] = [performance.now(), 0];
         continue;
       }
-      if (isPatient && this.#patience && request.method !== "GET" && lacksRoom(error)) {
+      if (retriesForLifetime && this.#patience && request.method !== "GET" && lacksRoom(error)) {
         const paused = this.#patience.during(pause(backoffMs(error, tries, clientRetries), signal));
         noteNoRoom(this.#patience, error);
         await paused;
         begin = performance.now();
         continue;
       }
-      const isEndless = isPatient && (this.#patience ? isOutage(error) : failsOver(error.code));
+      const isEndless =
+        retriesForLifetime && (this.#patience ? isOutage(error) : failsOver(error.code));
       if (!isEndless && !isRetriedByClient(error, tries)) throw error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;

@@ -5,7 +5,7 @@ import type { WorkerView } from "../protocol/views.ts";
 import type { CallOptions } from "./calls.ts";
 import { onAbort } from "./wait.ts";
 
-const patienceMs = 2_000;
+const timeoutMs = 2_000;
 
 /** Asks the leader if the first response lacks them. If the leader is slow, the standby's response is used. */
 export async function orFromLeader<
@@ -21,7 +21,7 @@ export async function orFromLeader<
   options.signal?.throwIfAborted();
   const stop = new AbortController();
   const abort = () => stop.abort();
-  const timer = setTimeout(abort, patienceMs);
+  const timer = setTimeout(abort, timeoutMs);
   const forget = options.signal && onAbort(options.signal, abort);
   try {
     return await ask({ ...options, signal: stop.signal, strong: true, retryMs: 1_000 });

@@ -12,7 +12,7 @@ import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { DownloadTimes } from "./download-times.ts";
 import { checkFileName } from "./file-name.ts";
-import { checkReplaceable, draftIn, pathBelow, whatIsAt } from "./save.ts";
+import { checkReplaceable, tempPathIn, pathBelow, whatIsAt } from "./save.ts";
 
 /** Names are relative to `root`. They differ from those in a result if several results share the folder. */
 export interface SavedFolder {
@@ -88,12 +88,12 @@ async function makeLink(root: string, name: string, target: string): Promise<voi
   const path = await pathBelow(root, name);
   checkReplaceable(path, whatIsAt(path), false);
   mkdirSync(dirname(path), { recursive: true });
-  const draft = draftIn(dirname(path));
+  const temp = tempPathIn(dirname(path));
   try {
-    symlinkSync(target, draft);
-    renameSync(draft, path);
+    symlinkSync(target, temp);
+    renameSync(temp, path);
   } catch (cause) {
-    rmSync(draft, { force: true });
+    rmSync(temp, { force: true });
     // Some file systems, such as those of memory cards, have no links.
     const { code } = cause as NodeJS.ErrnoException;
     throw new SkeinError("invalid", `The link cannot be created here (${code}).`, { cause });

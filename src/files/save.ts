@@ -1,6 +1,6 @@
 // Writes a stored file or folder to the local disk.
 //
-// - Bytes go to a hidden draft first, so a failed download leaves the destination as it was.
+// - Bytes go to a hidden temporary file first, so a failed download leaves the destination as it was.
 // - A link in the destination is never followed, so nothing is written outside it.
 
 import { hash, randomUUID } from "node:crypto";
@@ -43,29 +43,29 @@ export async function saveFile(
   // An existing folder may be a mount point, and a rename cannot cross disks.
   const parent = old?.isDirectory() ? target : dirname(target);
   if (!whatIsAt(parent)) makeDir(parent);
-  const draft = draftIn(parent);
+  const temp = tempPathIn(parent);
   try {
     if (isFolder && !(bytes instanceof Uint8Array)) {
-      await unpackFolder(bytes, draft, { dating: old && backFromNow(shortStepSeconds) });
+      await unpackFolder(bytes, temp, { dating: old && backFromNow(shortStepSeconds) });
       // The first pass finds conflicts before anything is replaced.
-      await merge(draft, target, true, async () => {});
-      return await merge(draft, target, true, rename);
+      await merge(temp, target, true, async () => {});
+      return await merge(temp, target, true, rename);
     }
     const replacing = old?.isFile() ? modeOver(old.mode, mode) : undefined;
     const options = { flag: "wx", mode: replacing ?? mode };
-    if ("isSynced" in content) await writeSmall(draft, content, options.mode);
-    else await writeFile(draft, bytes, { ...options, flush: true });
-    if (replacing !== undefined) chmodSync(draft, replacing);
+    if ("isSynced" in content) await writeSmall(temp, content, options.mode);
+    else await writeFile(temp, bytes, { ...options, flush: true });
+    if (replacing !== undefined) chmodSync(temp, replacing);
     checkReplaceable(path, whatIsAt(target), false);
-    renameSync(draft, target);
+    renameSync(temp, target);
   } catch (error) {
     if (error instanceof TarError)
       throw new SkeinError("invalid", error.message, { hint: error.hint });
-    // The user knows the destination, not the draft.
+    // The user knows the destination, not the temporary file.
     if (error instanceof Error && "syscall" in error) Object.assign(error, { path });
     throw error;
   } finally {
-    if (whatIsAt(draft)) await rm(draft, { recursive: true, force: true });
+    if (whatIsAt(temp)) await rm(temp, { recursive: true, force: true });
   }
 }
 
@@ -81,22 +81,22 @@ async function writeSmall(path: string, { bytes, isSynced }: SmallFile, mode?: n
   }
 }
 
-export function draftIn(folder: string): string {
+export function tempPathIn(folder: string): string {
   return join(folder, `.skein-${markOfHost()}-${process.pid}-${randomUUID().slice(-12)}.draft`);
 }
 
-/** Removes the drafts that killed processes of this machine have left in a folder. */
-export async function sweepDrafts(folder: string): Promise<void> {
-  const draft = new RegExp(`^\\.skein-${markOfHost()}-(\\d+)-\\w+\\.draft$`);
-  // A folder that is missing, or a draft of another user, is no reason not to save.
+/** Removes the temporary files that killed processes of this machine have left in a folder. */
+export async function sweepTempFiles(folder: string): Promise<void> {
+  const pattern = new RegExp(`^\\.skein-${markOfHost()}-(\\d+)-\\w+\\.draft$`);
+  // A folder that is missing, or a temporary file of another user, is no reason not to save.
   for (const name of await readdir(folder).catch(() => [])) {
-    const [, pid] = draft.exec(name) ?? [];
+    const [, pid] = pattern.exec(name) ?? [];
     if (pid === undefined || !isPidFree(Number(pid))) continue;
     await rm(join(folder, name), { recursive: true }).catch(() => {});
   }
 }
 
-/** On a shared disk, a process id says nothing about the drafts of other machines. */
+/** On a shared disk, a process id says nothing about the temporary files of other machines. */
 function markOfHost(): string {
   return (hostMark ??= hash("sha256", hostname()).slice(0, 8));
 }

@@ -7,7 +7,7 @@ import { testKey } from "./balancing/tables.fixture.ts";
 import { ask, echo, gatewayFor, httpReplica, type Echoed } from "./gateway.fixture.ts";
 import { requestHead } from "./headers.ts";
 import { Peers } from "./peers.ts";
-import { mayClimb, parseTarget } from "./target.ts";
+import { mayTraverse, parseTarget } from "./target.ts";
 
 /** Each service answers with its name. */
 async function cluster() {
@@ -85,7 +85,7 @@ describe("a route", () => {
       (path) => posix.normalize(decoded(path.replace(/;[^/]*/g, ""))),
     ];
     const property = fc.property(fc.string({ unit, maxLength: 8 }), (rest) => {
-      if (mayClimb(`/v1/${rest}`)) return;
+      if (mayTraverse(`/v1/${rest}`)) return;
       for (const read of readings) expect(read(`/v1/${rest}`)).toMatch(/^\/v1(\/|$)/);
     });
     await fc.assert(property, { numRuns: 10_000 });

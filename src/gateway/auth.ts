@@ -9,7 +9,7 @@ import { unknownService } from "./balancing/call-errors.ts";
 import type { Directory } from "./balancing/table.ts";
 import type { Peer } from "./peers.ts";
 import type { Refusal } from "./problems.ts";
-import { isAddress, mayClimb, parseTarget, type Target } from "./target.ts";
+import { isAddress, mayTraverse, parseTarget, type Target } from "./target.ts";
 
 export interface Admitted {
   readonly service: string;
@@ -105,7 +105,7 @@ export class AuthCheck {
       return { error: new SkeinError("unknown_service", message, { hint }) };
     }
     // The path passes unchanged, so the replica could resolve it to one that no route has opened.
-    if (route.path !== "/" && mayClimb(path)) {
+    if (route.path !== "/" && mayTraverse(path)) {
       return malformed(
         'The path contains a ".." that could escape its route.',
         "Normalize the path first.",

@@ -9,7 +9,7 @@ import type { Replica } from "./balancing/call.ts";
 import type { ReplicaDialer } from "./dial.ts";
 
 const sweepMs = 250;
-const patienceMax = 4;
+const timeoutFactorMax = 4;
 
 export class Connections {
   readonly #dialer: Pick<ReplicaDialer, "dial">;
@@ -46,7 +46,7 @@ export class Connections {
     failures: number,
     opening: AbortController,
   ): Promise<Connection | undefined> {
-    const limitMs = limits.replicaConnectMs * Math.min(failures + 1, patienceMax);
+    const limitMs = limits.replicaConnectMs * Math.min(failures + 1, timeoutFactorMax);
     let isLate = false;
     let lastLook: NodeJS.Immediate | undefined;
     const cancel = this.#clock.after(limitMs, () => {

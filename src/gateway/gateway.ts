@@ -74,7 +74,7 @@ class RunningGateway implements Gateway {
   readonly #auth = new AuthCheck();
   readonly #front: IngressServer;
   /** Aborts when the gateway no longer waits for its calls. */
-  readonly #patience = new AbortController();
+  readonly #giveUp = new AbortController();
   #listening: Listening | undefined;
   #beats: Heartbeats | undefined;
   #state: Beat["state"] = "serving";
@@ -139,7 +139,7 @@ class RunningGateway implements Gateway {
   }
 
   stop(): Promise<void> {
-    this.#patience.abort();
+    this.#giveUp.abort();
     return this.drain();
   }
 
@@ -154,16 +154,16 @@ class RunningGateway implements Gateway {
       services: table.services.length,
     });
     this.#connections.sweep();
-    this.#front.tableCame();
+    this.#front.tableReceived();
     this.#onReady();
   }
 
   async #shutDown(): Promise<void> {
     this.#state = "stopping";
-    const { signal } = this.#patience;
+    const { signal } = this.#giveUp;
     if (!signal.aborted) this.#beats?.hurry();
-    const cancel = this.#clock.after(limits.gatewayDrainMs, () => this.#patience.abort());
-    // These waits reject only when patience has run out, and the calls that are left are then cut off.
+    const cancel = this.#clock.after(limits.gatewayDrainMs, () => this.#giveUp.abort());
+    // These waits reject only when the grace period is over, and the calls that are left are then cut off.
     await unlessAborted(this.#front.idle(), signal).catch(() => {});
     this.#listening?.stopAccepting();
     await delay(stragglersMs, signal).catch(() => {});

@@ -64,7 +64,7 @@ export class IngressServer {
     });
   }
 
-  tableCame(): void {
+  tableReceived(): void {
     for (const proceed of this.#early) proceed();
   }
 

@@ -37,7 +37,7 @@ const parentSegment = new RegExp(String.raw`${slash}${dot}{2}(?:$|[/\\;#]|%(?!(?
  * Whether some server would read a segment of this path as "..". Servers differ in what they decode, how
  * often they do it, and what ends a segment, so every spelling counts.
  */
-export function mayClimb(path: string): boolean {
+export function mayTraverse(path: string): boolean {
   return parentSegment.test(path);
 }
 

@@ -21,7 +21,7 @@ export function nextBatch(journal: Journal, head: Head, size = 100): EncodedBatc
 }
 
 /** Retries while the engine is unavailable. Rethrows all other errors. */
-export async function patiently<T>(ask: () => Promise<T>): Promise<T> {
+export async function withRetries<T>(ask: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await ask();
@@ -34,7 +34,7 @@ export async function patiently<T>(ask: () => Promise<T>): Promise<T> {
 
 /** Appends until the result is not `appended`, at most `count` times. */
 export async function fill(journal: Journal, { count = 1000, size = 100 } = {}) {
-  let head = await patiently(() => journal.head());
+  let head = await withRetries(() => journal.head());
   for (let done = 0; done < count; done++) {
     const batch = nextBatch(journal, head, size);
     const result = await journal.append(head.index, batch);

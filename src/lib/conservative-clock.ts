@@ -99,14 +99,14 @@ export async function openConservativeClock(
   clock: Clock = systemClock,
 ): Promise<SavedClock> {
   const conservative = new ConservativeClock(clock, await readingsIn(file));
-  const draft = `${file}.${process.pid}`;
+  const temp = `${file}.${process.pid}`;
   // Without the flush, a power cut could leave an empty file, and the clock would begin in 1970.
   const options = { mode: 0o600, flush: true };
   let saving = Promise.resolve();
   const save = () =>
     (saving = saving
-      .then(() => writeFile(draft, JSON.stringify(conservative.saved()), options))
-      .then(() => rename(draft, file))
+      .then(() => writeFile(temp, JSON.stringify(conservative.saved()), options))
+      .then(() => rename(temp, file))
       // With older readings, the next process only deletes later.
       .catch(() => {}));
   const saveOften = () => {

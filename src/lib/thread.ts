@@ -109,9 +109,9 @@ function bundle(source: string, href: string): string {
   for (const { path, contents } of outputFiles) {
     if (existsSync(path)) continue;
     // Several processes may bundle at once: a reader must never see half a file.
-    const draft = `${path}.${process.pid}.${Math.trunc(performance.now() * 1000)}`;
-    writeFileSync(draft, contents);
-    renameSync(draft, path);
+    const temp = `${path}.${process.pid}.${Math.trunc(performance.now() * 1000)}`;
+    writeFileSync(temp, contents);
+    renameSync(temp, path);
   }
   const entry = outputFiles.find(({ path }) => basename(path).startsWith("entry-"));
   if (!entry) throw new Error(`esbuild wrote no entry for ${source}`);

@@ -136,7 +136,7 @@ async function storeValues(master: Master): Promise<number> {
 
 async function storeValue(master: Master, hash: string, use: PayloadUse): Promise<boolean> {
   const { finder } = master.relay;
-  const size = await finder.size(hash, { patienceMs: 0 });
+  const size = await finder.size(hash, { silenceMsMax: 0 });
   if (size === undefined) return false;
   const place = placeFor(use, size, master.objects);
   if (place === undefined) return false;
@@ -174,7 +174,7 @@ async function storeLogs({ journal, identity, clock }: Master, dir: string): Pro
     for (const segment of segments.all) {
       newerBytes -= segment.bytes;
       if (newerBytes < limits.databaseLogsBytesMax)
-        await writePieces(table, segment.came || clock.wall(), segment.everyPiece());
+        await writePieces(table, segment.lastWriteAt || clock.wall(), segment.everyPiece());
     }
   } finally {
     segments.close();

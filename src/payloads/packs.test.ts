@@ -62,7 +62,7 @@ test("a deleted payload's bytes leave the disk, and the pack goes with its last 
 
 test("if a pack cannot be rewritten, the deleted bytes leave the disk at the next retry", async () => {
   const { store, pack } = await storeWith("secret", "public");
-  // Like a full disk, this prevents the draft from being written.
+  // Like a full disk, this prevents the temporary file from being written.
   mkdirSync(`${pack}.draft`);
   await store.delete([sha("secret")]);
   await store.retryDeletions();
@@ -87,7 +87,7 @@ test("a payload that is stored several times at once, or again while it is freed
   expect([packs(), (await reopen()).usage().payloads]).toEqual([[], 0]);
 });
 
-test("the drafts and second copies that a crash has left are removed", async () => {
+test("the temporary files and second copies that a crash has left are removed", async () => {
   const { dir, pack, packs, reopen } = await storeWith("a", "b");
   copyFileSync(pack, join(dir, "packs", "twin.pack"));
   writeFileSync(`${pack}.draft`, "half");

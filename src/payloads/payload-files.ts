@@ -2,7 +2,7 @@
 //
 //   <dir>/ab/abcdef….<size>     a payload, named by its SHA-256 and its size
 //   <dir>/packs/…               small payloads that share a file (packs.ts)
-//   <dir>/incoming/…            drafts; any found at startup were left by a crash
+//   <dir>/incoming/…            temporary files; any found at startup were left by a crash
 //   <dir>/damaged/…             files whose bytes do not match their name
 //
 // - File names consist of a validated hash and numbers, never of user text.

@@ -146,7 +146,7 @@ describe("what is refused leaves nothing", () => {
 });
 
 describe("puts at the same time", () => {
-  test("of one hash leave one payload and no drafts", async () => {
+  test("of one hash leave one payload and no temporary files", async () => {
     const store = await openPayloadStore({ dir });
     const bytes = randomBytes(300_000);
     const hash = sha(bytes);

@@ -5,7 +5,7 @@
 //
 // - When `put` resolves, the payload matches its hash and is fsynced under its final name, or in a pack.
 // - A `put` that fails or crashes leaves nothing that `has` would report.
-// - A slow client cannot block a fast one. Each `put` writes its own draft, the first to finish wins, and the
+// - A slow client cannot block a fast one. Each `put` writes its own temporary file, the first to finish wins, and the
 //   others only drain their source.
 // - Renames and deletions of one hash are serialized, so freeing an old copy never removes a new one.
 
@@ -20,7 +20,7 @@ import { silentLog, type Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { packBytesMax, packPayloadsMax, Packs } from "./packs.ts";
-import { PayloadDraft } from "./payload-draft.ts";
+import { TempPayload } from "./temp-payload.ts";
 import { checkPayloadSpace, diskError, makePlaces, payloadFile } from "./payload-files.ts";
 import { scanPlaces, setAside, type Places } from "./payload-files.ts";
 
@@ -110,7 +110,7 @@ class DiskStore implements PayloadStore {
   /** The last pending rename or deletion of each hash. */
   readonly #settling = new Map<PayloadHash, Promise<void>>();
   #bytes = 0;
-  #drafts = 0;
+  #tempFiles = 0;
 
   constructor(places: Places, packs: Packs, log: Log, sizes: Map<PayloadHash, number>) {
     this.#places = places;
@@ -160,25 +160,25 @@ class DiskStore implements PayloadStore {
     source: AsyncIterable<Uint8Array>,
     maxBytes: number,
   ): Promise<number> {
-    let draft = this.has(hash) ? undefined : await this.#openDraft(hash);
+    let temp = this.has(hash) ? undefined : await this.#openTempFile(hash);
     let received = 0;
     try {
       for await (const chunk of source) {
         received += chunk.length;
         if (received > maxBytes) throw tooLarge(hash, maxBytes);
-        if (draft && this.has(hash)) draft = await draft.discard();
-        await draft?.write(chunk);
+        if (temp && this.has(hash)) temp = await temp.discard();
+        await temp?.write(chunk);
       }
-      if (draft && this.has(hash)) draft = await draft.discard();
-      if (!draft) return this.#drained(hash, received);
-      const actual = draft.digest();
+      if (temp && this.has(hash)) temp = await temp.discard();
+      if (!temp) return this.#drained(hash, received);
+      const actual = temp.digest();
       if (actual !== hash) throw differs(hash, `their hash is ${actual}`);
-      await draft.finish();
-      const { path } = draft;
+      await temp.finish();
+      const { path } = temp;
       await this.#alone(hash, () => this.#keep(hash, path, received));
       return received;
     } finally {
-      await draft?.discard();
+      await temp?.discard();
     }
   }
 
@@ -214,32 +214,32 @@ class DiskStore implements PayloadStore {
     { maxBytes, bytes = 0 }: PutOptions,
   ): Promise<{ hash: PayloadHash; size: number }> {
     await checkPayloadSpace(this.#places.incoming, unnamed, bytes);
-    const draft = await this.#openDraft(unnamed);
+    const temp = await this.#openTempFile(unnamed);
     let size = 0;
     try {
       for await (const chunk of source) {
         size += chunk.length;
         if (size > maxBytes) throw tooLarge(unnamed, maxBytes);
-        await draft.write(chunk);
+        await temp.write(chunk);
       }
-      const hash = draft.digest();
-      await draft.finish();
-      await this.#alone(hash, () => this.#keep(hash, draft.path, size));
+      const hash = temp.digest();
+      await temp.finish();
+      await this.#alone(hash, () => this.#keep(hash, temp.path, size));
       return { hash, size };
     } finally {
-      await draft.discard();
+      await temp.discard();
     }
   }
 
   async link(hash: PayloadHash, file: { path: string; size: number }): Promise<boolean> {
-    const draft = join(this.#places.incoming, `link.${++this.#drafts}`);
+    const temp = join(this.#places.incoming, `link.${++this.#tempFiles}`);
     try {
-      await link(file.path, draft);
-      await this.#alone(hash, () => this.#keep(hash, draft, file.size));
+      await link(file.path, temp);
+      await this.#alone(hash, () => this.#keep(hash, temp, file.size));
     } catch {
       // The file is on another disk, or has just been deleted. The caller copies the bytes instead.
     }
-    await rm(draft, { force: true }).catch(() => {});
+    await rm(temp, { force: true }).catch(() => {});
     return this.has(hash);
   }
 
@@ -258,20 +258,20 @@ class DiskStore implements PayloadStore {
     return size;
   }
 
-  async #openDraft(hash: PayloadHash): Promise<PayloadDraft> {
-    const path = join(this.#places.incoming, `${hash}.${++this.#drafts}`);
+  async #openTempFile(hash: PayloadHash): Promise<TempPayload> {
+    const path = join(this.#places.incoming, `${hash}.${++this.#tempFiles}`);
     try {
-      return new PayloadDraft(path, await open(path, "wx"));
+      return new TempPayload(path, await open(path, "wx"));
     } catch (cause) {
       throw diskError(cause, `Payload ${hash} cannot be stored`);
     }
   }
 
-  async #keep(hash: PayloadHash, draft: string, size: number): Promise<void> {
+  async #keep(hash: PayloadHash, temp: string, size: number): Promise<void> {
     if (this.has(hash)) return;
     const file = payloadFile(this.#places, hash, size);
     try {
-      await renameDurably(draft, file);
+      await renameDurably(temp, file);
     } catch (cause) {
       // The rename may have happened without being durable, so remove the file.
       await rm(file, { force: true }).catch(() => {});

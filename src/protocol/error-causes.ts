@@ -98,7 +98,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   start_failed:
     "The version's first replica did not become ready in time, its replicas exited three times, or no worker had capacity for it. The previous version, if any, keeps running.",
   service_full:
-    "Every replica is at its concurrency limit, and the queue of waiting calls is full or has not advanced for 10 seconds. The call did not reach a replica.",
+    "Every replica is at its concurrency limit, and the queue of waiting calls is full or has not moved for 10 seconds. The call did not reach a replica.",
   service_down: "No replica became ready while the call waited. The call did not reach a replica.",
   call_broken:
     "The connection to the replica was lost before the response started. The replica may have executed the call, so a gateway retries it only if that is safe, and only once.",

@@ -418,7 +418,7 @@ export const queueSchema = lazyObject(() => ({
   keepMs: z.int().optional(),
   /** The same for failed jobs. Absent if they follow `keepMs`. */
   keepFailedMs: z.int().optional(),
-  /** How long due work may go without advancing before the status is bad. Absent for the default, ten minutes. */
+  /** How long due work may go without progress before the status is bad. Absent for the default, ten minutes. */
   stallAfterMs: z.int().optional(),
   /** At most `count` attempts start in `perMs`. Absent if there is no rate limit. */
   rate: z.object({ count: z.int(), perMs: z.int() }).optional(),

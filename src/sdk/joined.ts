@@ -116,10 +116,10 @@ function parseJoined(file: string, text: string): Joined | undefined {
 
 export function writeJoined({ file, ...fields }: Joined): void {
   makeDir(dirname(file), 0o700);
-  // Several commands may write at once, so each has a draft of its own.
-  const draft = `${file}.${process.pid}`;
-  writeWholeSync(draft, `${JSON.stringify(fields, null, 2)}\n`);
-  renameOverSync(draft, file);
+  // Several commands may write at once, so each has a temporary file of its own.
+  const temp = `${file}.${process.pid}`;
+  writeWholeSync(temp, `${JSON.stringify(fields, null, 2)}\n`);
+  renameOverSync(temp, file);
   syncFolderSync(dirname(file));
 }
 

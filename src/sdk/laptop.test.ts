@@ -10,7 +10,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true }));
 
-/** A stand-in for the CLI. */
+/** A stub for the CLI. */
 async function fakeUp(text: string): Promise<string> {
   const file = join(folder, `up-${Math.trunc(performance.now() * 1000)}.mjs`);
   await writeFile(file, text);

@@ -60,7 +60,7 @@ export const fansOut = defineTask({
   },
 });
 
-/** The only child that can end comes after more than have a seat. */
+/** The only child that can end comes after more than have a long-poll permit. */
 export const races = defineTask({
   name: "races",
   run: (slow: number, { skein }) =>

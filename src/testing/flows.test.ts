@@ -39,7 +39,7 @@ describe("ctx.skein on one cpu", () => {
     expect(items.map(({ task }) => task).toSorted()).toEqual(["fails", "fails", "square"]);
   });
 
-  test("a race is won by a child that has no seat, and the others go on", async () => {
+  test("a race is won by a child that has no long-poll permit, and the others go on", async () => {
     const parent = await skein.submit(tasks.races, 40);
     expect(await parent.result()).toBe(49);
     const { items } = await childrenOf(parent.id);

@@ -5,7 +5,7 @@ import { FakeMaster } from "../client/fake-master.fixture.ts";
 import { namedCalls } from "../client/named/named-calls.ts";
 import { createProducer } from "../producer/index.ts";
 import { connect, defineCommand, defineTask } from "../sdk/index.ts";
-import { namedCallsOver } from "../worker/slots/calls/named-stand-ins.ts";
+import { namedCallsOver } from "../worker/slots/calls/named-proxies.ts";
 import { runTask } from "./index.ts";
 
 const job = { task: "mail" };

@@ -37,9 +37,9 @@ const zeros = {
   failed: 0,
   cancelled: 0,
 };
-const patience = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 const reaches = (queue: NamedQueue, counts: object) =>
-  expect.poll(() => queue.counts(), patience).toEqual({ ...zeros, ...counts });
+  expect.poll(() => queue.counts(), pollOptions).toEqual({ ...zeros, ...counts });
 
 async function accessOf(app: string | undefined) {
   const token = newToken(undefined);
@@ -121,7 +121,7 @@ test("each job is counted and listed under its state, with its values", async ()
   };
   for (const state of Object.keys(expected) as (keyof typeof expected)[]) {
     const page = { total: 1, jobs: [{ state, ...expected[state] }] };
-    await expect.poll(() => mail.list({ state }), patience).toMatchObject(page);
+    await expect.poll(() => mail.list({ state }), pollOptions).toMatchObject(page);
   }
   expect((await mail.list({ task: "refuse", oldestFirst: true })).jobs).toMatchObject([
     { id: "failed" },
@@ -249,7 +249,7 @@ test("a retry replaces its original, which is deleted only together with it", as
   await reaches(queue, { failed: 2 });
   expect((await queue.delete({ state: "failed", task: "refuse" })).done).toBe(2);
   await reaches(queue, {});
-  await expect.poll(originals, patience).toMatchObject({ total: 0 });
+  await expect.poll(originals, pollOptions).toMatchObject({ total: 0 });
 });
 
 test("declaring a schedule again keeps its next run and an operator's pause", async () => {
@@ -402,7 +402,7 @@ test("a list says when a retry is due, and which job holds a key", async () => {
   await jobs.enqueue("echo", 1, { tenant, concurrency });
   const listed = async () => (await jobs.where({ tenant }).list()).jobs;
   const expected = [{ state: "blocked", blockedBy: jobId }, { state: "retrying" }];
-  await expect.poll(listed, patience).toMatchObject(expected);
+  await expect.poll(listed, pollOptions).toMatchObject(expected);
   const minutes = (Date.parse((await listed())[1]?.retryAt ?? "") - Date.now()) / 60_000;
   expect(minutes).toBeGreaterThan(25);
   expect(minutes).toBeLessThan(125);
@@ -413,7 +413,7 @@ test("a list says which limit keeps a ready job from starting", async () => {
   const options = { queue: queue.name, concurrency: { key: "limited", limit: 1 } };
   const waitsFor = (limitedBy: string) =>
     expect
-      .poll(async () => (await queue.list({ state: "ready" })).jobs, patience)
+      .poll(async () => (await queue.list({ state: "ready" })).jobs, pollOptions)
       .toMatchObject([{ limitedBy }]);
   try {
     await jobs.enqueue("busy", null, options);
@@ -434,7 +434,7 @@ test("the last progress stays visible in every later suspension", async () => {
   const progress = { percent: 60, message: "drafted" };
   const job = jobs.job("render", id);
   const waitsFor = (name: string) =>
-    expect.poll(() => job.view(), patience).toMatchObject({ suspended: { waits: [{ name }] } });
+    expect.poll(() => job.view(), pollOptions).toMatchObject({ suspended: { waits: [{ name }] } });
   await waitsFor("proof");
   expect(await job.view()).toMatchObject({ progress });
   await job.send("proof", 1);

@@ -61,7 +61,7 @@ describe("an order", () => {
     );
   });
 
-  test("times out without its event, takes a stand-in for its child, and checks its input", async () => {
+  test("times out without its event, takes a stub for its child, and checks its input", async () => {
     expect((await runTask(order, { id: 7 })).result).toBe("released");
     const options = { events: { paid: true }, children: { invoice: () => "fake" } };
     expect((await runTask(order, { id: 7 }, options)).result).toBe("fake");

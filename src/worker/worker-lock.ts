@@ -22,7 +22,7 @@ const ownPaths = [
 /** Takes the lock, or throws an error that names its holder. Dispose the result to release it. */
 export async function lockDataDir(
   dataDir: string,
-  patience?: LockWaitOptions,
+  wait?: LockWaitOptions,
 ): Promise<AsyncDisposable> {
   const foreign = foreignFiles(dataDir, ownPaths);
   if (foreign) {
@@ -33,7 +33,7 @@ export async function lockDataDir(
   }
   const file = join(dataDir, "worker.lock");
   makePrivateDir(dataDir);
-  const lock = await waitForFileLock(file, patience);
+  const lock = await waitForFileLock(file, wait);
   if (!lock.taken) {
     const message = `Another worker is already using ${dataDir}: ${lock.by}`;
     throw new SkeinError("worker_id_in_use", message, {
@@ -43,7 +43,7 @@ export async function lockDataDir(
   if (!existsSync(file)) {
     // While this process waited, another one removed the folder as unused (left-behind.ts).
     lock.release();
-    return lockDataDir(dataDir, patience);
+    return lockDataDir(dataDir, wait);
   }
   return { [Symbol.asyncDispose]: async () => lock.release() };
 }

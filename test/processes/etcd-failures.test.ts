@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { fill, nextBatch, patiently } from "../../src/journal/batches.fixture.ts";
+import { fill, nextBatch, withRetries } from "../../src/journal/batches.fixture.ts";
 import {
   openEtcdJournal,
   type EtcdJournal,
@@ -68,7 +68,7 @@ describe.skipIf(found === undefined)("etcd with failures (skipped without an etc
     await race.end();
 
     const stored = await readAll(journals[1]);
-    await patiently(() => journals[1].verify());
+    await withRetries(() => journals[1].verify());
     expect(Object.fromEntries(stored.map(({ index, batchId }) => [index, [batchId]]))).toEqual(
       Object.fromEntries([...race.won].sort(([one], [other]) => one - other)),
     );
@@ -91,9 +91,9 @@ describe.skipIf(found === undefined)("etcd with failures (skipped without an etc
     for (let at = 0; at < etcd.size; at++) etcd.resume(at);
     await until(async () => {
       await journal.append(head.index, batch);
-      return (await patiently(() => journal.read(batch.index)))?.batchId === batch.batchId;
+      return (await withRetries(() => journal.read(batch.index)))?.batchId === batch.batchId;
     }, 20_000);
-    expect((await patiently(() => journal.head())).index).toBe(batch.index);
+    expect((await withRetries(() => journal.head())).index).toBe(batch.index);
   });
 
   it("refuses for lack of space, says so, and takes appends again after trim, defrag and disarm", async () => {
@@ -132,13 +132,15 @@ describe.skipIf(found === undefined)("etcd with failures (skipped without an etc
     await etcd.kill(0);
     cpSync(etcd.dataDir(0), copy, { recursive: true });
     await etcd.restart(0);
-    await patiently(() => journal.head());
+    await withRetries(() => journal.head());
     await fill(journal, { count: 3 });
     await etcd.kill(0);
     rmSync(etcd.dataDir(0), { recursive: true });
     cpSync(copy, etcd.dataDir(0), { recursive: true });
     await etcd.restart(0);
-    await expect(patiently(() => journal.head())).rejects.toMatchObject({ kind: "head_went_back" });
+    await expect(withRetries(() => journal.head())).rejects.toMatchObject({
+      kind: "head_went_back",
+    });
   });
 
   it("halts on endpoints of two clusters, on a prefix that is taken, and on another journal", async () => {
@@ -166,7 +168,7 @@ describe.skipIf(found === undefined)("etcd with failures (skipped without an etc
     const journal = await open(`etcd://skein:p%40ss%2Fword@${endpoint}/skein`);
     expect((await fill(journal, { count: 3 })).result.kind).toBe("appended");
     await etcd.restart(0);
-    await patiently(() => journal.head());
+    await withRetries(() => journal.head());
     expect((await fill(journal, { count: 3 })).result.kind).toBe("appended");
     await journal.trim(3);
 
@@ -194,7 +196,7 @@ describe.skipIf(found === undefined)("etcd with failures (skipped without an etc
     await expect(journal.head()).rejects.toThrow("authentication failed");
     expect(journal.failure?.text).toContain("refuses this master's login");
     url = url.replace("first", "second");
-    await patiently(() => journal.head());
+    await withRetries(() => journal.head());
     expect((await fill(journal, { count: 1 })).result.kind).toBe("appended");
     expect(journal.warnings).toEqual([]);
   });

@@ -2,7 +2,7 @@
 // (J3).
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { nextBatch, patiently } from "../../src/journal/batches.fixture.ts";
+import { nextBatch, withRetries } from "../../src/journal/batches.fixture.ts";
 import type { EncodedBatch, Journal, StoredBatch } from "../../src/journal/journal.ts";
 
 export class Race {
@@ -25,7 +25,7 @@ export class Race {
 
   async #append(journal: Journal): Promise<void> {
     while (!this.#ended) {
-      const head = await patiently(() => journal.head());
+      const head = await withRetries(() => journal.head());
       const batch = nextBatch(journal, head);
       if (await this.#settle(journal, batch)) {
         this.won.set(batch.index, [...(this.won.get(batch.index) ?? []), batch.batchId]);
@@ -41,7 +41,7 @@ export class Race {
       if (result.kind === "appended") return true;
       if (result.kind === "refused") throw new Error(`refused: ${result.why}`);
       if (result.kind === "unknown") this.unknowns++;
-      const stored = await patiently(() => journal.read(batch.index));
+      const stored = await withRetries(() => journal.read(batch.index));
       if (stored) return stored.batchId === batch.batchId;
     }
   }
@@ -50,7 +50,7 @@ export class Race {
 export async function readAll(journal: Journal): Promise<StoredBatch[]> {
   const all: StoredBatch[] = [];
   for (;;) {
-    const more = await patiently(() => journal.readAfter(all.at(-1)?.index ?? 0));
+    const more = await withRetries(() => journal.readAfter(all.at(-1)?.index ?? 0));
     if (more.length === 0) return all;
     all.push(...more);
   }

@@ -31,7 +31,7 @@ export class WorkerFaults {
       masterWorkersCut: () => this.#cutFromMaster(),
       storm: () => this.#storm(),
       workerClockStep: () => this.#clockStep(),
-      spoolTrouble: () => this.#spoolTrouble(),
+      spoolFault: () => this.#spoolFault(),
     };
   }
 
@@ -124,7 +124,7 @@ export class WorkerFaults {
     life.process.stepWall(ms);
   }
 
-  #spoolTrouble(): void {
+  #spoolFault(): void {
     const { life } = this.#someone();
     if (!life) return;
     const { timeline } = this.#world;

@@ -39,7 +39,7 @@ export interface WorkerRates {
   readonly masterWorkersCut: number;
   readonly storm: number;
   readonly workerClockStep: number;
-  readonly spoolTrouble: number;
+  readonly spoolFault: number;
 }
 
 export type FaultRates = MasterRates & WorkerRates;
@@ -177,7 +177,7 @@ function drawRates(random: Random, profile: Knobs["profile"]): FaultRates {
     workerCrash: rate(5, 40),
     machineCrash: rate(10, 60),
     workerLeaves: rate(15, 60),
-    spoolTrouble: rate(15, 60),
+    spoolFault: rate(15, 60),
   };
   const left = { ...all };
   for (const kind of absent[profile](Object.keys(all) as (keyof FaultRates)[])) left[kind] = 0;
@@ -186,7 +186,7 @@ function drawRates(random: Random, profile: Knobs["profile"]): FaultRates {
 
 type Kinds = readonly (keyof FaultRates)[];
 
-const harmful: Kinds = ["workerCrash", "machineCrash", "workerLeaves", "spoolTrouble"];
+const harmful: Kinds = ["workerCrash", "machineCrash", "workerLeaves", "spoolFault"];
 const ofWorkers: Kinds = [
   ...harmful,
   "netCut",

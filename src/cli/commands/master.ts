@@ -282,12 +282,12 @@ async function start(
   const onStop = () => log.warn("replacing the master that the application has started");
   using _launcher = isLaunched ? undefined : await takeOver(dataDir, id, onStop);
   // Startup waits indefinitely for the journal's engine, so a signal must be able to abort it.
-  const patience = new AbortController();
+  const giveUp = new AbortController();
   let isStarting = true;
   void asked.then(() => {
-    if (isStarting) patience.abort();
+    if (isStarting) giveUp.abort();
   });
-  const { signal } = patience;
+  const { signal } = giveUp;
   const master = await startMaster({ ...options, signal }).catch((error: unknown) => {
     if (error === signal.reason) return undefined;
     throw haltError(error, options);

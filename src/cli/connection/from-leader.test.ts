@@ -15,14 +15,14 @@ const errors = {
 
 /** Fails the reads in turn, and returns the outcome and how long each read may be retried. */
 async function read(...failures: (keyof typeof errors)[]) {
-  const patience: string[] = [];
+  const timeouts: string[] = [];
   const outcome = await fromLeader(cli, async ({ retryMs }: CallOptions) => {
-    patience.push(retryMs === undefined ? "long" : "short");
+    timeouts.push(retryMs === undefined ? "long" : "short");
     const failure = failures.shift();
     if (failure) throw errors[failure];
     return "read";
   }).catch((error: SkeinError) => error.code);
-  return [outcome, ...patience];
+  return [outcome, ...timeouts];
 }
 
 test.each(["not_leading", "stalled"] as const)(

@@ -1,7 +1,7 @@
 // The data directory and the id of `skein master --database`. PostgreSQL has everything, so the directory is a cache.
 //
 // - Without --data it is temporary. Its master removes it on exit, and the next start removes those of killed masters.
-// - Masters may share a directory that was given. Each takes the first free seat, and so finds a warm cache.
+// - Masters may share a directory that was given. Each takes the first free id lock, and so finds a warm cache.
 
 import { existsSync, lstatSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -74,18 +74,18 @@ function lockNew(dir: string): FileLock {
 function shared(data: string, url: string): CacheFolder {
   if (!existsSync(data)) makePrivateDir(data);
   const first = defaultMasterId(data, url);
-  const { seat, lock } = takeSeat(data);
+  const { ordinal, lock } = takeIdLock(data);
   return {
     data,
-    id: seat === 1 ? first : `${first}-${seat}`,
+    id: ordinal === 1 ? first : `${first}-${ordinal}`,
     [Symbol.dispose]: () => lock.release(),
   };
 }
 
-function takeSeat(dir: string): { readonly seat: number; readonly lock: FileLock } {
-  for (let seat = 1; ; seat++) {
-    const lock = takeFileLock(join(dir, `seat-${seat}`));
-    if (lock.taken) return { seat, lock };
+function takeIdLock(dir: string): { readonly ordinal: number; readonly lock: FileLock } {
+  for (let ordinal = 1; ; ordinal++) {
+    const lock = takeFileLock(join(dir, `seat-${ordinal}`));
+    if (lock.taken) return { ordinal, lock };
   }
 }
 

@@ -366,22 +366,22 @@ class Worker implements Service {
 
 async function endAll(
   owners: readonly { readonly child: Child }[],
-  patienceMs: number,
+  gracePeriodMs: number,
 ): Promise<void> {
   const children = owners.map(({ child }) => child);
   for (const child of children) child.kill("SIGTERM");
-  await ended(children, patienceMs);
+  await ended(children, gracePeriodMs);
 }
 
 /** Waits for the children to exit, and kills those that are late. */
 async function ended(children: readonly Child[], ms: number): Promise<void> {
-  const patience = new AbortController();
-  const late = delay(ms, patience.signal).then(
+  const giveUp = new AbortController();
+  const late = delay(ms, giveUp.signal).then(
     () => children.forEach((child) => child.kill("SIGKILL")),
     () => {},
   );
   await Promise.all(children.map(({ exited }) => exited));
-  patience.abort();
+  giveUp.abort();
   await late;
 }
 

@@ -100,7 +100,7 @@ export class JobFiles {
         );
       }
     };
-    // Every download must have removed its draft before the process exits.
+    // Every download must have removed its temporary file before the process exits.
     const stop = (error: unknown) => failed.abort(error);
     await Promise.all(Array.from({ length: tasksAtOnce }, () => work().catch(stop)));
     recordOutputs(this.root, this.#written, this.#cli.io.env);

@@ -128,10 +128,10 @@ async function ofFailures(
   client: Client,
   job: string,
   signal: AbortSignal,
-  patienceMs: number,
+  timeoutMs: number,
   onWait?: () => void,
 ) {
-  const until = performance.now() + patienceMs;
+  const until = performance.now() + timeoutMs;
   for (let looks = 0; ; looks++) {
     // Masters before 0.12.0 keep no such files.
     const { kept = { attempts: [], stopping: 0 } } = await client.job(job, { kept: true, signal });

@@ -234,7 +234,7 @@ test("a damaged download is repeated once, and never saved", async () => {
   await expect(file.text()).rejects.toThrow("a is no longer stored");
 });
 
-test("a terminal shows the progress, and Ctrl-C leaves no draft behind", async () => {
+test("a terminal shows the progress, and Ctrl-C leaves no temporary file behind", async () => {
   const { skein, store } = await start("CLI");
   const at = await folderWith();
   const io = fakeIo({ columns: 80 });

@@ -38,7 +38,7 @@ import * as reported from "./reported-checks.ts";
 import { checkRestores } from "./restore-check.ts";
 import { checkSchedules } from "./schedule-checks.ts";
 import { checkStore, examineBucket, examineDatabase } from "./store-checks.ts";
-import { carry, reach } from "./network.ts";
+import { probePackets, reach } from "./network.ts";
 import { examineReplicas } from "./replica-check.ts";
 
 export interface Examined {
@@ -218,8 +218,8 @@ async function* examineFleet(visit: Visit): AsyncGenerator<CheckResult> {
   const advertised = who.own || parseToken(found.token)?.pin ? who.masters : [];
   const reached = await reachAlso(advertised, visit);
   yield* network.checkAddresses(reached, advertised);
-  const carried = await Promise.all(answering(reached).map((one) => carry(one, found, io)));
-  const packets = network.checkPackets(carried.filter((one) => one !== undefined));
+  const probes = await Promise.all(answering(reached).map((one) => probePackets(one, found, io)));
+  const packets = network.checkPackets(probes.filter((one) => one !== undefined));
   yield packets;
   const readsNothing =
     who.invitation || who.shared || ["gateway", "producer", "app"].includes(who.role);

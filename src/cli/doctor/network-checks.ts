@@ -52,14 +52,14 @@ export function checkAddresses(
 }
 
 /** Which messages arrived: 1 KB in both directions, 64 KB out to the master, and 64 KB back from it. */
-export interface Carried {
+export interface PacketProbe {
   readonly address: string;
   readonly small: boolean;
   readonly out: boolean;
   readonly back: boolean;
 }
 
-export function checkPackets(all: readonly Carried[]): CheckResult {
+export function checkPackets(all: readonly PacketProbe[]): CheckResult {
   const check = "large packets";
   if (all.length === 0) return unknown(check, "no master accepted the probe");
   const failed = all.find(({ out, back }) => !out || !back);

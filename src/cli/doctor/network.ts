@@ -11,7 +11,7 @@ import { networkReason } from "../connection/network-reason.ts";
 import type { Io } from "../process/io.ts";
 import type { Reached } from "./cluster-checks.ts";
 import { probePort } from "./machine.ts";
-import { adviceFor, type Carried, type Cause } from "./network-checks.ts";
+import { adviceFor, type PacketProbe, type Cause } from "./network-checks.ts";
 
 /** With its headers, such a message has about 1 KB and fits one packet on any link. */
 const smallBytes = 512;
@@ -59,11 +59,11 @@ async function diagnose({ hostname, port: text }: URL, error: unknown): Promise<
 }
 
 /** Returns undefined if the master refuses a probe, which then proves nothing. */
-export async function carry(
+export async function probePackets(
   address: string,
   cluster: Cluster,
   io: Io,
-): Promise<Carried | undefined> {
+): Promise<PacketProbe | undefined> {
   const isServed = async (sentBytes: number, answerBytes: number) => {
     const body = JSON.stringify({ padding: "x".repeat(sentBytes), answerBytes });
     const send = senderTo(address, cluster, io);

@@ -19,7 +19,7 @@ interface SubmittedMap extends Pick<MapWork, "skein" | "task"> {
   readonly flags: SubmitFlags;
 }
 
-const patienceMs = 5_000;
+const timeoutMs = 5_000;
 const workersMax = 10_000;
 const resubmitMs = 500;
 
@@ -46,7 +46,7 @@ export function awaitingStops(client: Client, cli: Cli): Client {
 }
 
 export async function sayMapNotices(map: SubmittedMap, cli: Cli, stop: AbortSignal): Promise<void> {
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(patienceMs)]);
+  const signal = AbortSignal.any([stop, AbortSignal.timeout(timeoutMs)]);
   // The job was submitted, so a failure of these extra reads is not an error.
   await Promise.allSettled([sayCpuLimit(map, cli, signal), sayEarlierJob(map, cli, signal)]);
 }

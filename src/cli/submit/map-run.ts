@@ -53,7 +53,7 @@ export class MapRun {
   /** Aborted by any interruption. */
   readonly #watching = new AbortController();
   /** Aborted when the cluster has had its time to confirm the cancel. */
-  readonly #patience = new AbortController();
+  readonly #giveUp = new AbortController();
   readonly #shows: Delivery["shows"];
   readonly #out: Delivery["out"];
   readonly #submitMap: MapSubmit;
@@ -85,7 +85,7 @@ export class MapRun {
     listeners.defer(() => io.signal.removeEventListener("abort", onClosed));
     const { signal } = this.#watching;
     try {
-      await Promise.race([this.#run(task, inputs), once(this.#patience.signal, "abort")]);
+      await Promise.race([this.#run(task, inputs), once(this.#giveUp.signal, "abort")]);
     } catch (error) {
       if (!signal.aborted) throw error;
     }
@@ -194,7 +194,7 @@ export class MapRun {
     if (this.#watching.signal.aborted) return;
     this.#watching.abort(reason);
     if (!this.#fed) this.#feeding.abort(reason);
-    setTimeout(() => this.#patience.abort(), cancelMs).unref();
+    setTimeout(() => this.#giveUp.abort(), cancelMs).unref();
     // The terminal has echoed "^C".
     if (this.#cli.io.stderr.isTTY) this.#cli.raw("\n");
     // A slow reader of the output must not delay this.
@@ -209,7 +209,7 @@ export class MapRun {
       return (this.#cancelling ??= Promise.resolve(undefined));
     }
     const { client } = this.#skein;
-    return (this.#cancelling ??= cancelJob(this.#cli, client, id, this.#patience.signal));
+    return (this.#cancelling ??= cancelJob(this.#cli, client, id, this.#giveUp.signal));
   }
 
   async #mentionFilesAfterStop(output: JobOutput): Promise<void> {
@@ -217,7 +217,7 @@ export class MapRun {
     if (!job || this.#isSkipped || this.#isDetached) return;
     // Only the cancel makes the running commands leave their files.
     await this.#cancelling;
-    if (this.#patience.signal.aborted) return;
+    if (this.#giveUp.signal.aborted) return;
     if (!(await output.recount(job.id))) {
       const id = shortId(job.id);
       return this.#cli.sayNext(
@@ -247,7 +247,7 @@ export class MapRun {
   async #sayUnsubmitted(): Promise<void> {
     const cli = this.#cli;
     try {
-      await this.#skein.client.jobs({ limit: 1 }, { signal: this.#patience.signal });
+      await this.#skein.client.jobs({ limit: 1 }, { signal: this.#giveUp.signal });
       cli.say(this.#options.resume ? "The job was not resumed." : "The map was not started.");
     } catch {
       const text = "The cluster does not respond. If it has received the job, that may still run.";

@@ -19,7 +19,7 @@ export interface SubmitFlags extends JobOptions {
   readonly joblog?: string | undefined;
 }
 
-/** A resume must not take the submitter of an open job for dead, so several of these fit into its patience. */
+/** A resume must not take the submitter of an open job for dead, so several of these fit into its grace period. */
 const heartbeatMs = limits.resumeSilenceMs / 5;
 
 export function submitFlags(map: Command): Command {

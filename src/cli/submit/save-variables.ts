@@ -51,10 +51,10 @@ export function saveVariables(folder: string, saving: Saving): string {
     utimesSync(path, now, now);
     return reference;
   }
-  // Several commands may write it at once. An abandoned draft has a name that expires too.
-  const draft = join(folder, `${randomBytes(16).toString("hex")}.1d`);
-  writeFileSync(draft, text, { mode: 0o600, flush: true });
-  renameOverSync(draft, path);
+  // Several commands may write it at once. An abandoned temporary file has a name that expires too.
+  const temp = join(folder, `${randomBytes(16).toString("hex")}.1d`);
+  writeFileSync(temp, text, { mode: 0o600, flush: true });
+  renameOverSync(temp, path);
   syncFolderSync(folder);
   return reference;
 }

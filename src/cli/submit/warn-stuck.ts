@@ -4,7 +4,7 @@ import type { Client } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 
 /** A script may have started its workers a moment ago. */
-const patienceMs = 10_000;
+const warnAfterMs = 10_000;
 
 /** Prints a warning if waiting alone will not start the job's first task. */
 export async function warnIfStuck(client: Client, job: string, cli: Cli): Promise<void> {
@@ -19,6 +19,6 @@ export async function warnIfStuck(client: Client, job: string, cli: Cli): Promis
 /** For a command that waits for its job. Dispose of the result when the wait ends. */
 export function warnIfStuckLater(client: Client, job: string, cli: Cli): Disposable | undefined {
   if (cli.canShowProgress) return undefined;
-  const timer = setTimeout(() => void warnIfStuck(client, job, cli), patienceMs);
+  const timer = setTimeout(() => void warnIfStuck(client, job, cli), warnAfterMs);
   return { [Symbol.dispose]: () => clearTimeout(timer) };
 }

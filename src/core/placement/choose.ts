@@ -65,9 +65,9 @@ interface Shape {
   /** The reserved workers that have room now. */
   readonly keptFree: readonly Worker[];
   /** The unreserved workers that have room now. */
-  readonly free: Heap<Seat>;
+  readonly free: Heap<Candidate>;
   /** The unreserved workers, in one heap per send-ahead window. */
-  readonly ahead: Map<string, Heap<Seat>>;
+  readonly ahead: Map<string, Heap<Candidate>>;
   /** Whether every suitable worker is already reserved. */
   allKept: boolean;
   /** The workers that a retry may wait for, once one has needed them. */
@@ -75,7 +75,7 @@ interface Shape {
 }
 
 /** A worker's entry in a heap. `score` may be stale, but is never too low. */
-interface Seat {
+interface Candidate {
   readonly worker: Worker;
   /** The constant part of the score, which comes from preferred labels. */
   readonly bonus: number;
@@ -216,7 +216,7 @@ export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shap
   const suitable: Worker[] = [];
   const kept: Worker[] = [];
   const keptFree: Worker[] = [];
-  const seats: Seat[] = [];
+  const candidates: Candidate[] = [];
   for (const worker of room.workers) {
     if (!isAbleAbove(state, job, worker, floor.rank) || hasEnoughAsleep(state, job, worker))
       continue;
@@ -227,14 +227,14 @@ export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shap
       if (hasRoom(worker, job)) keptFree.push(worker);
     } else if (hasRoom(worker, job)) {
       const bonus = preferredCount(job, worker) * 10_000;
-      seats.push({ worker, bonus, score: bonus + appeal(job, worker) });
+      candidates.push({ worker, bonus, score: bonus + appeal(job, worker) });
     }
   }
   const shape: Shape = {
     suitable,
     kept,
     keptFree,
-    free: new Heap(seats, isBetter),
+    free: new Heap(candidates, isBetter),
     ahead: new Map(),
     allKept: false,
   };
@@ -242,7 +242,7 @@ export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shap
   return shape;
 }
 
-function isBetter(a: Seat, b: Seat): boolean {
+function isBetter(a: Candidate, b: Candidate): boolean {
   return a.score === b.score ? a.worker.number < b.worker.number : a.score > b.score;
 }
 
@@ -286,39 +286,39 @@ function chooseFree(
   let best = firstOf(room, shape.free, avoided, ({ worker, bonus }) => scoreOf(worker, bonus));
   for (const worker of othersKept(room, shape.keptFree, own, avoided)) {
     const bonus = preferredCount(job, worker) * 10_000;
-    const seat = { worker, bonus, score: scoreOf(worker, bonus) };
-    if (seat.score > 0 && (!best || isBetter(seat, best))) best = seat;
+    const candidate = { worker, bonus, score: scoreOf(worker, bonus) };
+    if (candidate.score > 0 && (!best || isBetter(candidate, best))) best = candidate;
   }
   return best?.worker;
 }
 
 /**
- * Returns the best seat that is not avoided, and updates the heap lazily. If the top seat's score is still current,
- * no other seat can beat it, because scores only fall. Otherwise the seat sinks with its new score, or is removed if
+ * Returns the best candidate that is not avoided, and updates the heap lazily. If the top candidate's score is still current,
+ * no other candidate can beat it, because scores only fall. Otherwise the candidate sinks with its new score, or is removed if
  * its worker has become full or reserved.
  */
 function firstOf(
   room: PlacementCapacity,
-  seats: Heap<Seat>,
+  candidates: Heap<Candidate>,
   avoided: readonly number[],
-  scoreOf: (seat: Seat) => number,
-): Seat | undefined {
-  const aside: Seat[] = [];
-  let found: Seat | undefined;
-  for (let seat = seats.first; seat && !found; seat = seats.first) {
+  scoreOf: (candidate: Candidate) => number,
+): Candidate | undefined {
+  const aside: Candidate[] = [];
+  let found: Candidate | undefined;
+  for (let candidate = candidates.first; candidate && !found; candidate = candidates.first) {
     room.looks--;
-    const score = room.state.reserved.has(seat.worker.number) ? 0 : scoreOf(seat);
-    if (score <= 0) seats.pop();
-    else if (avoided.includes(seat.worker.number)) {
-      aside.push(seat);
-      seats.pop();
-    } else if (score === seat.score) found = seat;
+    const score = room.state.reserved.has(candidate.worker.number) ? 0 : scoreOf(candidate);
+    if (score <= 0) candidates.pop();
+    else if (avoided.includes(candidate.worker.number)) {
+      aside.push(candidate);
+      candidates.pop();
+    } else if (score === candidate.score) found = candidate;
     else {
-      seat.score = score;
-      seats.sinkFirst();
+      candidate.score = score;
+      candidates.sinkFirst();
     }
   }
-  for (const seat of aside) seats.push(seat);
+  for (const candidate of aside) candidates.push(candidate);
   return found;
 }
 
@@ -386,8 +386,8 @@ function chooseAhead(
   stuck: readonly TaskClass[],
 ): Choice | undefined {
   const key = `${window.perSlot} ${window.perWorker} ${goesByKind(job)} ${weightOf(room, job) < room.weights && own.queue}`;
-  let seats = shape.ahead.get(key);
-  if (!seats) {
+  let candidates = shape.ahead.get(key);
+  if (!candidates) {
     room.looks -= shape.suitable.length;
     const others = shape.suitable.filter(({ number }) => !room.state.reserved.has(number));
     const all = others.map((worker) => ({
@@ -395,20 +395,20 @@ function chooseAhead(
       bonus: 0,
       score: roomAhead(room, worker, job, window),
     }));
-    seats = new Heap(all, isBetter);
-    shape.ahead.set(key, seats);
+    candidates = new Heap(all, isBetter);
+    shape.ahead.set(key, candidates);
   }
-  const scoreOf = ({ worker }: Seat): number => {
+  const scoreOf = ({ worker }: Candidate): number => {
     const count = roomAhead(room, worker, job, window);
     if (count === 0) return 0;
     room.looks -= stuck.length > 0 ? 8 : 0;
     return givesWay(room.state, job, worker, stuck) ? 0 : count;
   };
-  let best = firstOf(room, seats, avoided, scoreOf);
+  let best = firstOf(room, candidates, avoided, scoreOf);
   for (const worker of othersKept(room, shape.kept, own, avoided)) {
-    const seat: Seat = { worker, bonus: 0, score: 0 };
-    seat.score = scoreOf(seat);
-    if (seat.score > 0 && (!best || isBetter(seat, best))) best = seat;
+    const candidate: Candidate = { worker, bonus: 0, score: 0 };
+    candidate.score = scoreOf(candidate);
+    if (candidate.score > 0 && (!best || isBetter(candidate, best))) best = candidate;
   }
   return best && { worker: best.worker, count: best.score, ahead: true };
 }

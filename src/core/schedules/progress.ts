@@ -20,7 +20,7 @@ const dayMs = 86_400_000;
 /** Long enough for a schedule that has one slow run each night. */
 const longestKeptMs = 2 * dayMs;
 
-/** Returns the outstanding times if the schedule is overdue. The leader then judges whether its run advances (X29). */
+/** Returns the outstanding times if the schedule is overdue. The leader then judges whether its run makes progress (X29). */
 export function stallOf({ time }: State, schedule: Schedule): Outstanding | undefined {
   const { outstanding, longestRun, settings } = schedule;
   if (!outstanding) return undefined;

@@ -1,7 +1,7 @@
 // Chooses the member to connect to by requesting the status of all endpoints at once.
 //
 // - The leader is preferred, because other members would forward every call to it.
-// - A silent endpoint delays the choice by at most `patienceMs` after the first usable response.
+// - A silent endpoint delays the choice by at most `graceMs` after the first usable response.
 // - While the search waits for a silent endpoint, members without a leader are asked again. The silent one
 //   may have been their leader, and their election ends long before its timeout.
 // - Endpoints from two clusters are a halt, because each cluster lacks the other's acknowledged writes.
@@ -43,7 +43,7 @@ export interface DialResult extends Answered {
   readonly failures: readonly Failure[];
 }
 
-const patienceMs = 150;
+const graceMs = 150;
 const againMs = 50;
 
 /** Rejects with `EngineUnavailable` if no endpoint has a leader, and with a halt if cluster ids differ. */
@@ -86,7 +86,7 @@ class Search {
       const leaderless = this.#answered.filter(({ status }) => status.leader === noLeader);
       for (const { connection } of leaderless) if (connection.isOpen) void ask(connection);
     }, againMs);
-    const enough = firstAnswered.then(() => delay(patienceMs));
+    const enough = firstAnswered.then(() => delay(graceMs));
     await (all ? everyone : Promise.race([everyone, leaderAnswered, enough]));
     clearInterval(again);
     this.#checkOneCluster();

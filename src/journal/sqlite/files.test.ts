@@ -19,7 +19,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { runnableFile } from "../../lib/thread.ts";
-import { fill, nextBatch, patiently } from "../batches.fixture.ts";
+import { fill, nextBatch, withRetries } from "../batches.fixture.ts";
 import { openSqliteJournal, type SqliteJournal } from "../sqlite.ts";
 
 let folder: string;
@@ -31,13 +31,13 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 async function open(at = path): Promise<SqliteJournal> {
-  const journal = await patiently(() => openSqliteJournal({ path: at }));
+  const journal = await withRetries(() => openSqliteJournal({ path: at }));
   onTestFinished(() => journal[Symbol.asyncDispose]());
   return journal;
 }
 
 /** Polls the usage, as a master does once a second. */
-const look = (journal: SqliteJournal) => patiently(() => journal.usage());
+const look = (journal: SqliteJournal) => withRetries(() => journal.usage());
 
 /** Opens a copy of the files that still have names, which is all that a crash would leave. */
 async function afterCrash(): Promise<SqliteJournal> {
@@ -83,7 +83,7 @@ describe("a file beside the journal that is deleted under it", () => {
     rmSync(`${path}-wal`);
     const { head } = await fill(leader, { count: 5 });
     await Promise.all([look(leader), look(standby)]);
-    expect(await patiently(() => standby.head())).toEqual(head);
+    expect(await withRetries(() => standby.head())).toEqual(head);
     const more = await fill(standby, { count: 5 });
     expect(await leader.head()).toEqual(more.head);
     expect(await (await afterCrash()).head()).toEqual(more.head);
@@ -110,7 +110,7 @@ describe("a file beside the journal that is deleted under it", () => {
     await ended;
     for (const line of lines) {
       const [index, batchId] = line.split(" ");
-      expect((await patiently(() => standby.read(Number(index))))?.batchId).toBe(batchId);
+      expect((await withRetries(() => standby.read(Number(index))))?.batchId).toBe(batchId);
     }
     await standby.verify();
   });

@@ -2,7 +2,7 @@
 // usage, and prints each acknowledged index.
 
 import { writeSync } from "node:fs";
-import { nextBatch, patiently } from "../batches.fixture.ts";
+import { nextBatch, withRetries } from "../batches.fixture.ts";
 import { headOf } from "../chain.ts";
 import { openSqliteJournal } from "../sqlite.ts";
 import { EngineUnavailable } from "../unavailable.ts";
@@ -13,11 +13,11 @@ setInterval(() => {
     if (!(error instanceof EngineUnavailable)) throw error;
   });
 }, 100);
-let head = await patiently(() => journal.head());
+let head = await withRetries(() => journal.head());
 for (;;) {
   const batch = nextBatch(journal, head);
   const { kind } = await journal.append(head.index, batch);
-  const stored = kind === "appended" || (await patiently(() => journal.read(batch.index)));
+  const stored = kind === "appended" || (await withRetries(() => journal.read(batch.index)));
   if (stored === undefined) continue;
   head = headOf(batch);
   writeSync(1, `${head.index} ${head.batchId}\n`);

@@ -167,11 +167,11 @@ export class SqliteStore {
 
   /** Copies the database to `to`, replacing any earlier copy that another process saved there. */
   save(to: string): void {
-    const draft = `${to}-${process.pid}`;
-    rmSync(draft, { force: true });
-    this.#db.prepare("VACUUM INTO ?").run(draft);
-    syncFileSync(draft);
-    renameSync(draft, to);
+    const temp = `${to}-${process.pid}`;
+    rmSync(temp, { force: true });
+    this.#db.prepare("VACUUM INTO ?").run(temp);
+    syncFileSync(temp);
+    renameSync(temp, to);
     syncFolderSync(dirname(to));
   }
 

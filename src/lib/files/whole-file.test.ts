@@ -10,7 +10,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-test("a file is replaced in one step, is its owner's alone, and leaves no draft", async () => {
+test("a file is replaced in one step, is its owner's alone, and leaves no temporary file", async () => {
   const file = join(dir, "a");
   writeFileSync(file, "old", { mode: 0o644 });
   const reader = readFileSync(file);

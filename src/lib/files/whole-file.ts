@@ -21,54 +21,54 @@ const ownersAlone = 0o600;
 /** The pauses between the tries of a rename, about three seconds in all. */
 const renamePausesMs = [1, 2, 5, 10, 20, 50, 100, 200, 400, 800, 1_500];
 
-/** Only one process at a time may write a given file, because the draft has a fixed name. */
+/** Only one process at a time may write a given file, because the temporary file has a fixed name. */
 export async function writeWhole(
   file: string,
   content: string | Uint8Array | AsyncIterable<Uint8Array>,
 ): Promise<void> {
-  const draft = `${file}.draft`;
+  const temp = `${file}.draft`;
   try {
-    const handle = await open(draft, "w", ownersAlone);
+    const handle = await open(temp, "w", ownersAlone);
     try {
       await writeFile(handle, content);
       await handle.sync();
     } finally {
       await handle.close();
     }
-    await renameDurably(draft, file);
+    await renameDurably(temp, file);
   } catch (error) {
-    await rm(draft, { force: true }).catch(() => {}); // The first error is more useful.
+    await rm(temp, { force: true }).catch(() => {}); // The first error is more useful.
     throw error;
   }
 }
 
 /** The blocking variant, for use at startup. */
 export function writeWholeSync(file: string, content: string): void {
-  const draft = `${file}.draft`;
-  writeDraft(draft, content);
-  renameOverSync(draft, file);
+  const temp = `${file}.draft`;
+  writeTempFile(temp, content);
+  renameOverSync(temp, file);
   syncFolderSync(dirname(file));
 }
 
 /** Creates a file that several processes may race to create. Returns false if it already exists. */
 export function makeWholeSync(file: string, content: string): boolean {
-  const draft = `${file}.${randomBytes(4).toString("hex")}.draft`;
+  const temp = `${file}.${randomBytes(4).toString("hex")}.draft`;
   try {
-    writeDraft(draft, content);
-    linkSync(draft, file);
+    writeTempFile(temp, content);
+    linkSync(temp, file);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;
     return makeWithoutLink(file, content, error);
   } finally {
-    rmSync(draft, { force: true });
+    rmSync(temp, { force: true });
     syncFolderSync(dirname(file));
   }
 }
 
 /** Gives a finished and synced file its name. */
-export async function renameDurably(draft: string, file: string): Promise<void> {
-  await renameOver(draft, file);
+export async function renameDurably(temp: string, file: string): Promise<void> {
+  await renameOver(temp, file);
   await syncFolder(dirname(file));
 }
 
@@ -127,10 +127,10 @@ export function syncFileSync(file: string): void {
   }
 }
 
-function writeDraft(draft: string, content: string, flag = "w"): void {
-  const handle = openSync(draft, flag, ownersAlone);
+function writeTempFile(temp: string, content: string, flag = "w"): void {
+  const handle = openSync(temp, flag, ownersAlone);
   try {
-    // A draft that was left behind may have another mode.
+    // A temporary file that was left behind may have another mode.
     fchmodSync(handle, ownersAlone);
     writeFileSync(handle, content);
     fsyncSync(handle);
@@ -145,7 +145,7 @@ function makeWithoutLink(file: string, content: string, cause: unknown): boolean
   // Windows reports EISDIR on FAT and exFAT.
   if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EISDIR"].includes(code ?? "")) throw cause;
   try {
-    writeDraft(file, content, "wx");
+    writeTempFile(file, content, "wx");
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return false;

@@ -31,7 +31,7 @@ export const redialMs = 250;
 
 export function openTunnel(options: TunnelOptions): Promise<Tunnel> {
   return listenAsTunnel(
-    createServer({ noDelay: true }, (near) => void carry(near, options)),
+    createServer({ noDelay: true }, (near) => void relay(near, options)),
     options,
   );
 }
@@ -61,7 +61,7 @@ export async function listenAsTunnel(server: Server, options: TunnelOptions): Pr
   };
 }
 
-async function carry(near: Socket, { dialer, leader }: TunnelOptions): Promise<void> {
+async function relay(near: Socket, { dialer, leader }: TunnelOptions): Promise<void> {
   // TLS is forwarded unchanged, because a token with a pin travels in no other way.
   const by = (await beginsWithTls(near)) ? { dial: dialBare } : dialer;
   for (const endAt = performance.now() + waitMs; !near.destroyed && performance.now() < endAt;) {

@@ -1,4 +1,4 @@
-// What a master opens before it has its state: the proxy or public port (D14), and a stand-in on its own port (D15). A start
+// What a master opens before it has its state: the proxy or public port (D14), and a startup server on its own port (D15). A start
 // on PostgreSQL may wait for the database or for a download, and a platform ends a container that fails /livez.
 
 import type { IncomingMessage, RequestListener, Server } from "node:http";
@@ -27,7 +27,7 @@ export class ExtraPorts implements AsyncDisposable {
   readonly #log: Log;
   readonly #proxy: { readonly port: number; readonly server: Server } | undefined;
   #api: Server | undefined;
-  #standIn: { close(): Promise<void> } | undefined;
+  #startupServer: { close(): Promise<void> } | undefined;
 
   constructor(plan: ListenPlan, proxyPort: number | undefined, log: Log, publicUrl?: string) {
     this.#plan = plan;
@@ -72,13 +72,13 @@ export class ExtraPorts implements AsyncDisposable {
   async openEarly(): Promise<void> {
     const unlessTaken = (error: unknown) => isPortTaken(error) || withSkeinCode(error);
     await this.#openProxy().catch(unlessTaken);
-    if (this.#plan.port !== 0) await this.#openStandIn().catch(unlessTaken);
+    if (this.#plan.port !== 0) await this.#openStartupServer().catch(unlessTaken);
   }
 
   /** Frees the master's own port. */
-  async endStandIn(): Promise<void> {
-    await this.#standIn?.close();
-    this.#standIn = undefined;
+  async closeStartupServer(): Promise<void> {
+    await this.#startupServer?.close();
+    this.#startupServer = undefined;
   }
 
   /** Gives the requests of the proxy port to the API. */
@@ -88,7 +88,7 @@ export class ExtraPorts implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.endStandIn(), this.#proxy && closeServer(this.#proxy.server)]);
+    await Promise.all([this.closeStartupServer(), this.#proxy && closeServer(this.#proxy.server)]);
   }
 
   async #openProxy(): Promise<void> {
@@ -102,13 +102,13 @@ export class ExtraPorts implements AsyncDisposable {
   }
 
   /** Only probes get an answer. So workers, clients and this master's own duplicate check find nobody here. */
-  async #openStandIn(): Promise<void> {
+  async #openStartupServer(): Promise<void> {
     const { hasTls, host, port, certificate } = this.#plan;
     const http = createHttpServer((request, response) => {
       if (!answerWhileStarting(request, response)) request.socket.destroy();
     });
     if (!hasTls) {
-      this.#standIn = { close: () => closeServer(http) };
+      this.#startupServer = { close: () => closeServer(http) };
       return void (await listenOn(http, host, port));
     }
     // The cluster's key may be in the database, and a probe checks none.
@@ -116,7 +116,7 @@ export class ExtraPorts implements AsyncDisposable {
     const tls = certificate?.pair ?? { key, certificate: certificateFor(key) };
     const times = { clock: systemClock, silentMs: limits.silentConnectionMs };
     const shared = new SharedPort({ http, tls, lacksPinnedKey: true, log: this.#log, ...times });
-    this.#standIn = { close: () => shared.close().then(() => closeServer(http)) };
+    this.#startupServer = { close: () => shared.close().then(() => closeServer(http)) };
     await shared.listen(host, port);
   }
 }

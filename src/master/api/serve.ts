@@ -43,7 +43,7 @@ export async function serve(
   opening.defer(() => api.links.close());
   const onMoved = (address: string) => moved(master, address);
   const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };
-  await extra.endStandIn();
+  await extra.closeStartupServer();
   const listeners = await openListeners(port).catch(withSkeinCode);
   closePort = () => listeners.close();
   master.identity.addresses.push(listeners.address);

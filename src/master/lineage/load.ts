@@ -26,15 +26,15 @@ export interface LoadedLineage<Row = JobJson> {
 
 /** Loads a job's originals, and its ancestors with theirs. For most jobs, that reads nothing. */
 export function loadAbove(archive: Reads, start: JobJson) {
-  return climb(start, (id) => jobWithId(archive, id), memberOf, true);
+  return loadAncestry(start, (id) => jobWithId(archive, id), memberOf, true);
 }
 
 /** Like `loadAbove`, with narrow rows. */
 export function loadHeadsAbove(archive: Reads, start: JobHead, { withAncestors = true } = {}) {
-  return climb(start, (id) => archive.jobHead(id), memberOfHead, withAncestors);
+  return loadAncestry(start, (id) => archive.jobHead(id), memberOfHead, withAncestors);
 }
 
-async function climb<Row>(
+async function loadAncestry<Row>(
   start: Row,
   find: (id: string) => Promise<Row | undefined>,
   toMember: (row: Row) => Member,

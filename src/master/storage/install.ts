@@ -13,10 +13,10 @@ import { renameDurably, syncFolder } from "../../lib/files/whole-file.ts";
 /** Verified and fsynced files on the folder's disk, by the relative path that each one gets. */
 export type StagedFiles = Readonly<Record<string, string>>;
 
-const draftName = "installing.draft";
+const stagingName = "installing.draft";
 const committedName = "installing";
 /** The folders of copies in transit. */
-export const temporaryNames = ["incoming", "outgoing", "archive-copies", "repair", draftName];
+export const temporaryNames = ["incoming", "outgoing", "archive-copies", "repair", stagingName];
 
 /** If a file that is replaced is open, `whileClosed` must close it around the move. */
 export async function install(
@@ -24,14 +24,14 @@ export async function install(
   files: StagedFiles,
   whileClosed = (move: () => Promise<void>) => move(),
 ): Promise<void> {
-  const draft = join(dir, draftName);
-  await rm(draft, { recursive: true, force: true });
-  await mkdir(draft, { recursive: true, mode: 0o700 });
+  const staging = join(dir, stagingName);
+  await rm(staging, { recursive: true, force: true });
+  await mkdir(staging, { recursive: true, mode: 0o700 });
   for (const [name, file] of Object.entries(files)) {
-    await rename(file, join(draft, encodeURIComponent(name)));
+    await rename(file, join(staging, encodeURIComponent(name)));
   }
-  await syncFolder(draft);
-  await renameDurably(draft, join(dir, committedName));
+  await syncFolder(staging);
+  await renameDurably(staging, join(dir, committedName));
   await whileClosed(() => moveIntoPlace(dir));
 }
 

@@ -11,7 +11,7 @@ import { plural } from "../../text/format.ts";
 import { type SendWarning, WarningSchedule } from "./warning-schedule.ts";
 
 /** Another process of the app may be restarting, or this one may still be adding its handlers. */
-const patienceMs = 10_000;
+const graceMs = 10_000;
 
 export class StrandedJobs {
   readonly #schedule: WarningSchedule;
@@ -32,7 +32,7 @@ export class StrandedJobs {
       if (!definition || isLive(definition.version)) continue;
       const jobs = Object.values(workOfNamedTask(state, task).jobs).reduce((a, b) => a + b);
       if (jobs === 0) continue;
-      const times = { now, firstMs: patienceMs, repeatMs: Infinity };
+      const times = { now, firstMs: graceMs, repeatMs: Infinity };
       for (const worker of workersOf(state, definition.app.name)) {
         if (worker.hosted) this.#schedule.offer(worker, task, warningOf(definition, jobs), times);
       }

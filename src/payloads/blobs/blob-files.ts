@@ -2,7 +2,7 @@
 //
 //   <dir>/ab/abcdef….<size>     a blob, read-only
 //   <dir>/sums/abcdef…          the sums of a large blob's blocks; they are computed again if they are missing
-//   <dir>/incoming/…            drafts; any found at startup were left by a crash
+//   <dir>/incoming/…            temporary files; any found at startup were left by a crash
 //   <dir>/damaged/…             the last file whose bytes did not match its name
 //
 // Every blob's file has the same modification time, the stamp. Any write changes it, so a restarted worker

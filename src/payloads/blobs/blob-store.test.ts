@@ -20,11 +20,11 @@ async function* endsEarly() {
 }
 
 describe("storing", () => {
-  it("a blob is there after a restart, and a draft is not", async () => {
+  it("a blob is there after a restart, and a temporary file is not", async () => {
     const { dir, store, copy } = await filled();
-    await using draft = await store.newDraft();
+    await using temp = await store.newTempFile();
     const again = await newStore({ dir });
-    expect(existsSync(draft.path)).toBe(false);
+    expect(existsSync(temp.path)).toBe(false);
     expect(again.store.list()).toEqual([blob]);
     expect(again.store.usage()).toEqual({ blobs: 1, bytes: blob.size });
     expect(await again.store.copyTo(hash, copy)).toBe(true);

@@ -20,7 +20,7 @@ import { blobFile, isUntouched, listBlobFiles, loadSums, measureFile } from "./b
 import { removeBlobFile, saveSums, stamp, throwDiskError } from "./blob-files.ts";
 import { type BlobId } from "./blob-files.ts";
 import { blockBytes, inBuffers, BlockHasher, type Measured } from "./blocks.ts";
-import { Draft } from "./draft.ts";
+import { TempFile } from "./temp-file.ts";
 import { readChecked, unlessUnreadable, type OpenBlob } from "./open-blob.ts";
 import type { PartFile } from "./part-file.ts";
 
@@ -68,7 +68,7 @@ export class BlobStore {
   /** The blobs that each running `checkFolder` looks for. One that is stored meanwhile is taken out. */
   readonly #doubted = new Set<Set<string>>();
   #bytes = 0;
-  #drafts = 0;
+  #tempFiles = 0;
 
   constructor(options: BlobStoreOptions, found: readonly BlobId[]) {
     this.#options = options;
@@ -100,15 +100,15 @@ export class BlobStore {
   /** Resolves once the blob is durable. An error of the source is thrown as it is. */
   async put(source: PayloadSource, options: BlobPutOptions = {}): Promise<BlobId> {
     checkRoom(options.size ?? 0, options);
-    await using draft = await this.newDraft();
+    await using temp = await this.newTempFile();
     const measurer = new BlockHasher();
     await inBuffers(source instanceof Uint8Array ? [source] : source, (bytes, position) => {
       checkRoom(position + bytes.length, options);
-      const writing = draft.write(bytes, position);
+      const writing = temp.write(bytes, position);
       measurer.add(bytes);
       return writing;
     });
-    return await this.keep(draft, checkExpected(measurer.result(), options));
+    return await this.keep(temp, checkExpected(measurer.result(), options));
   }
 
   /** Stores a copy. With `move` it takes the file itself, which stays in its place if that fails. */
@@ -116,12 +116,12 @@ export class BlobStore {
     checkRoom((await stat(path)).size, options);
     // Windows seals a file only through a handle that may write.
     const flags = isWindows ? "r+" : "r";
-    await using draft = options.move ? await this.#linkDraft(path, flags) : undefined;
-    draft?.startSync();
-    const measured = draft && (await measureFile(draft.handle).catch(throwDiskError));
+    await using temp = options.move ? await this.#linkTempFile(path, flags) : undefined;
+    temp?.startSync();
+    const measured = temp && (await measureFile(temp.handle).catch(throwDiskError));
     const blob =
-      draft && measured
-        ? await this.keep(draft, checkExpected(measured, options))
+      temp && measured
+        ? await this.keep(temp, checkExpected(measured, options))
         : await this.put(contentOf(path), options);
     if (options.move) await rm(path, { force: true });
     return blob;
@@ -132,31 +132,31 @@ export class BlobStore {
     for (const dir of (await this.#options.neighbours?.()) ?? []) {
       const file = blobFile(dir, blob);
       if (dir === this.#dir || !(await stat(file).catch(() => undefined))) continue;
-      await using draft = await this.#linkDraft(file);
-      if (!draft) continue;
+      await using temp = await this.#linkTempFile(file);
+      if (!temp) continue;
       const sums = await loadSums(dir, blob);
-      const isKnown = sums && isUntouched(await draft.handle.stat(), blob.size);
+      const isKnown = sums && isUntouched(await temp.handle.stat(), blob.size);
       // It would have to be sealed again, which this handle cannot do on Windows.
       if (!isKnown && isWindows) continue;
-      const found = isKnown ? { ...blob, sums } : await unlessUnreadable(measureFile(draft.handle));
+      const found = isKnown ? { ...blob, sums } : await unlessUnreadable(measureFile(temp.handle));
       if (found?.hash !== blob.hash) continue;
       // A second stamp could hide a write that came after the check.
-      await this.keep(draft, found, { isSealed: isKnown === true });
+      await this.keep(temp, found, { isSealed: isKnown === true });
       return true;
     }
     return false;
   }
 
-  async newDraft(): Promise<Draft> {
-    const path = await this.#draftPath();
-    return new Draft(path, await open(path, "wx+", 0o600).catch(throwDiskError));
+  async newTempFile(): Promise<TempFile> {
+    const path = await this.#tempPath();
+    return new TempFile(path, await open(path, "wx+", 0o600).catch(throwDiskError));
   }
 
-  async #linkDraft(file: string, flags = "r"): Promise<Draft | undefined> {
-    const path = await this.#draftPath();
+  async #linkTempFile(file: string, flags = "r"): Promise<TempFile | undefined> {
+    const path = await this.#tempPath();
     try {
       await link(file, path);
-      return new Draft(path, await open(path, flags));
+      return new TempFile(path, await open(path, flags));
     } catch {
       // The file is gone, or on another file system, or this one has no links. The caller copies instead.
       await rm(path, { force: true });
@@ -164,20 +164,20 @@ export class BlobStore {
     }
   }
 
-  async #draftPath(): Promise<string> {
+  async #tempPath(): Promise<string> {
     const folder = join(this.#dir, "incoming");
     await mkdir(folder, { recursive: true, mode: 0o700 }).catch(throwDiskError);
-    return join(folder, String(++this.#drafts));
+    return join(folder, String(++this.#tempFiles));
   }
 
-  /** Turns a draft into a blob. An intact copy stays, because it may share its room with a neighbour's. */
-  async keep(draft: Draft, measured: Measured, { isSealed = false } = {}): Promise<BlobId> {
+  /** Turns a temporary file into a blob. An intact copy stays, because it may share its room with a neighbour's. */
+  async keep(temp: TempFile, measured: Measured, { isSealed = false } = {}): Promise<BlobId> {
     const blob = { hash: measured.hash, size: measured.size };
     const file = blobFile(this.#dir, blob);
     await this.#alone(blob.hash, async () => {
       if (this.has(blob.hash) && (await this.#examine(blob)) && this.has(blob.hash)) return;
-      await Promise.all([isSealed || draft.seal(), this.#makeFolder(dirname(file))]);
-      await renameDurably(draft.path, file).catch(async (error: unknown) => {
+      await Promise.all([isSealed || temp.seal(), this.#makeFolder(dirname(file))]);
+      await renameDurably(temp.path, file).catch(async (error: unknown) => {
         // The rename may have happened without being durable.
         await rm(file, { force: true });
         throw error;

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { readAt } from "../../lib/files/positioned.ts";
 import { throwDiskError, type BlobId } from "./blob-files.ts";
 import { blockBytes, chunkBytesOf, sumsLength, withBuffer, type Measured } from "./blocks.ts";
-import type { Draft } from "./draft.ts";
+import type { TempFile } from "./temp-file.ts";
 import type { OpenBlob } from "./open-blob.ts";
 
 export interface PartWatcher {
@@ -17,7 +17,7 @@ export interface PartWatcher {
 
 export class PartFile implements AsyncDisposable {
   readonly blob: BlobId;
-  readonly draft: Draft;
+  readonly temp: TempFile;
   readonly #sums: Buffer;
   readonly #chunks = new Set<number>();
   /** Marks the first block of each write that has begun. */
@@ -30,9 +30,9 @@ export class PartFile implements AsyncDisposable {
   /** The fetch, and the answers that are reading the file. */
   #users = 1;
 
-  constructor(blob: BlobId, draft: Draft) {
+  constructor(blob: BlobId, temp: TempFile) {
     this.blob = blob;
-    this.draft = draft;
+    this.temp = temp;
     this.#sums = Buffer.alloc(sumsLength(blob.size));
     this.#begun = new Uint8Array(Math.ceil(blob.size / blockBytes));
   }
@@ -47,7 +47,7 @@ export class PartFile implements AsyncDisposable {
     if (this.#begun[block]) return this.#writes.get(block);
     this.#begun[block] = 1;
     sums.copy(this.#sums, sumsLength(position));
-    const write = this.draft.write(bytes, position);
+    const write = this.temp.write(bytes, position);
     this.#writes.set(block, write);
     await write;
     this.#writes.delete(block);
@@ -66,7 +66,7 @@ export class PartFile implements AsyncDisposable {
     const chunkBytes = chunkBytesOf(size);
     while (this.#hashedBytes < size && this.has(Math.floor(this.#hashedBytes / chunkBytes))) {
       const into = buffer.subarray(0, Math.min(chunkBytes, size - this.#hashedBytes));
-      this.#hasher.update(await readAt(this.draft.handle, into, this.#hashedBytes));
+      this.#hasher.update(await readAt(this.temp.handle, into, this.#hashedBytes));
       this.#hashedBytes += into.length;
     }
   }
@@ -86,7 +86,7 @@ export class PartFile implements AsyncDisposable {
 
   open(suspect: OpenBlob["suspect"]): OpenBlob {
     this.#users++;
-    const file = { handle: this.draft.handle, size: this.blob.size, sums: this.#sums };
+    const file = { handle: this.temp.handle, size: this.blob.size, sums: this.#sums };
     return { ...file, suspect, [Symbol.asyncDispose]: () => this.#leave() };
   }
 
@@ -97,6 +97,6 @@ export class PartFile implements AsyncDisposable {
   }
 
   async #leave(): Promise<void> {
-    if (--this.#users === 0) await this.draft[Symbol.asyncDispose]();
+    if (--this.#users === 0) await this.temp[Symbol.asyncDispose]();
   }
 }

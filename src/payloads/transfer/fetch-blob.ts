@@ -34,7 +34,7 @@ export interface Progress {
   readonly size: number;
   /** The ids of the peers that have sent bytes. */
   readonly from: string[];
-  /** For how long no peer has sent anything or asked for patience. */
+  /** For how long no peer has sent anything or asked it to wait. */
   readonly idleMs: number;
 }
 
@@ -121,13 +121,13 @@ class BlobFetch implements Fetch {
   async #tryWhole(): Promise<boolean> {
     const { store } = this.#tools;
     const { hash, size } = this.#blob;
-    await using part = new PartFile(this.#blob, await store.newDraft());
+    await using part = new PartFile(this.#blob, await store.newTempFile());
     if (this.#uses === "all") store.parts.set(hash, part);
     try {
       await this.#run({ start: 0, end: size }, part);
       const measured = await part.measure();
       if (this.#cancelled) throw this.#cancelled;
-      if (measured.hash === hash) await store.keep(part.draft, measured);
+      if (measured.hash === hash) await store.keep(part.temp, measured);
       return measured.hash === hash;
     } finally {
       if (store.parts.get(hash) === part) store.parts.delete(hash);

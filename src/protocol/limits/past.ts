@@ -88,7 +88,7 @@ export const pastLimits = {
    */
   stallOutputMs: 3_600_000,
   /**
-   * How long due work can go without advancing, without a worker or with only failures before it is critical. A
+   * How long due work can go without progress, without a worker or with only failures before it is critical. A
    * queue's `stallAfter` overrides it.
    * @reached The status is bad, and `skein doctor` fails. The work is not interrupted.
    */

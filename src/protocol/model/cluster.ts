@@ -26,7 +26,7 @@ export interface QueueSettings {
   readonly keepMs?: number | undefined;
   /** How long failed jobs are retained. Defaults to `keepMs`. */
   readonly keepFailedMs?: number | undefined;
-  /** How long due work may go without advancing before the status is bad. Defaults to ten minutes. */
+  /** How long due work may go without progress before the status is bad. Defaults to ten minutes. */
   readonly stallAfterMs?: number | undefined;
   readonly rate?: Rate | undefined;
 }

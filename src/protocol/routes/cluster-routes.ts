@@ -199,7 +199,7 @@ export const clusterRoutes = {
       keepMs: keep.nullable().optional(),
       /** The same for failed jobs. With null they follow `keepMs`. */
       keepFailedMs: keep.nullable().optional(),
-      /** How long due work may go without advancing before the status is bad. Null restores ten minutes. */
+      /** How long due work may go without progress before the status is bad. Null restores ten minutes. */
       stallAfterMs: z
         .int()
         .min(pastLimits.stallMs)

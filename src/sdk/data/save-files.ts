@@ -8,10 +8,10 @@ import { applyLayout, renamedText } from "../../files/apply-layout.ts";
 import { DownloadTimes } from "../../files/download-times.ts";
 import {
   checkReplaceable,
-  draftIn,
+  tempPathIn,
   pathBelow,
   saveFile,
-  sweepDrafts,
+  sweepTempFiles,
   whatIsAt,
 } from "../../files/save.ts";
 import type { SmallDownloads } from "../../files/small-downloads.ts";
@@ -40,7 +40,7 @@ export interface SaveOutputsOptions {
 
 interface SaveOptions extends DownloadOptions {
   readonly onNote: (text: string) => void;
-  /** Finishes an earlier download: its whole files are kept, and its drafts are removed. */
+  /** Finishes an earlier download: its whole files are kept, and its temporary files are removed. */
   readonly resuming?: ResumeState;
   /** Set if the files are part of a larger download, whose caller applies the times. */
   readonly times?: DownloadTimes;
@@ -49,7 +49,7 @@ interface SaveOptions extends DownloadOptions {
 }
 
 interface ResumeState {
-  /** The folders whose drafts have been removed. */
+  /** The folders whose temporary files have been removed. */
   readonly swept: Set<string>;
   readonly onKept: () => void;
 }
@@ -252,7 +252,7 @@ async function isKept(root: string, file: FileRef, { resuming, signal }: SaveOpt
   for (const folder of [dirname(path), ...(old?.isDirectory() ? [path] : [])]) {
     if (resuming.swept.has(folder)) continue;
     resuming.swept.add(folder);
-    await sweepDrafts(folder);
+    await sweepTempFiles(folder);
   }
   const isAlike =
     file.encoding === "tar" ? old?.isDirectory() : old?.isFile() && old.size === file.size;
@@ -283,7 +283,7 @@ async function hashAt(path: string, signal: AbortSignal | undefined): Promise<st
 
 /** Some file systems ignore the case of letters, or how an accent is spelled. Only a trial tells. */
 export function isOneNameIn(folder: string, a: string, b: string): boolean {
-  const trial = draftIn(folder);
+  const trial = tempPathIn(folder);
   try {
     mkdirSync(join(trial, checkFileName(a)), { recursive: true });
     return existsSync(join(trial, b));

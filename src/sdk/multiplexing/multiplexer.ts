@@ -9,7 +9,7 @@ import { setMultiplexed } from "./registry.ts";
 import { SubmitSender, type Submitter } from "./submit-sender.ts";
 
 /** An attempt retries without a limit, so it tries to open the waits of others for no longer than this. */
-const carryMs = 5_000;
+const sharedRetryMs = 5_000;
 
 export class RequestMultiplexer {
   readonly #submits: SubmitSender;
@@ -21,7 +21,11 @@ export class RequestMultiplexer {
 
   add(submitter: Submitter): void {
     const { client, lasting = client, pass, over } = submitter;
-    const participant = { pass, over, openWait: openWaitWith(lasting, pass ? carryMs : undefined) };
+    const participant = {
+      pass,
+      over,
+      openWait: openWaitWith(lasting, pass ? sharedRetryMs : undefined),
+    };
     setMultiplexed(client, {
       submit: (submit, options) => this.#submits.submit(submitter, submit, options),
       // The master would reject the entire request because of one abbreviated id.

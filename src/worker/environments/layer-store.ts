@@ -91,7 +91,7 @@ export class LayerStore {
     this.#layers.set(layer.folder, layer);
   }
 
-  /** Removes a layer or a draft, after those that were built on it. None can be used from now on. Never rejects. */
+  /** Removes a complete or unfinished layer, after those that were built on it. None can be used from now on. Never rejects. */
   remove(folder: string): Promise<void> {
     this.#layers.delete(folder);
     for (const layer of this.all) if (layer.base === folder) void this.remove(layer.folder);

@@ -46,7 +46,7 @@ export class Bundles {
   }
 
   /**
-   * Removes bundles that have not been used for a long time, including drafts left by a crash. This is
+   * Removes bundles that have not been used for a long time, including temporary files left by a crash. This is
    * synchronous so that `path` cannot return a file that is about to be removed.
    */
   removeUnused(needed: ReadonlySet<PayloadHash>, wall: number): void {

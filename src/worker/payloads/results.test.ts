@@ -188,7 +188,7 @@ test("a leader that has no room for it is lost patience with, and nothing of it 
   put = () => 507;
   const said: string[] = [];
   const bytes = new Uint8Array(3_000_000);
-  const storing = results.store({ bytes }, { patienceMs: 300, onWaits: (why) => said.push(why) });
+  const storing = results.store({ bytes }, { retryForMs: 300, onWaits: (why) => said.push(why) });
   await expect.poll(() => said.length).toBeGreaterThan(0);
   // Meanwhile it holds up no other work.
   expect(results.bytes).toBe(0);

@@ -66,7 +66,7 @@ export interface StoreResultOptions {
   /** Aborted when the outcome is no longer needed. */
   readonly signal?: AbortSignal;
   /** How long to retry while the leader responds that it cannot store the result. */
-  readonly patienceMs?: number;
+  readonly retryForMs?: number;
   /** Called with the reason for each such response. */
   readonly onWaits?: (why: string) => void;
   /** One copy of a blob is enough. */
@@ -184,23 +184,23 @@ export class Results implements ResultKeeper {
     stored: StoredResult,
     kept: RetainedResult,
     source: ResultSource,
-    { signal: wish, patienceMs, onWaits, onCopying, isOneOfMany }: StoreResultOptions,
+    { signal: wish, retryForMs, onWaits, onCopying, isOneOfMany }: StoreResultOptions,
   ): Promise<void> {
     const isSmall = isOneOfMany === true && stored.size <= limits.blobBytesAbove;
     const hashes = isSmall ? await unlessAborted(this.#small.add(source, stored.size), wish) : [];
     if (hashes?.includes(stored.hash)) return this.#setUnstored(kept, false);
     const { http, clock = systemClock } = this.#o;
-    const patience = new StoreDeadline({
+    const deadline = new StoreDeadline({
       clock,
       size: stored.size,
-      ...(patienceMs === undefined ? {} : { forMs: patienceMs }),
+      ...(retryForMs === undefined ? {} : { forMs: retryForMs }),
       onWaits: (why) => {
         this.#setUnstored(kept, true);
         onWaits?.(why);
       },
     });
     const onFailed = (failure: LeaderFailure) => {
-      patience.failed(failure);
+      deadline.failed(failure);
       // This is the leader's answer while its store fails.
       if (failure.code !== "worker_away") return;
       this.#setUnstored(kept, true);
@@ -377,12 +377,12 @@ export async function linkOrCopy(from: string, to: string): Promise<void> {
     await link(from, to);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EEXIST") return;
-    const draft = `${to}.draft`;
+    const temp = `${to}.draft`;
     try {
-      await copyFile(from, draft);
-      await rename(draft, to);
+      await copyFile(from, temp);
+      await rename(temp, to);
     } finally {
-      await rm(draft, { force: true });
+      await rm(temp, { force: true });
     }
   }
 }

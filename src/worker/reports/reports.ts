@@ -66,7 +66,7 @@ interface BlockEnds {
   readonly attempts: readonly number[];
 }
 
-interface Draft {
+interface PendingBlock {
   readonly block: OutcomeBlock;
   readonly ends: BlockEnds;
 }
@@ -156,17 +156,17 @@ export class Reports {
   /** Packs the attempts that ended since the last call into numbered reports. */
   flush(): void {
     if (!this.pending) return;
-    let drafts: Draft[] = [];
+    let batch: PendingBlock[] = [];
     let bytes = 0;
     for (const [job, items] of this.#pending) {
-      for (const draft of blocksOf(job, items)) {
-        const size = blockBytes(draft.block);
-        if (drafts.length > 0 && bytes + size > reportBytesMax) {
-          this.#keepDrafts(drafts, []);
-          drafts = [];
+      for (const next of blocksOf(job, items)) {
+        const size = blockBytes(next.block);
+        if (batch.length > 0 && bytes + size > reportBytesMax) {
+          this.#keepBlocks(batch, []);
+          batch = [];
           bytes = 0;
         }
-        drafts.push(draft);
+        batch.push(next);
         bytes += size;
       }
     }
@@ -174,7 +174,7 @@ export class Reports {
     this.#pending = new Map();
     this.#lastJob = undefined;
     this.#lastItems = [];
-    this.#keepDrafts(drafts, this.#returned.take());
+    this.#keepBlocks(batch, this.#returned.take());
     // They come last, because a confirmation that overtakes its suspension is ignored.
     while (this.#followUps.length > 0) {
       const followUps = this.#followUps.splice(0, followUpsMax);
@@ -227,14 +227,14 @@ export class Reports {
     this.#spoolOlderThan(0);
   }
 
-  #keepDrafts(drafts: readonly Draft[], returned: readonly AttemptRange[]): void {
-    if (drafts.length === 0 && returned.length === 0) return;
-    const ends = drafts.map((draft) => draft.ends);
+  #keepBlocks(batch: readonly PendingBlock[], returned: readonly AttemptRange[]): void {
+    if (batch.length === 0 && returned.length === 0) return;
+    const ends = batch.map((next) => next.ends);
     for (const { job, first, count, attempt } of returned) {
       const tasks = Array.from({ length: count }, (_, i) => first + i);
       ends.push({ job, tasks, attempts: tasks.map(() => attempt) });
     }
-    this.#keep({ blocks: drafts.map((draft) => draft.block), returned }, ends);
+    this.#keep({ blocks: batch.map((next) => next.block), returned }, ends);
   }
 
   #keep(
@@ -292,7 +292,7 @@ export function hashesIn({ blocks }: WorkerReport): string[] {
   return blocks.flatMap(({ bytes, payloads = [] }) => [...storedHashes(bytes), ...payloads]);
 }
 
-function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<Draft> {
+function* blocksOf(job: JobNumber, items: readonly OutcomeItem[]): Generator<PendingBlock> {
   let from = 0;
   let bytes = 0;
   for (let i = 0; i <= items.length; i++) {

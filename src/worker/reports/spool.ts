@@ -247,13 +247,13 @@ export class FileSpool implements Spool, AsyncDisposable {
     const position = this.#o.position();
     const header: Header = { skein: "spool", format, incarnation, journalId, position };
     const head = recordOf(header);
-    const draft = `${file}.draft`;
-    const handle = await open(draft, "w+");
+    const temp = `${file}.draft`;
+    const handle = await open(temp, "w+");
     try {
       const bytes = Buffer.concat([head, ...records]);
       await writeAt(handle, bytes, 0);
       await handle.sync();
-      await this.#rename(draft, file);
+      await this.#rename(temp, file);
       await this.#file?.close();
       this.#file = handle;
       this.#size = bytes.length;
@@ -267,11 +267,11 @@ export class FileSpool implements Spool, AsyncDisposable {
   }
 
   /** Windows cannot replace an open file. If the rename fails, the old file still has the reports and stays in use. */
-  async #rename(draft: string, file: string): Promise<void> {
-    if (!isWindows || !this.#file) return renameDurably(draft, file);
+  async #rename(temp: string, file: string): Promise<void> {
+    if (!isWindows || !this.#file) return renameDurably(temp, file);
     await this.#file.close();
     try {
-      await renameDurably(draft, file);
+      await renameDurably(temp, file);
     } catch (error) {
       this.#file = await open(file, "r+");
       throw error;

@@ -1,7 +1,7 @@
 // Gives a rebuilt error its class. A record has only the names of classes, and a replay cannot look those up, so each
-// class that the task has not declared gets a stand-in until an `instanceof` presents the real one.
+// class that the task has not declared gets a stub until an `instanceof` presents the real one.
 //
-// The first run gets the same stand-ins. It consults the real classes only where a replay would be refused, so the two
+// The first run gets the same stubs. It consults the real classes only where a replay would be refused, so the two
 // cannot differ silently (Q3).
 
 import { createHash } from "node:crypto";
@@ -57,7 +57,7 @@ const generalStatics = new Set(["name", "prototype", "isBuffer"]);
 
 /** The real prototypes, by the `classes` of an ancestry that has not been through JSON. */
 const livePrototypes = new WeakMap<readonly string[], readonly object[]>();
-const standIns = new WeakMap<object, StandIns>();
+const stubChains = new WeakMap<object, StubChain>();
 let isHooked = false;
 let isQuiet = false;
 
@@ -90,7 +90,7 @@ function isBuiltIn({ constructor: kind }: object): boolean {
 
 /** What an error inherits from its own classes. The members of built-in classes work on any rebuilt error. */
 export function inheritedFields(error: object): string[] {
-  if (standIns.get(error)?.hasAny) return [];
+  if (stubChains.get(error)?.hasAny) return [];
   return prototypesOf(error)
     .filter((prototype) => !isBuiltIn(prototype))
     .flatMap((prototype) => namesIn(prototype, ({ value }) => typeof value !== "function"));
@@ -103,7 +103,7 @@ function namesIn(prototype: object, isWanted: (field: PropertyDescriptor) => boo
 }
 
 export function ancestryOf(value: object, declared: readonly ErrorClass[]): Ancestry {
-  const rebuilt = standIns.get(value);
+  const rebuilt = stubChains.get(value);
   if (rebuilt?.hasAny) return rebuilt.ancestry;
   const [classes, prototypes] = [classNamesOf(value), prototypesOf(value)];
   livePrototypes.set(classes, prototypes);
@@ -170,7 +170,7 @@ export function emptyInstance(
       ? new DOMException(error.message, error.name)
       : Reflect.construct(base, [], nearest);
   const level = known.includes(nearest) ? known.indexOf(nearest) : classes.length;
-  if (facts && level > 0) new StandIns(made, { classes, facts }, options).link(level, nearest);
+  if (facts && level > 0) new StubChain(made, { classes, facts }, options).link(level, nearest);
   return made;
 }
 
@@ -179,7 +179,7 @@ function hookInstanceOf(): void {
   // It may be that of another copy of Skein.
   const usual = Error[Symbol.hasInstance];
   function hasInstance(this: ErrorClass, value: object): boolean {
-    const rebuilt = standIns.get(value);
+    const rebuilt = stubChains.get(value);
     if (!rebuilt) return usual.call(this, value);
     return quietly(() => usual.call(this, value)) || rebuilt.adopt(this);
   }
@@ -189,7 +189,7 @@ function hookInstanceOf(): void {
 }
 
 /** The prototypes between one rebuilt error and the nearest of its classes that is known. */
-class StandIns {
+class StubChain {
   readonly ancestry: Required<Ancestry>;
   readonly #error: object;
   readonly #options: ClassOptions;
@@ -202,7 +202,7 @@ class StandIns {
     this.#error = error;
     this.#options = options;
     this.#live = livePrototypes.get(ancestry.classes);
-    standIns.set(error, this);
+    stubChains.set(error, this);
     if (!isHooked) hookInstanceOf();
   }
 
@@ -210,17 +210,17 @@ class StandIns {
     return this.#count > 0;
   }
 
-  /** Gives the error `count` stand-ins, followed by a real class. */
+  /** Gives the error `count` stubs, followed by a real class. */
   link(count: number, known: ErrorClass): void {
     this.#count = count;
     let above: object = known.prototype;
     const opaque = this.ancestry.facts.findIndex(({ isOpaque }) => isOpaque ?? !isHooked);
     if (opaque >= 0 && opaque < count) above = this.#tripwire(opaque, above);
-    for (let level = count - 1; level >= 0; level--) above = this.#standIn(level, above);
+    for (let level = count - 1; level >= 0; level--) above = this.#stub(level, above);
     Reflect.setPrototypeOf(this.#error, count > 0 ? this.#constructorGuard(above) : above);
   }
 
-  /** Whether the error is of this class, which then replaces its stand-in, so that its methods work. */
+  /** Whether the error is of this class, which then replaces its stub, so that its methods work. */
   adopt(kind: ErrorClass): boolean {
     const { classes, facts } = this.ancestry;
     // A subclass may have the name of its superclass.
@@ -253,7 +253,7 @@ class StandIns {
     if (!isQuiet) this.#options.onUnknown?.(this.ancestry.classes[level] ?? "", use);
   }
 
-  #standIn(level: number, above: object): object {
+  #stub(level: number, above: object): object {
     const prototype: object = Object.create(above);
     const constructor = Object.assign(function () {}, { prototype });
     Object.defineProperty(constructor, "name", { value: this.ancestry.classes[level] });
@@ -301,15 +301,15 @@ class StandIns {
   }
 
   /** A comparison cannot be observed, so a `constructor` counts as compared unless its name is read right away. */
-  #constructorGuard(standIn: object): object {
+  #constructorGuard(stub: object): object {
     let isCompared = false;
-    const constructor = new Proxy(standIn.constructor, {
+    const constructor = new Proxy(stub.constructor, {
       get(target, name): unknown {
         if (typeof name === "symbol" || generalStatics.has(name)) isCompared = false;
         return Reflect.get(target, name);
       },
     });
-    const guard: object = Object.create(standIn);
+    const guard: object = Object.create(stub);
     this.#intercept(guard, "constructor", () => {
       if (this.#live) return this.#live[0]?.constructor;
       isCompared ||= !isQuiet;

@@ -17,7 +17,7 @@ export function pageMsOf(plan: Plan): number {
   return Math.max(warningMsOf(plan), plan.boundMs ?? 600_000);
 }
 
-/** Work that has not advanced since some time. */
+/** Work that has made no progress since some time. */
 interface Wait {
   readonly since: number;
   /** When other work began to wait for it, if that was later. The rule may count from either time. */

@@ -14,7 +14,7 @@ const recoveryMs = 300_000;
 
 export const isHealthy = (verdict: string): boolean => verdict.startsWith("Healthy");
 /** Only the rule of progress says this. For a stall of work, the oracle ignores all other problems. */
-const reportsStall = (text: string): boolean => /no progress|not advanced/.test(text);
+const reportsStall = (text: string): boolean => /no progress/.test(text);
 
 export const levels = { nothing: 0, warning: 1, page: 2 } as const;
 export const levelNames = Object.keys(levels);

@@ -8,7 +8,7 @@ import { rootCertificates } from "node:tls";
 import { inspect } from "node:util";
 import { Client, type Query } from "pg";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { fill, nextBatch, patiently } from "../../../src/journal/batches.fixture.ts";
+import { fill, nextBatch, withRetries } from "../../../src/journal/batches.fixture.ts";
 import { JournalHalt } from "../../../src/journal/halt.ts";
 import {
   emptyHead,
@@ -327,7 +327,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
       /^EngineUnavailable.*ECONNREFUSED/,
     );
     await standby.promote();
-    expect(await patiently(() => journal.head())).toEqual(head);
+    expect(await withRetries(() => journal.head())).toEqual(head);
     expect((await fill(journal, { count: 1 })).head.index).toBe(2);
   });
 
@@ -645,7 +645,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     expect(await journal.append(20, nextBatch(journal, head))).toMatchObject({ kind: "unknown" });
     expect(await refusalOf(url)).toMatch(/^EngineUnavailable/);
     await postgres.restart();
-    expect(await patiently(() => journal.head())).toEqual(head);
+    expect(await withRetries(() => journal.head())).toEqual(head);
     expect((await fill(journal, { count: 1 })).head.index).toBe(21);
   });
 

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
 import { exitCodes } from "../../../src/cli/process/exit-codes.ts";
 import { folderWith } from "../../../src/files/folder.fixture.ts";
-import { draftIn } from "../../../src/files/save.ts";
+import { tempPathIn } from "../../../src/files/save.ts";
 import { mayMount, smallDisk } from "../../faults/tools.ts";
 import { cli, ProcessCluster, until } from "../process-cluster.ts";
 
@@ -209,7 +209,7 @@ test.each(["SIGKILL", "SIGINT"] as const)(
     expect([code, ...fs.readdirSync(at())]).toEqual(
       isKilled ? [null, expect.stringMatching(/^\..*draft$/), "1"] : [130, "1"],
     );
-    const living = draftIn(at());
+    const living = tempPathIn(at());
     fs.writeFileSync(living, "");
     await skein(isKilled ? `data get ${job} ${at()}` : resumeIn(stderr));
     expect(fs.readdirSync(at())).toEqual([basename(living), "1", "2"]);

@@ -118,7 +118,7 @@ async function sizeFor(
   if (isDiskOnly(master, request)) size = payloads.size(hash);
   else if (request.method === "HEAD" && request.routeOptions.url === routes.payload.path) {
     // A worker sends HEAD before each upload. It must not wait, and it must upload what is away.
-    size = await relay.finder.size(hash, { patienceMs: 0 });
+    size = await relay.finder.size(hash, { silenceMsMax: 0 });
     if (size !== undefined && blobs.has(hash)) blobs.touch(hash);
     // A report that had to wait for the store would hold up all later ones of its worker.
     else if (master.objects.database && !master.store?.has(hash)) size = undefined;

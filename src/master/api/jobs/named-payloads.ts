@@ -39,7 +39,7 @@ export async function securePayloads(
   const lacks = (hash: string) => !copies.has(hash) && !isOnWorkers(hash);
   // A client names a new bundle before it uploads it, so a dead master must not make each submit wait.
   const secure = (some: readonly string[]) =>
-    copies.secure(some, { patienceMs: limits.suspectAfterMs, bundle });
+    copies.secure(some, { silenceMsMax: limits.suspectAfterMs, bundle });
   await secure(hashes.filter((hash) => !isOnWorkers(hash)));
   const unknown = () => hashes.filter((hash) => hash !== bundle && lacks(hash));
   if (unknown().length > 0) {

@@ -114,7 +114,7 @@ export async function readLargeInput(master: Master, job: JobView): Promise<Buff
   try {
     const [hash] = referredPayloads((await archive.inputs(job.number, 0, 1)).bytes);
     if (hash === undefined || !loop.peek(({ payloads }) => payloads.has(hash))) return undefined;
-    const size = await relay.finder.size(hash, { patienceMs: limits.suspectAfterMs });
+    const size = await relay.finder.size(hash, { silenceMsMax: limits.suspectAfterMs });
     if (size === undefined || size > limits.enqueueInputBytesMax) return undefined;
     return await relay.finder.bytes({ hash, size }, timeoutSignal(clock, readMs));
   } catch {

@@ -45,7 +45,7 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
       bad(`Pool ${name} is not adding machines for it: its maximum of ${most} is not enough.`),
     ];
   }
-  const news = beat.trouble ? [bad(troubleText(name, beat.trouble))] : [];
+  const news = beat.trouble ? [bad(failureText(name, beat.trouble))] : [];
   const coming = pool.coming(members).map((machine) => machineName(name, machine));
   if (coming.length > 0) {
     const what = `${plural(coming.length, "machine")} (${listed(coming)})`;
@@ -62,7 +62,7 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
   return [{ text: `Pool ${name} will add machines if the work keeps waiting.`, helps: true }];
 }
 
-function troubleText(pool: string, { kind, machine }: NonNullable<PoolBeat["trouble"]>): string {
+function failureText(pool: string, { kind, machine }: NonNullable<PoolBeat["trouble"]>): string {
   const name = machineName(pool, machine);
   return kind === "join"
     ? `Pool ${pool} requested ${name}, but it did not join, so it is being replaced.`

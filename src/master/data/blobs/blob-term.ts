@@ -216,7 +216,7 @@ export class BlobTerm {
       this.#add(holder, { hash, size: sizes[i] ?? 0, seen }, keptMs);
       this.replication.check(hash);
     }
-    holder.carriedOut(seen);
+    holder.acknowledgeFrees(seen);
     if (last !== true || holder.isListed) return;
     holder.isListed = true;
     this.scan.workersChanged();

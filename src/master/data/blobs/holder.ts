@@ -121,7 +121,7 @@ export class Holder {
     return seen < (this.#freeing.get(hash) ?? 0);
   }
 
-  carriedOut(seen: number): void {
+  acknowledgeFrees(seen: number): void {
     for (const [hash, n] of this.#freeing) {
       if (n > seen) return;
       this.#freeing.delete(hash);

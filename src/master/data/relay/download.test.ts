@@ -28,7 +28,7 @@ function source(id: string, { has = bytes, upTo = Infinity, dies = false } = {})
 async function read(sources: () => Source[], more: object = {}) {
   const pieces: Uint8Array[] = [];
   const { signal } = new AbortController();
-  const usual = { range: { start: 0, end: 100 }, patienceMs: 0, away: () => new Error("away") };
+  const usual = { range: { start: 0, end: 100 }, silenceMsMax: 0, away: () => new Error("away") };
   try {
     for await (const piece of download(blob, { ...usual, signal, sources, ...more }))
       pieces.push(piece);
@@ -64,7 +64,7 @@ test("bytes beyond the range are not passed on", async () => {
 
 test("a download waits for a holder that restarts, but not for a reader that has left", async () => {
   let looks = 0;
-  const patient = { patienceMs: Infinity };
+  const patient = { silenceMsMax: Infinity };
   expect(await read(() => (looks++ < 1 ? [] : [source("a")]), patient)).toEqual({ got: bytes });
   const signal = AbortSignal.abort(new Error("left"));
   expect((await read(() => [], { ...patient, signal })).error).toBe("Error: left");

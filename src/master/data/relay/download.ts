@@ -25,7 +25,7 @@ export interface DownloadOptions {
   /** The current sources, the best first. */
   readonly sources: () => readonly Source[];
   /** How long all sources may fail, for example while a worker restarts. */
-  readonly patienceMs: number;
+  readonly silenceMsMax: number;
   /** The error for a download that nobody can finish. */
   readonly away: () => Error;
 }
@@ -56,7 +56,7 @@ export async function* download(
 }
 
 async function* fromAny(
-  { range, signal, sources, patienceMs, away }: DownloadOptions,
+  { range, signal, sources, silenceMsMax, away }: DownloadOptions,
   senders: Map<string, Source>,
 ): AsyncGenerator<Uint8Array> {
   const { end } = range;
@@ -80,7 +80,7 @@ async function* fromAny(
       if (start === end) return;
       signal.throwIfAborted();
     }
-    if (start === before && performance.now() - heardAt >= patienceMs) throw away();
+    if (start === before && performance.now() - heardAt >= silenceMsMax) throw away();
     await delay(againMs, signal);
   }
 }

@@ -38,10 +38,10 @@ export class PayloadLocator {
     const near = stored ?? onWorkers() ?? (await this.#leftovers.find(hash))?.size;
     if (near !== undefined) return near;
     if (!loop.leads) return this.#sizeAtLeader(hash);
-    if (options?.patienceMs !== 0) await listsKnown(this.#parts);
+    if (options?.silenceMsMax !== 0) await listsKnown(this.#parts);
     // An earlier leader may have taken a copy.
-    const patienceMs = options?.patienceMs ?? limits.suspectAfterMs;
-    return onWorkers() ?? (blobs.isBlob(hash) ? copies.size(hash, { patienceMs }) : undefined);
+    const silenceMsMax = options?.silenceMsMax ?? limits.suspectAfterMs;
+    return onWorkers() ?? (blobs.isBlob(hash) ? copies.size(hash, { silenceMsMax }) : undefined);
   }
 
   async #sizeAtLeader(hash: string): Promise<number | undefined> {
@@ -115,7 +115,7 @@ export class PayloadLocator {
     const { start, end } = options.range;
     const sources = () => this.#sources(blob.hash, end - start === blob.size);
     const away = () => this.#away(blob.hash);
-    return download(blob, { ...options, sources, away, patienceMs: limits.heldMs });
+    return download(blob, { ...options, sources, away, silenceMsMax: limits.heldMs });
   }
 
   /** Reads a payload that `size` has found into memory. */

@@ -166,7 +166,7 @@ function blocking(state: State, time: number, queue: string, stall: WorkStall): 
     stall.waitQueue === "unique"
       ? "newer jobs with its unique name have replaced earlier ones"
       : tasksWait(stall.waiting) + (waitsFor[stall.waitQueue] ?? "");
-  const fact = `has not advanced for ${duration(stall.stalledMs)}, and ${waiting}`;
+  const fact = `has made no progress for ${duration(stall.stalledMs)}, and ${waiting}`;
   if (level === "warn") {
     const text = `Work in queue "${queue}" ${fact}: ${inactivityText(stall)}. See "${command}". ${advice}`;
     return { ...warn(text, command, linkTo(stall)), isOfOneTask: true };

@@ -171,7 +171,7 @@ function fateOf(
   const silent = { fate: isLong && !nextIsNew ? "journal" : "silent", back: next.wall } as const;
   const hasRestarted = oldAfter && isNew(old, oldAfter) !== false;
   if (oldAfter && !hasRestarted) return { ...silent, back: oldAfter.wall };
-  if (old.master !== next.master && cameBackAlive(takeover, evidence)) return silent;
+  if (old.master !== next.master && returnedAlive(takeover, evidence)) return silent;
   const back = oldAfter?.wall ?? null;
   // A live standby would have taken over, so it must have been down too.
   const areAllDown = nextIsNew && standbys.length > 0 && (gap ?? 0) >= limits.standAfterMs;
@@ -189,7 +189,7 @@ function incarnationOf(row: TimelineRow | undefined, { arrivals, elected }: Lead
 }
 
 /** A process that returns writes no row. It shows by what is not written, or by running now. */
-function cameBackAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
+function returnedAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
   const { old, next, oldAfter, wasForgotten } = takeover;
   const running = evidence.running.get(old.master);
   if (running !== undefined && !oldAfter) return running === incarnationOf(old, evidence);

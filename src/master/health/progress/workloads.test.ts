@@ -748,16 +748,16 @@ const variants: Row[] = [
 
 const failsAt80: Script = ({ seconds }) =>
   seconds < 20 ? { percent: 20 + 20 * Math.floor(seconds / 5) } : { end: "error" };
-const climbs =
+const ramps =
   (period: number): Script =>
   ({ seconds }) => ({ percent: (100 * (seconds % period)) / period });
 const twoPhases: Script = ({ seconds }) => ({
   percent: seconds <= 25 ? 4 * seconds : seconds / 20,
 });
-const stepPerClimb = doing(
+const stepPerPass = doing(
   (w, job, seconds) =>
     seconds % 100 === 99 && w.record(job, { type: "value", name: `file ${seconds}`, value: "1" }),
-  climbs(100),
+  ramps(100),
 );
 const everySecond = { retry: { ...retried.retry, backoffMaxMs: 1_000 } };
 const polls: Script = () => ({ end: "retryLater", error: { fields: { afterMs: 45_000 } } });
@@ -773,10 +773,10 @@ const repeats: Row[] = [
     hosted,
     followed(failsAt80, { ...held, ...everySecond }),
   ],
-  ["an endless sawtooth", "warn 180, bad 720 WorkStalled", hosted, followed(climbs(30), held)],
-  ["a long job restarts from 0%", "", hosted, followed(climbs(10_800), held), passes(900), restart],
+  ["an endless sawtooth", "warn 180, bad 720 WorkStalled", hosted, followed(ramps(30), held)],
+  ["a long job restarts from 0%", "", hosted, followed(ramps(10_800), held), passes(900), restart],
   ["a second phase", "", hosted, followed(twoPhases, held)],
-  ["each step has its own percentage", "", hosted, followed(stepPerClimb, held)],
+  ["each step has its own percentage", "", hosted, followed(stepPerPass, held)],
   ["every job defers", "warn 60, ok 700", hosted, allDo(polls), flow(), at(700, allDo(quick))],
   ["a few jobs poll", "", hosted, jobs(4, polls)],
   ["many jobs poll while others succeed", "", hosted, jobs(20, polls), others],
@@ -891,7 +891,7 @@ test("a warning says what waits and for how long, and why gives it for every job
   const [last, delayed] = [w.add(quick, held), w.add(quick, { delayMs: 60 * minute })];
   w.run(91);
   const text = expect.stringMatching(
-    /^Work in queue "default" has not advanced for 1m 30s, and 3 tasks wait for a key: job \w+ \(sync\) is in the way/,
+    /^Work in queue "default" has made no progress for 1m 30s, and 3 tasks wait for a key: job \w+ \(sync\) is in the way/,
   );
   expect(w.alerts()).toMatchObject([{ text, hint: expect.stringMatching(/^skein why /) }]);
   expect([last, delayed].map((job) => w.watch.judge(w.state, w.time, job, 0)?.cause)).toEqual([

@@ -65,7 +65,7 @@ export class AbsentMasters {
     for (const [place, id] of away.entries()) {
       const since = this.#since.get(id) ?? now;
       this.#since.set(id, since);
-      if (now - since < this.#patienceMs(id, away.length - place > awayMax)) continue;
+      if (now - since < this.#graceMs(id, away.length - place > awayMax)) continue;
       loop.request({ kind: "forgetMaster", id }, 64, () => {});
     }
     if (!excuseOf) return;
@@ -83,7 +83,7 @@ export class AbsentMasters {
   }
 
   /** A master that has only handed over connects to the new leader within one look. */
-  #patienceMs(id: string, isOneOfMany: boolean): number {
+  #graceMs(id: string, isOneOfMany: boolean): number {
     const { excuseOf } = this.#options;
     if (!excuseOf) return limits.masterForgottenMs;
     const excuse = excuseOf(id);

@@ -48,7 +48,7 @@ test("a silent master holds up no copy that another master can supply", async ()
 test("a reader waits for a slow master that has the only copy, and an uploader does not", async () => {
   const { pull, wake } = await pullFrom("silent");
   const reading = pull.pull(first);
-  expect(await pull.pull(first, { patienceMs: 0 })).toBe(false);
+  expect(await pull.pull(first, { silenceMsMax: 0 })).toBe(false);
   wake();
   expect(await reading).toBe(true);
 });

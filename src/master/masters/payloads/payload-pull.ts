@@ -17,7 +17,7 @@ export interface PullOptions {
   /** The address to ask first. */
   readonly first?: string;
   /** A master that has been silent for this long is not waited for. By default its request must time out. */
-  readonly patienceMs?: number | undefined;
+  readonly silenceMsMax?: number | undefined;
 }
 
 /** Checking this many hashes takes about a millisecond. */
@@ -40,7 +40,7 @@ export class PayloadPull {
   }
 
   /** Resolves true once the payload is fsynced, false if no master supplied it. */
-  async pull(hash: string, { first, patienceMs = Infinity }: PullOptions = {}): Promise<boolean> {
+  async pull(hash: string, { first, silenceMsMax = Infinity }: PullOptions = {}): Promise<boolean> {
     const isHere = () => this.#options.payloads.has(hash);
     const isOver = () => isHere() || this.#stop.signal.aborted;
     if (isOver() || !hashPattern.test(hash)) return isHere();
@@ -52,8 +52,8 @@ export class PayloadPull {
       if (isOver()) return isHere();
     }
     for (const [source, copy] of copies) {
-      if (source.silentMs > patienceMs) continue;
-      await settledOr(copy, () => source.silentMs > patienceMs || isOver());
+      if (source.silentMs > silenceMsMax) continue;
+      await settledOr(copy, () => source.silentMs > silenceMsMax || isOver());
     }
     return isHere();
   }

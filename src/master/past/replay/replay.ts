@@ -37,7 +37,7 @@ const nobody: ReadonlySet<number> = new Set();
 /** A replica without room would have the core look ten times a second, for the whole span. */
 const reconcileEveryMs = 1_000;
 /** Longer than any wait of the core's own, such as that for a reservation or for a new version. */
-const patienceMs = 900_000;
+const graceMs = 900_000;
 const turnsPerProgress = 64;
 
 export class Replay {
@@ -76,17 +76,17 @@ export class Replay {
     for (let turns = 0; this.#meter.ended < tasks; turns++) {
       if (turns % turnsPerProgress === 0) onProgress(this.#meter.ended / tasks);
       if (this.#agenda.nextTime < Infinity) busyTime = time;
-      const dueTime = this.#turn(time, time - busyTime < patienceMs);
+      const dueTime = this.#turn(time, time - busyTime < graceMs);
       time = Math.max(time, Math.min(dueTime, this.#agenda.nextTime));
       // A delay or a backoff that really passed was shorter than the span. Its jitter can at most double it.
       const isIdle = this.#agenda.nextTime === Infinity;
-      if (isIdle && time - busyTime > 2 * spanMs + patienceMs) break;
+      if (isIdle && time - busyTime > 2 * spanMs + graceMs) break;
     }
     return this.#meter.result();
   }
 
   /** Returns the time at which the core needs its next turn. */
-  #turn(time: number, isPatient: boolean): number {
+  #turn(time: number, isInGrace: boolean): number {
     const { state } = this;
     const { since } = this.#plan;
     const turn = openTurn(state, state.term, time, since.wall + time - since.time);
@@ -102,7 +102,7 @@ export class Replay {
     if (this.#workers.hasReports) return time;
     if (isExpiring || placed.more) return time + 1;
     const lookTime = Math.min(placed.lookAt, Math.max(servicesTime, time + reconcileEveryMs));
-    return Math.max(time + 1, Math.min(nextTimerAt(state.timers), isPatient ? lookTime : Infinity));
+    return Math.max(time + 1, Math.min(nextTimerAt(state.timers), isInGrace ? lookTime : Infinity));
   }
 
   /** Shows a batch to the meter, to the clients and to the replicas. */

@@ -28,8 +28,8 @@ export async function pack(
   files: ReadonlyMap<string, string>,
   end: object,
 ): Promise<number> {
-  const draft = `${to}.unfinished`;
-  const handle = await open(draft, "w", 0o600);
+  const temp = `${to}.unfinished`;
+  const handle = await open(temp, "w", 0o600);
   try {
     const all = createHash("sha256");
     await handle.appendFile(magic);
@@ -49,12 +49,12 @@ export async function pack(
     await handle.appendFile(Buffer.concat([last, all.update(last).digest()]));
     await handle.sync();
   } catch (error) {
-    await rm(draft, { force: true });
+    await rm(temp, { force: true });
     throw error;
   } finally {
     await handle.close();
   }
-  await renameDurably(draft, to);
+  await renameDurably(temp, to);
   return (await stat(to)).size;
 }
 

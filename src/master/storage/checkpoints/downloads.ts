@@ -63,7 +63,7 @@ export class Downloads implements AsyncDisposable {
 
   /** Gets a snapshot that the journal continues, and an archive that reaches it. Waits until there are such. */
   restore(): Promise<void> {
-    return this.#patiently("a cluster checkpoint", () => this.#takeAny(true));
+    return this.#withRetries("a cluster checkpoint", () => this.#takeAny(true));
   }
 
   /** Tries once to get the newest checkpoint, for an empty master that could also replay the entire journal. */
@@ -94,7 +94,7 @@ export class Downloads implements AsyncDisposable {
   /** Begins to get what this master's history lacks. The state must be loaded. */
   followHistory(): void {
     this.#following = this.#following
-      .then(() => this.#patiently("the stored history", () => this.#takeHistory()))
+      .then(() => this.#withRetries("the stored history", () => this.#takeHistory()))
       .catch((error: unknown) => {
         if (this.#ending.signal.aborted) return;
         this.#options.log.warn("older history is unavailable until this master restarts", {
@@ -108,7 +108,7 @@ export class Downloads implements AsyncDisposable {
     await Promise.all([this.#following, this.#turn]);
   }
 
-  async #patiently(what: string, attempt: () => Promise<void>): Promise<void> {
+  async #withRetries(what: string, attempt: () => Promise<void>): Promise<void> {
     for (let tries = 0; ; tries++) {
       try {
         return await attempt();

@@ -86,12 +86,12 @@ function certifies(text: string, key: string): boolean {
   }
 }
 
-/** Another master of the directory may be writing the file too, so the draft has a name of its own. */
+/** Another master of the directory may be writing the file too, so the temporary file has a name of its own. */
 export function setSharedFile(file: string, text: string): void {
   if (textOf(file) === text) return;
-  const draft = `${file}.${randomBytes(4).toString("hex")}`;
-  writeWholeSync(draft, text);
-  renameOverSync(draft, file);
+  const temp = `${file}.${randomBytes(4).toString("hex")}`;
+  writeWholeSync(temp, text);
+  renameOverSync(temp, file);
   syncFolderSync(dirname(file));
 }
 

@@ -79,10 +79,10 @@ export class OwnFolder {
 
   async #saveArchive(): Promise<void> {
     const { dir, archive } = this.#options;
-    const draft = join(dir, "archive.db.saved");
-    await rm(draft, { force: true });
-    await archive.copyTo?.(draft);
-    await renameDurably(draft, join(dir, "archive.db"));
+    const temp = join(dir, "archive.db.saved");
+    await rm(temp, { force: true });
+    await archive.copyTo?.(temp);
+    await renameDurably(temp, join(dir, "archive.db"));
   }
 
   /** Must be called before the archive is closed. */

@@ -52,8 +52,8 @@ async function add(count: number, from = history.added + 1): Promise<void> {
 
 async function write(bytes: number): Promise<string> {
   const header = { journalId: "j1", index: history.added, term: 1, time: 0, wall, digest: "" };
-  const draft = { ...header, bytes: randomBytes(bytes) };
-  return (await writeSnapshot(join(root, "snapshots"), draft)).file;
+  const content = { ...header, bytes: randomBytes(bytes) };
+  return (await writeSnapshot(join(root, "snapshots"), content)).file;
 }
 
 async function tidy(): Promise<void> {
@@ -172,15 +172,15 @@ test("a copy that the disk refuses costs no moment, and is made later", async ()
   await open({ ms: hour, bytes: 1e9 });
   await add(3);
   const size = readFileSync(await write(100)).length;
-  // A folder in the draft's place makes the write fail.
-  const draft = join(dir(), `snapshot-0000000000000003-${wall}-${size}.gz.draft`);
-  mkdirSync(draft);
+  // A folder at the temporary file's path makes the write fail.
+  const content = join(dir(), `snapshot-0000000000000003-${wall}-${size}.gz.draft`);
+  mkdirSync(content);
   wall += day;
   await add(1);
   await tidy();
   expect(warned).toContain("failed to retain a snapshot");
   expect([history.begins()?.index, history.failure]).toEqual([1, undefined]);
-  rmSync(draft, { recursive: true });
+  rmSync(content, { recursive: true });
   await tidy();
   expect(history.begins()?.index).toBe(3);
 });

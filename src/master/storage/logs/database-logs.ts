@@ -61,7 +61,7 @@ const gapBytes = 8;
 const pruneMs = 10 * 60_000;
 const stopMs = 3_000;
 /** How long a push, a hand-over or a reader waits for the database. */
-const patienceMs = 1_500;
+const timeoutMs = 1_500;
 /** The longest pause between replays while no task prints anything. */
 const idleReplayMs = 20_000;
 /** These are the pushes of 20 seconds at the highest rate. */
@@ -145,8 +145,8 @@ export class DatabaseLogs {
   /** Resolves when the pushes so far may be confirmed to their workers. It never rejects. */
   async settle(): Promise<void> {
     if (this.#ports.isCovered()) return;
-    // Pushes share the deadline too. Otherwise a hung database would limit each worker to one push per `patienceMs`.
-    await (this.#nextWrite ??= this.#within(patienceMs, this.#writeSoon()));
+    // Pushes share the deadline too. Otherwise a hung database would limit each worker to one push per `timeoutMs`.
+    await (this.#nextWrite ??= this.#within(timeoutMs, this.#writeSoon()));
   }
 
   /** Small pushes share one write per `logPushMs`, so the database's load does not grow with the number of workers. */
@@ -187,7 +187,7 @@ export class DatabaseLogs {
   /** Writes the last pushes before a hand-over. */
   seal(): Promise<void> {
     this.#isSealed = true;
-    return this.#within(patienceMs, this.flush());
+    return this.#within(timeoutMs, this.flush());
   }
 
   unseal(): void {
@@ -209,7 +209,7 @@ export class DatabaseLogs {
   #replayNewest(): Promise<void> {
     // A replay that is in progress may have begun too early.
     const replayed = this.#replaying?.then(() => this.replay()) ?? this.replay();
-    return this.#within(patienceMs, replayed);
+    return this.#within(timeoutMs, replayed);
   }
 
   async #within(ms: number, work: Promise<unknown>): Promise<void> {

@@ -41,7 +41,7 @@ const layout = 1;
 const schema = `
   CREATE TABLE jobs (number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE) STRICT;
   -- at, last: wall times of the worker at the first and the last record.
-  -- id: in the order in which they came, over all segments.
+  -- id: in the order in which they arrived, over all segments.
   CREATE TABLE pieces (
     id INTEGER PRIMARY KEY, job INTEGER NOT NULL, task INTEGER NOT NULL, attempt INTEGER NOT NULL,
     start INTEGER NOT NULL, length INTEGER NOT NULL, flags INTEGER NOT NULL, at INTEGER NOT NULL,
@@ -81,7 +81,7 @@ export class LogSegment {
   readonly #bundles: LogBundles | undefined;
   #bytes = 0;
   /** When the last piece arrived, by this master's wall clock. */
-  came: number;
+  lastWriteAt: number;
   /** The id of the last piece. */
   newest: number;
 
@@ -92,8 +92,8 @@ export class LogSegment {
     try {
       configure(this.#db);
       this.#sql = prepare(this.#db);
-      const came = this.#sql.came.get() as { value: number } | undefined;
-      this.came = came?.value ?? 0;
+      const lastWriteAt = this.#sql.lastWriteAt.get() as { value: number } | undefined;
+      this.lastWriteAt = lastWriteAt?.value ?? 0;
       this.#bundles = LogBundles.of(this.#db);
       this.newest = this.#newestStored();
       this.#cache(this.takesMore ? cacheKiB.written : cacheKiB.sealed);
@@ -118,9 +118,9 @@ export class LogSegment {
     this.#inTransaction(() => {
       for (const [i, piece] of pieces.entries()) this.#insert(first + i, piece);
       if (bundle.pieces.length > 0) this.#bundles?.add(bundle, last);
-      this.#sql.setCame.run(Math.trunc(wall));
+      this.#sql.setLastWriteAt.run(Math.trunc(wall));
     });
-    this.came = wall;
+    this.lastWriteAt = wall;
     this.newest = last;
     this.#bytes = fileBytes(this.file);
   }
@@ -326,8 +326,8 @@ function isSound({ crc, bytes }: Row): boolean {
 
 function prepare(db: DatabaseSync) {
   return {
-    came: db.prepare("SELECT value FROM meta WHERE key = 'came'"),
-    setCame: db.prepare("UPDATE meta SET value = ? WHERE key = 'came'"),
+    lastWriteAt: db.prepare("SELECT value FROM meta WHERE key = 'came'"),
+    setLastWriteAt: db.prepare("UPDATE meta SET value = ? WHERE key = 'came'"),
     newest: db.prepare("SELECT max(id) AS id FROM pieces"),
     job: db.prepare("SELECT number FROM jobs WHERE id = ?"),
     newJob: db.prepare("INSERT INTO jobs (id) VALUES (?)"),

@@ -115,8 +115,9 @@ export class LogSegments {
   /** Only whole segments expire. So each day begins a new one, or a quiet cluster would keep its logs for years. */
   #current(wall: number): LogSegment {
     const last = this.#all.at(-1);
-    const isOld = last !== undefined && last.came > 0 && dayOf(last.came) < dayOf(wall);
-    if (last?.takesMore && !isOld && last.bytes < this.#segmentBytes) return last;
+    const isFromEarlierDay =
+      last !== undefined && last.lastWriteAt > 0 && dayOf(last.lastWriteAt) < dayOf(wall);
+    if (last?.takesMore && !isFromEarlierDay && last.bytes < this.#segmentBytes) return last;
     for (const segment of this.#all) segment.seal();
     const number = ++this.#lastNumber;
     const file = join(this.#dir, `${String(number).padStart(8, "0")}.db`);
@@ -218,7 +219,7 @@ export class LogSegments {
     // Skip the last segment, which is being written.
     while (this.#all.length > 1) {
       const [oldest] = this.#all;
-      if (!oldest || (oldest.came >= before && bytes <= bytesMax)) break;
+      if (!oldest || (oldest.lastWriteAt >= before && bytes <= bytesMax)) break;
       bytes -= oldest.bytes;
       this.#all = this.#all.slice(1);
       oldest.remove();
@@ -226,7 +227,7 @@ export class LogSegments {
     }
     // The last segment is only removed for its age. The next piece then starts a new one.
     const [only] = this.#all;
-    if (this.#all.length === 1 && only && only.came > 0 && only.came < before) {
+    if (this.#all.length === 1 && only && only.lastWriteAt > 0 && only.lastWriteAt < before) {
       this.#all = [];
       only.remove();
       segments++;

@@ -55,7 +55,7 @@ export interface MovedBack {
 
 export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
   const { dataDir, onStep } = options;
-  const [path, draft] = [join(dataDir, "journal.db"), join(dataDir, "journal.next.db")];
+  const [path, temp] = [join(dataDir, "journal.db"), join(dataDir, "journal.next.db")];
   await using locks = new AsyncDisposableStack();
   const ids = existsSync(journalFile(dataDir)) ? await lockMasters(dataDir, locks) : [];
   const url = readJournalUrl(dataDir);
@@ -65,18 +65,18 @@ export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
     const found = await endOfEtcdJournal(etcd);
     if (found === undefined) throw noJournal(dataDir, url);
     if (found !== "open") return found;
-    return closeEtcd(etcd, { ...options, url, ids, draft, isFenced: members > 1 });
+    return closeEtcd(etcd, { ...options, url, ids, temp, isFenced: members > 1 });
   });
-  if (!(await begins(draft, end))) throw movedToSqlite(end);
-  // The journal gets a copy, because a rerun after a crash needs the draft.
-  copyFileSync(draft, `${path}.new`);
+  if (!(await begins(temp, end))) throw movedToSqlite(end);
+  // The journal gets a copy, because a rerun after a crash needs the temporary file.
+  copyFileSync(temp, `${path}.new`);
   syncFileSync(`${path}.new`);
   removeDatabase(path);
   await renameDurably(`${path}.new`, path);
   onStep?.("begun");
   rmSync(journalFile(dataDir));
   syncFolderSync(dataDir);
-  removeDatabase(draft);
+  removeDatabase(temp);
   onStep?.("noted");
   const { master, blobsElsewhere = 0 } = end;
   const watched = knownMasters(join(mastersDir(dataDir), master));
@@ -88,13 +88,13 @@ type Closed = EtcdEnd & Pick<MovedBack, "blobsElsewhere">;
 interface Closing extends MoveBackOptions {
   readonly url: string;
   readonly ids: readonly string[];
-  readonly draft: string;
+  readonly temp: string;
   /** A majority of several members stores the close, so no other group of them can continue without it. */
   readonly isFenced: boolean;
 }
 
 async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<Closed> {
-  const { dataDir, url, ids, draft, log, onStep } = closing;
+  const { dataDir, url, ids, temp, log, onStep } = closing;
   const dirs = ids.map((id) => join(mastersDir(dataDir), id));
   let master = "";
   let others: string[] = [];
@@ -108,8 +108,8 @@ async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<Closed> {
   };
   const first = await prepareLastBatch({ dataDir, url, ids, log, check, onLevel: closing.onLevel });
   // The election has fenced the close of an earlier try, so that try's file is no longer needed.
-  removeDatabase(draft);
-  await beginSqliteJournal(draft, first);
+  removeDatabase(temp);
+  await beginSqliteJournal(temp, first);
   syncFolderSync(dataDir);
   for (const dir of dirs) writeKnownMasters(dir, closing.isFenced ? [] : others);
   onStep?.("prepared");

@@ -121,9 +121,9 @@ async function finish() {
     if (isLarge) await collectInSteps();
     await checkLoads(file, spill);
   };
-  // A generator keeps its arguments after it has ended, so the draft must not hold one during the check.
-  const draft = { ...header, bytes: { [Symbol.iterator]: () => snapshotChunks(state) } };
-  const written = await writeSnapshot(join(spill.dir, "snapshots"), draft, { check });
+  // A generator keeps its arguments after it has ended, so the content must not hold one during the check.
+  const content = { ...header, bytes: { [Symbol.iterator]: () => snapshotChunks(state) } };
+  const written = await writeSnapshot(join(spill.dir, "snapshots"), content, { check });
   return { index, digest: own, file: written.file, size: written.size };
 }
 

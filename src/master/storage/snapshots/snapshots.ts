@@ -36,7 +36,7 @@ export interface SnapshotHeader {
   readonly digest: string;
 }
 
-export interface SnapshotDraft extends SnapshotHeader {
+export interface SnapshotContent extends SnapshotHeader {
   /** The encoded state, whole or as a stream of chunks. */
   readonly bytes: Uint8Array | Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 }
@@ -83,28 +83,31 @@ export interface WriteOptions {
 /** Resolves once the snapshot is durable. */
 export async function writeSnapshot(
   dir: string,
-  draft: SnapshotDraft,
+  content: SnapshotContent,
   { keep = keepDefault, check }: WriteOptions = {},
 ): Promise<SnapshotFile> {
-  const name = snapshotName(draft.index);
+  const name = snapshotName(content.index);
   const unfinished = join(dir, `${name}.${process.pid}.unfinished`);
   try {
     await mkdir(dir, { recursive: true });
     const handle = await open(unfinished, "w");
-    const size = await writeAll(handle, draft);
+    const size = await writeAll(handle, content);
     await check?.(unfinished);
     const file = join(dir, name);
     await renameDurably(unfinished, file);
     await pruneSnapshots(dir, keep);
-    return { file, index: draft.index, size };
+    return { file, index: content.index, size };
   } catch (cause) {
     // Best effort: `removeLeftovers` gets another chance at the next start.
     await rm(unfinished, { force: true }).catch(() => {});
-    throw diskError(cause, `Snapshot ${draft.index} cannot be written to ${dir}`);
+    throw diskError(cause, `Snapshot ${content.index} cannot be written to ${dir}`);
   }
 }
 
-async function writeAll(handle: FileHandle, { bytes, ...header }: SnapshotDraft): Promise<number> {
+async function writeAll(
+  handle: FileHandle,
+  { bytes, ...header }: SnapshotContent,
+): Promise<number> {
   try {
     return await writeParts(handle, prefixOf(header), bytes);
   } finally {
@@ -115,7 +118,7 @@ async function writeAll(handle: FileHandle, { bytes, ...header }: SnapshotDraft)
 async function writeParts(
   handle: FileHandle,
   prefix: Uint8Array,
-  bytes: SnapshotDraft["bytes"],
+  bytes: SnapshotContent["bytes"],
 ): Promise<number> {
   const hasher = createHash("sha256");
   let size = 0;

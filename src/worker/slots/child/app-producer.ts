@@ -11,7 +11,7 @@ import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
-import { namedStandIn } from "../calls/named-stand-ins.ts";
+import { namedProxy } from "../calls/named-proxies.ts";
 import { load, type NamedCalls, namedCallsOf, type Skein } from "../calls/slot-sdk.ts";
 import { checkList } from "../../../options/checker/plain-json.ts";
 
@@ -71,8 +71,8 @@ export class AppProducer {
       },
       [sendNamed]: (...all) => this.#change(token, (jobs) => jobs[sendNamed](...all)),
       job: (task, id) => {
-        const changing = namedStandIn(task, id, (act) => this.#change(token, act));
-        const waiting = namedStandIn(task, id, (act) => this.#call(token, act, { isWait: true }));
+        const changing = namedProxy(task, id, (act) => this.#change(token, act));
+        const waiting = namedProxy(task, id, (act) => this.#call(token, act, { isWait: true }));
         return {
           task,
           id,

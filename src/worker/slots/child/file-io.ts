@@ -43,10 +43,10 @@ export async function putSource(
   given: PutSource,
   options: SourceOptions = {},
 ): Promise<FileRef> {
-  const draft = `put-${randomUUID()}`;
-  const path = join(slotFolder, draft);
+  const temp = `put-${randomUUID()}`;
+  const path = join(slotFolder, temp);
   // The source may be the slot's folder itself.
-  const without = [...(options.without ?? []), draft];
+  const without = [...(options.without ?? []), temp];
   const source = await openSource(given, { ...options, without });
   try {
     await whenRoom(asker, 0, () => mkdir(slotFolder, { recursive: true }));

@@ -14,7 +14,7 @@ import { slotKey, type SlotMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { connectionFor, noteDefinition, oldSlotFlags } from "./old-bundles.ts";
 import { slotFolder } from "./own-folder.ts";
-import { namedCallsOver } from "../calls/named-stand-ins.ts";
+import { namedCallsOver } from "../calls/named-proxies.ts";
 import { callsInTask, type HasNamedCalls, namedCalls, type NamedCalls } from "../calls/slot-sdk.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model/hooks.ts";

@@ -39,17 +39,17 @@ export function awaitLeftovers(
   done: (left: Leftovers | undefined) => void,
 ): void {
   const exitedAt = clock.now();
-  const patienceMs = hasSucceeded ? limits.leftoversMs : briefMs;
+  const graceMs = hasSucceeded ? limits.leftoversMs : briefMs;
   let isSaid = false;
   const look = (pauseMs: number) => {
     const left = find();
     if (!left) return done(left);
-    const endAt = killAt() ?? exitedAt + (left.names.length > 0 ? patienceMs : 0);
+    const endAt = killAt() ?? exitedAt + (left.names.length > 0 ? graceMs : 0);
     if (clock.now() >= endAt) return done(left);
     if (!isSaid && killAt() === undefined && clock.now() >= exitedAt + briefMs) {
       isSaid = true;
       say(
-        `The command has exited. Waiting up to ${duration(patienceMs)} for what it left running: ${listed(left.names)}.`,
+        `The command has exited. Waiting up to ${duration(graceMs)} for what it left running: ${listed(left.names)}.`,
       );
     }
     clock.after(pauseMs, () => look(Math.min(lookMsMax, 2 * pauseMs)));

@@ -133,7 +133,7 @@ export class Mesh implements GangNetwork {
   /** Tries until the link has a connection from either side. Never rejects. */
   async #call(rank: number, link: Link): Promise<void> {
     const { clock } = this.#o;
-    const patienceMs = () => (this.#haveAllStarted ? limits.gangBrokenMs : this.#contactMs);
+    const timeoutMs = () => (this.#haveAllStarted ? limits.gangBrokenMs : this.#contactMs);
     let waitedMs = 0;
     for (let retryMs = retryMsFirst; this.#isOpen && link.isWaiting;) {
       const began = clock.now();
@@ -141,7 +141,7 @@ export class Mesh implements GangNetwork {
         return await this.#tryCall(rank, link);
       } catch (error) {
         const isRefused = (error as NodeJS.ErrnoException).code === "ECONNREFUSED";
-        const isOver = waitedMs >= (isRefused ? patienceMs() : this.#contactMs);
+        const isOver = waitedMs >= (isRefused ? timeoutMs() : this.#contactMs);
         if (!this.#isOpen || !link.isWaiting) return;
         if (isOver) return link.fail(this.#unreachable(rank, asError(error)));
       }

@@ -307,9 +307,9 @@ class ProcessExecutor implements SlotExecutor {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "EEXIST") return module;
       // The file is on another file system, so copy it atomically.
-      const draft = `${module}.${process.pid}`;
-      await copyFile(file, draft);
-      await rename(draft, module);
+      const temp = `${module}.${process.pid}`;
+      await copyFile(file, temp);
+      await rename(temp, module);
     }
     return module;
   }

@@ -72,8 +72,8 @@ test("a run timeout bounds how long such a master is waited for", async () => {
   await using _ = trial;
   trial.give(null);
   await trial.until(() => told.length > 0);
-  expect(all[0]?.patienceMs).toBeLessThanOrEqual(30_000);
-  expect(all[0]?.patienceMs).toBeGreaterThanOrEqual(10_000);
+  expect(all[0]?.retryForMs).toBeLessThanOrEqual(30_000);
+  expect(all[0]?.retryForMs).toBeGreaterThanOrEqual(10_000);
   trial.cancel(0, endReasons.cancelled.code, 0);
   await trial.until(() => trial.ends.length > 0);
 });

@@ -40,7 +40,7 @@ interface Stored {
 }
 
 /** The minimum retry period, even if the run timeout has almost expired. */
-const patienceMinMs = 10_000;
+const retryForMsMin = 10_000;
 
 export class ResultUploads {
   readonly #support: UploadSupport;
@@ -74,7 +74,7 @@ export class ResultUploads {
       cancelled: () => stored.code,
       wishes: {
         signal: ending.signal,
-        patienceMs: patienceOf(entry, said.micros),
+        retryForMs: retryTimeOf(entry, said.micros),
         scratch: entry.job.scratch === true,
         onCopying: () => this.#handlers.onCopying?.(entry.given),
         onWaits: (why: string) => {
@@ -120,7 +120,7 @@ export class ResultUploads {
 }
 
 /** The run timeout limits retries after storage failures. It does not limit an upload in progress. */
-function patienceOf({ job }: SentAttempt, micros: number): number {
+function retryTimeOf({ job }: SentAttempt, micros: number): number {
   const { runMs } = job.timeouts;
-  return runMs === 0 ? Infinity : Math.max(patienceMinMs, runMs - micros / 1_000);
+  return runMs === 0 ? Infinity : Math.max(retryForMsMin, runMs - micros / 1_000);
 }

@@ -31,7 +31,7 @@ export interface RecordedInput extends Partial<Omit<Header, "changes">> {
 }
 
 /** Call it before the function can change its input. Only a job with steps or children calls `write`. */
-export function draftRecord(given: unknown, parsed: unknown) {
+export function prepareRecord(given: unknown, parsed: unknown) {
   const { found, isComplete } = changesBetween(given, parsed);
   const entries = found.map(({ change, origin }) => ({ origin, json: entryOf(change) }));
   const bytes = entries.reduce((sum, { json }) => sum + Buffer.byteLength(json) + 1, 0);
@@ -64,7 +64,7 @@ function fitting<Entry extends { readonly json: string }>(entries: readonly Entr
 }
 
 export function readRecord(json: string): RecordedInput {
-  // The casts stand for what `draftRecord` or an earlier version wrote.
+  // The casts stand for what `prepareRecord` or an earlier version wrote.
   const entries = JSON.parse(json) as (readonly [Path | "input", ...unknown[]])[];
   const header = entries.find(([path]) => path.length === 0)?.[1] as Header | undefined;
   const changes = entries

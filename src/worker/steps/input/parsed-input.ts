@@ -7,7 +7,7 @@ import { isSameCode } from "../code-digest.ts";
 import type { Path } from "./input-changes.ts";
 import { InputOverlay, needsSchema, withLeaf } from "./input-overlay.ts";
 import { hasHash } from "./input-parts.ts";
-import { draftRecord, readRecord, type RecordedInput } from "./input-record.ts";
+import { prepareRecord, readRecord, type RecordedInput } from "./input-record.ts";
 import type { InputRecord } from "../step-port.ts";
 
 export interface InputSource {
@@ -27,18 +27,18 @@ export class ParsedInput {
   readonly #source: InputSource;
   readonly #parse: Parse;
   /** What the first new call will record. It is absent if an existing record is still accurate. */
-  #draft: ReturnType<typeof draftRecord> | undefined;
+  #prepared: ReturnType<typeof prepareRecord> | undefined;
   #hasOwnRecord = false;
 
   constructor(source: InputSource, parse: Parse) {
     this.#source = source;
     this.#parse = parse;
-    if ("value" in parse) this.#draft = draftRecord(source.given(), parse.value);
+    if ("value" in parse) this.#prepared = prepareRecord(source.given(), parse.value);
   }
 
   /** Whether the schema has at most converted the input, so that a record is unlikely to say anything else. */
   get isPredictable(): boolean {
-    return this.#draft?.isPredictable === true;
+    return this.#prepared?.isPredictable === true;
   }
 
   /** Returns the function's input, or why a rejected one cannot be used. `undone` is the record of an undo's task. */
@@ -50,7 +50,7 @@ export class ParsedInput {
     if (!record)
       return "value" in parse ? parse : { why: "No step has recorded that the schema accepted it" };
     this.#hasOwnRecord = own !== undefined;
-    this.#draft = undefined;
+    this.#prepared = undefined;
     if ("issues" in parse) return this.#withoutSchema(record, parse.issues);
     try {
       return { value: this.#overlay(record, parse.value) };
@@ -64,13 +64,13 @@ export class ParsedInput {
   /** Whether the function was called before the log was read, and should have got the input that `own` describes. */
   isStale(own: string | undefined): boolean {
     if (own === undefined || this.#hasOwnRecord) return false;
-    return !this.#draft?.equals(readRecord(own));
+    return !this.#prepared?.equals(readRecord(own));
   }
 
   /** What must be added to a log that has the record `own`. */
   record(own: string | undefined): InputRecord | undefined {
     const isNeeded = own === undefined || this.#hasOwnRecord;
-    return isNeeded ? this.#draft?.write(this.#source.code()) : undefined;
+    return isNeeded ? this.#prepared?.write(this.#source.code()) : undefined;
   }
 
   #overlay(record: RecordedInput, fresh: unknown): unknown {
@@ -84,7 +84,7 @@ export class ParsedInput {
     if (record.hash !== undefined && !hasHash(value, record.hash)) differing.push([]);
     if (differing.length > 0) source.warn(differingWarning(differing));
     if (isDeployed && overruled.length > 0) source.warn(overruledWarning(overruled));
-    if (hasNewParts || !record.version) this.#draft = draftRecord(source.given(), value);
+    if (hasNewParts || !record.version) this.#prepared = prepareRecord(source.given(), value);
     return value;
   }
 

@@ -7,7 +7,7 @@ import { stamp, throwDiskError } from "./blob-files.ts";
 /** The disk works while more bytes arrive, so that the last fsync has little left to do. */
 const unsyncedBytesMax = 32 * 1024 * 1024;
 
-export class Draft implements AsyncDisposable {
+export class TempFile implements AsyncDisposable {
   readonly path: string;
   readonly handle: FileHandle;
   #unsyncedBytes = 0;
@@ -40,7 +40,7 @@ export class Draft implements AsyncDisposable {
     await this.handle.sync();
   }
 
-  /** Removes the draft unless it was renamed. Never throws, so that it cannot mask another error. */
+  /** Removes the temporary file unless it was renamed. Never throws, so that it cannot mask another error. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.allSettled([this.handle.close(), rm(this.path, { force: true })]);
   }

@@ -3,15 +3,15 @@
 import { capture } from "../../../values/capture.ts";
 import { checkList } from "../../../options/checker/plain-json.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
-import { standIn } from "../common/stand-in.ts";
+import { lazyProxy } from "../common/lazy-proxy.ts";
 import { handledIfOver } from "./attempt-over.ts";
 import type { NamedCalls, JobCalls } from "./slot-sdk.ts";
 
 type UseCalls = <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>;
 
 /** Returns a handle that passes each call to the handle that `use` provides. */
-export function namedStandIn(task: string, id: string, use: UseCalls): JobCalls {
-  return standIn<JobCalls>({ task, id }, { stream: true }, (act) =>
+export function namedProxy(task: string, id: string, use: UseCalls): JobCalls {
+  return lazyProxy<JobCalls>({ task, id }, { stream: true }, (act) =>
     use((jobs) => act(jobs.job(task, id))),
   );
 }
@@ -26,10 +26,10 @@ export function namedCallsOver(open: () => Promise<NamedCalls>): NamedCalls {
 export function namedCallsBy(use: UseCalls): NamedCalls {
   const own: Omit<NamedCalls, "enqueue"> = {
     enqueueMany: (...given) => handledIfOver(enqueueCopies(use, ...given)),
-    job: (task, id) => namedStandIn(task, id, use),
+    job: (task, id) => namedProxy(task, id, use),
     [sendNamed]: (...all) => use((jobs) => jobs[sendNamed](...all)),
   };
-  return standIn<NamedCalls>(own, {}, use);
+  return lazyProxy<NamedCalls>(own, {}, use);
 }
 
 /** The jobs may come from a generator that reuses one object. */

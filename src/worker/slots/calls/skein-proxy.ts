@@ -6,9 +6,9 @@ import { checkMethods } from "../../../options/checker/check-call.ts";
 import { capture, captureInputs } from "../../../values/capture.ts";
 import { attemptSignatures, putSource } from "../../../options/context-signatures.ts";
 import { removedMembers } from "../../../options/checker/removed-names.ts";
-import { standIn, type AtOnce } from "../common/stand-in.ts";
+import { lazyProxy, type AtOnce } from "../common/lazy-proxy.ts";
 import type { ChildCall } from "./child-names.ts";
-import { namedCallsBy } from "./named-stand-ins.ts";
+import { namedCallsBy } from "./named-proxies.ts";
 import { allOutputs, checkedClient, namedCalls, skeinSignatures } from "./slot-sdk.ts";
 import type { JobHandle, Skein } from "./slot-sdk.ts";
 import { type Track, trackCall, trackDeeply } from "./tracking.ts";
@@ -41,7 +41,7 @@ const ownSignatures = {
   put: [putSource, { ...attemptSignatures.put[1], signal: true, onProgress: true }],
 } as const;
 
-export function skeinStandIn(ports: SkeinPorts): Skein {
+export function skeinProxy(ports: SkeinPorts): Skein {
   const { files, track } = ports;
   const use: Use = (act) => trackDeeply(ports.use(act), track);
   const submit: SkeinPorts["submit"] = (call, act) => trackDeeply(ports.submit(call, act), track);
@@ -50,8 +50,8 @@ export function skeinStandIn(ports: SkeinPorts): Skein {
     whileRunning(() => files.put(capture(source), capture(options)));
   const close = async () => {};
   const own: AtOnce<Skein> & Partial<Skein> = {
-    client: clientStandIn(use),
-    job: (id) => handleStandIn(id, use),
+    client: clientProxy(use),
+    job: (id) => handleProxy(id, use),
     // A producer tracks its own calls.
     [namedCalls]: namedCallsBy((act) => ports.use((skein) => act(skein[namedCalls]))),
     map: (task, inputs, given) => {
@@ -82,11 +82,11 @@ export function skeinStandIn(ports: SkeinPorts): Skein {
   };
   Object.defineProperties(own, removedMembers("skein"));
   // The connection checks the calls that are passed on unchanged.
-  return standIn<Skein>(checkMethods(own, ownSignatures), {}, use);
+  return lazyProxy<Skein>(checkMethods(own, ownSignatures), {}, use);
 }
 
-function clientStandIn(use: Use): Skein["client"] {
-  return standIn<Skein["client"]>(
+function clientProxy(use: Use): Skein["client"] {
+  return lazyProxy<Skein["client"]>(
     // Idempotency keys are scoped to the slot, so this client has no id of its own.
     { clientId: "", hasPass: true },
     {
@@ -105,8 +105,8 @@ function clientStandIn(use: Use): Skein["client"] {
   );
 }
 
-function handleStandIn<Output>(id: string, use: Use): JobHandle<Output> {
-  return standIn<JobHandle<Output>>(
+function handleProxy<Output>(id: string, use: Use): JobHandle<Output> {
+  return lazyProxy<JobHandle<Output>>(
     { id, isNew: false, outputs: allOutputs(id) },
     { outcomes: true, resultsInOrder: true, progress: true, logs: true, stream: true },
     (act) => use((skein) => act(skein.job(id))),

@@ -21,7 +21,7 @@ export type AtOnce<T> = {
 };
 
 /** Any method that `own` lacks is passed on to the object that `use` provides, with copies of its arguments. */
-export function standIn<T extends object>(
+export function lazyProxy<T extends object>(
   own: AtOnce<T> & Partial<T>,
   streams: Streams<T>,
   use: <Result>(act: (real: T) => Result) => Promise<Awaited<Result>>,

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { pollOnSeat } from "./seats.ts";
+import { pollWithPermit } from "./long-polls.ts";
 
-test("long polls leave half of a slot's connections free, and give their seats back", async () => {
+test("long polls leave half of a slot's connections free, and give their permits back", async () => {
   const answer = Promise.withResolvers<boolean>();
   const seated = Array.from({ length: limits.slotConnectionsMax / 2 }, () =>
-    pollOnSeat(async (mayWait) => (await answer.promise) && mayWait, undefined),
+    pollWithPermit(async (mayWait) => (await answer.promise) && mayWait, undefined),
   );
-  const mayWait = () => pollOnSeat(async (may) => may, undefined);
+  const mayWait = () => pollWithPermit(async (may) => may, undefined);
   expect(await mayWait()).toBe(false);
   answer.resolve(true);
   expect(await Promise.all(seated)).not.toContain(false);

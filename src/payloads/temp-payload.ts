@@ -8,7 +8,7 @@ import { diskError } from "./payload-files.ts";
 const writeBytes = 256 * 1024;
 const chunksMax = 256;
 
-export class PayloadDraft {
+export class TempPayload {
   readonly path: string;
   readonly #handle: FileHandle;
   readonly #hasher = createHash("sha256");
@@ -60,7 +60,7 @@ export class PayloadDraft {
     }
   }
 
-  /** Removes the draft unless it was renamed. Never throws, so that it cannot mask another error. */
+  /** Removes the temporary file unless it was renamed. Never throws, so that it cannot mask another error. */
   async discard(): Promise<undefined> {
     if (!this.#closed) await this.#handle.close().catch(() => {});
     this.#closed = true;
