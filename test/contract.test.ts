@@ -58,7 +58,7 @@ const talkers = new Set([
   // It only serves probes.
   "cli/daemon/health-port.ts",
   // It only tells IP addresses from names.
-  "cli/joining/token-place.ts",
+  "cli/joining/token-endpoints.ts",
   "cli/tunnel/leader-watch.ts",
   "cli/tunnel/tunnel.ts",
 ]);

@@ -81,7 +81,7 @@ test("a short sleep ends on time and in the same attempt under a new leader", as
   expect(seen.halts).toEqual([]);
 });
 
-test("the new leader suspends a short sleep when a job waits for its place", async () => {
+test("the new leader suspends a short sleep when a job waits for its permit", async () => {
   await using sleep = await sleepAcrossFailover();
   const { world, seen, effects } = sleep;
   await enqueue(world);

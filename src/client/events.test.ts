@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { anyCuts, cutAt } from "../protocol/chunks.fixture.ts";
 import { MessageReader } from "./message-reader.ts";
-import { clusterEvents, type ClusterEvent, type EventsPlace } from "./streams.ts";
+import { clusterEvents, type ClusterEvent, type EventsCursor } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
 
 const row = (n: number) =>
@@ -22,7 +22,7 @@ const bytesOf = (text: string) => new TextEncoder().encode(text);
 
 test("events are cut out of any pieces; a stream that breaks or ends is opened anew from its last row", async () => {
   const leaving = new AbortController();
-  const asked: EventsPlace[] = [];
+  const asked: EventsCursor[] = [];
   const first = bytesOf(tick + row(1) + row(2));
   const answers = [
     answer(
@@ -33,7 +33,7 @@ test("events are cut out of any pieces; a stream that breaks or ends is opened a
     answer([bytesOf(row(4))], "ends"),
   ];
   const seen: ClusterEvent[] = [];
-  const open = async (place: EventsPlace) => {
+  const open = async (place: EventsCursor) => {
     asked.push(place);
     return answers.shift() ?? answer([], "ends");
   };

@@ -161,7 +161,7 @@ export interface EventsOptions extends ResumeOptions {
   readonly after?: string | undefined;
 }
 
-export interface EventsPlace {
+export interface EventsCursor {
   readonly after: string | undefined;
   /** The journal that the position belongs to. */
   readonly journal: string | undefined;
@@ -172,7 +172,7 @@ export interface EventsPlace {
  * failovers. The other topics deliver their latest values.
  */
 export function clusterEvents(
-  open: (place: EventsPlace) => Promise<TransportResponse>,
+  open: (cursor: EventsCursor) => Promise<TransportResponse>,
   options: EventsOptions,
 ): AsyncGenerator<ClusterEvent, void, undefined> {
   let { after } = options;

@@ -6,7 +6,7 @@ import type { SkeinError } from "../protocol/errors.ts";
 export interface OutageTolerance {
   /** Wraps a promise that waits for the cluster, and settles with it. */
   during<T>(wait: Promise<T>): Promise<T>;
-  /** Called with a description of the cause whenever a request fails. With `awaitsRoom`, the task releases its place. */
+  /** Called with a description of the cause whenever a request fails. With `awaitsRoom`, the task releases its permit. */
   failed(cause: string, awaitsRoom?: boolean): void;
 }
 
@@ -16,7 +16,7 @@ export function noteNoRoom(patience: OutageTolerance, error: SkeinError): void {
   patience.failed(error.message, !isCongestion);
 }
 
-/** Notes a failure that `isOutage`. The backlog that fills a disk may need the task's place to drain. */
+/** Notes a failure that `isOutage`. The backlog that fills a disk may need the task's permit to drain. */
 export function noteOutage(
   patience: OutageTolerance,
   error: SkeinError,

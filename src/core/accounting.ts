@@ -5,16 +5,16 @@
 // - For each worker and amount, `used` is the sum over active attempts, less what the sleeping ones lend.
 //   Attempts that share slots count once for each slot (sharing.ts).
 // - `slotsUsed` counts the slots of the active attempts that are awake. Replicas do not count toward `slotsMax`.
-// - No attempt starts unless it fits. Only one that wakes (F5) or borrows a place (F15) can exceed `total` or `slotsMax`.
+// - No attempt starts unless it fits. Only one that wakes (F5) or borrows a permit (F15) can exceed `total` or `slotsMax`.
 // - An attempt is promoted only when it is the first of those ahead and it fits.
-// - A hosted worker counts places instead (hosted/places.ts), and keeps the order only among attempts that compete for
-//   the same places. Its attempts still count toward their queues' shares.
+// - A hosted worker counts permits instead (hosted/permits.ts), and keeps the order only among attempts that compete for
+//   the same permits. Its attempts still count toward their queues' shares.
 
 import { timesReserved } from "../protocol/compute/mixing.ts";
 import { forgetLoan } from "./flows/loans.ts";
-import { freePlaces, placesOf, roomOnHosted, usePlaces } from "./hosted/places.ts";
+import { freePermits, permitsOf, roomOnHosted, usePermits } from "./hosted/permits.ts";
 import { broken, jobNumbered, present } from "./invariants.ts";
-import { amountEach, isShared, openPlaces, perSlotOf, placesByMemory, share } from "./sharing.ts";
+import { amountEach, isShared, openPermits, perSlotOf, permitsByMemory, share } from "./sharing.ts";
 import { slotsMaxNow } from "./slot-limit.ts";
 import type { Amount, HostedUse, Job, State, Worker } from "./state.ts";
 
@@ -22,8 +22,8 @@ import type { Amount, HostedUse, Job, State, Worker } from "./state.ts";
 export function fitCount(worker: Worker, job: Job, most: number): number {
   const slots = freeSlots(worker, job, most);
   if (!isShared(job) || worker.hosted) return slots;
-  const places = openPlaces(worker, job) + slots * perSlotOf(job);
-  return Math.min(most, places, placesByMemory(worker, job));
+  const permits = openPermits(worker, job) + slots * perSlotOf(job);
+  return Math.min(most, permits, permitsByMemory(worker, job));
 }
 
 /** How many more slots with the job's needs fit into what is free. */
@@ -57,16 +57,16 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
 export function roomNow(worker: Worker, job: Job, most: number): number {
   // Replicas have a line of their own on the worker, and it goes first.
   if (worker.aheadCount === 0 || job.spec.serves) return fitCount(worker, job, most);
-  // Nothing waits for a place that is free.
+  // Nothing waits for a permit that is free.
   if (worker.hosted) return fitCount(worker, job, most);
-  // An open place takes nothing from what waits ahead, so the worker lets its attempt pass.
-  return Math.min(most, openPlaces(worker, job));
+  // An open permit takes nothing from what waits ahead, so the worker lets its attempt pass.
+  return Math.min(most, openPermits(worker, job));
 }
 
 /** Books `count` new attempts. Those that fit become active, unless others are already waiting ahead. */
 export function book(state: State, worker: Worker, job: Job, count: number): void {
   const { hosted } = worker;
-  const fit = hosted ? Math.min(count, freePlaces(hosted, job)) : roomNow(worker, job, count);
+  const fit = hosted ? Math.min(count, freePermits(hosted, job)) : roomNow(worker, job, count);
   if (fit > 0) activate(state, worker, job, fit);
   if (fit === count) return;
   const last = worker.ahead[worker.ahead.length - 1];
@@ -76,14 +76,14 @@ export function book(state: State, worker: Worker, job: Job, count: number): voi
   countAhead(worker, job, count - fit);
 }
 
-/** Books an attempt that borrows a place. It becomes active whether it fits or not. */
+/** Books an attempt that borrows a permit. It becomes active whether it fits or not. */
 export function bookBorrower(state: State, worker: Worker, job: Job): void {
   activate(state, worker, job, 1);
 }
 
 /** The key of the job's attempts in `aheadIn`. */
 function aheadKey({ hosted }: Worker, job: Job): string {
-  return hosted ? placesOf(hosted, job).key : job.spec.queue;
+  return hosted ? permitsOf(hosted, job).key : job.spec.queue;
 }
 
 function countAhead(worker: Worker, job: Job, change: number): void {
@@ -158,7 +158,7 @@ function memoryShares(worker: Worker, job: Job): number {
 /** Changes the number of the job's awake attempts. Returns the change in slots. */
 function useSlots(worker: Worker, job: Job, change: number): number {
   if (worker.hosted) {
-    usePlaces(worker.hosted, job, change);
+    usePermits(worker.hosted, job, change);
     return 0;
   }
   const slots = isShared(job) ? share(worker, job, change) : change;
@@ -170,7 +170,7 @@ function useSlots(worker: Worker, job: Job, change: number): number {
 export function countAttempts(state: State, worker: Worker): void {
   const limits = worker.info.hosted;
   worker.hosted = limits
-    ? { limits, placesByTask: new Map(), taken: new Map(), suspected: new Set() }
+    ? { limits, permitsByTask: new Map(), taken: new Map(), suspected: new Set() }
     : null;
   for (const number of worker.active.keys()) {
     const job = state.jobs.get(number);
@@ -185,8 +185,8 @@ export function countAttempts(state: State, worker: Worker): void {
   }
 }
 
-/** Applies the limits of a hosted worker's new registration. They may give the attempts other places, or more. */
-export function changePlaces(state: State, worker: Worker): void {
+/** Applies the limits of a hosted worker's new registration. They may give the attempts other permits, or more. */
+export function changePermits(state: State, worker: Worker): void {
   countAttempts(state, worker);
   for (const job of worker.ahead.map((run) => jobNumbered(state, run.job))) {
     promote(state, worker, job);
@@ -251,7 +251,7 @@ function takeAhead(worker: Worker, job: Job, count: number, end: "front" | "back
 /** `freed` is the job whose attempts have made room. */
 function promote(state: State, worker: Worker, freed: Job): void {
   if (worker.ahead.length === 0) return;
-  if (worker.hosted) return promoteToPlaces(state, worker, worker.hosted, freed);
+  if (worker.hosted) return promoteToPermits(state, worker, worker.hosted, freed);
   for (let run = worker.ahead[0]; run; run = worker.ahead[0]) {
     const job = state.jobs.get(run.job) ?? broken(`job ${run.job} is missing`);
     const fit = fitCount(worker, job, run.count);
@@ -265,9 +265,9 @@ function promote(state: State, worker: Worker, freed: Job): void {
   }
 }
 
-function promoteToPlaces(state: State, worker: Worker, hosted: HostedUse, freed: Job): void {
+function promoteToPermits(state: State, worker: Worker, hosted: HostedUse, freed: Job): void {
   const key = aheadKey(worker, freed);
-  while (worker.aheadIn.has(key) && freePlaces(hosted, freed) > 0) {
+  while (worker.aheadIn.has(key) && freePermits(hosted, freed) > 0) {
     const run = worker.ahead.find(({ job }) => aheadKey(worker, jobNumbered(state, job)) === key);
     const job = jobNumbered(state, present(run, `attempts ahead in ${key}`).job);
     activate(state, worker, job, takeAhead(worker, job, 1, "front"));

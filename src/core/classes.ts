@@ -41,12 +41,12 @@ export function sortedAmounts(needs: Needs): readonly Amount[] {
 export function classKeyOf(spec: JobSettings): string {
   // Each version of a service is a class of its own, so that it can reserve a worker for itself.
   if (spec.serves) return JSON.stringify([spec.queue, spec.task]);
-  const place = spec.childOf ? [spec.childOf.depth, spec.childOf.keeps] : [];
+  const position = spec.childOf ? [spec.childOf.depth, spec.childOf.keeps] : [];
   return JSON.stringify([
     spec.queue,
     spec.priority,
     ...needsOf(spec),
-    ...place,
+    ...position,
     ...(spec.batch ? ["batch"] : []),
   ]);
 }
@@ -62,7 +62,7 @@ function needsOf(spec: JobSettings) {
   if (spec.code.kind === "app") all.push({ task: spec.task });
   // A worker may be paused for one environment, and a slot serves only one.
   if (spec.environment) all.push({ environment: environmentHash(spec) });
-  // An open place in a shared slot is room only for attempts that can share it.
+  // An open permit in a shared slot is room only for attempts that can share it.
   if (perSlot) return [...all, sharingOf(spec)];
   // Gangs are placed in another way, and only on workers that know them.
   return gang ? [...all, "gang"] : all;

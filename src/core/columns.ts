@@ -27,7 +27,7 @@ export const bytesPerPayload = 320;
 export const bytesPerUse = 80;
 /** The record of a payload in the store's list. */
 export const bytesPerObject = 300;
-/** The leader's memory for the places of a blob's copies (measured). */
+/** The leader's memory for the locations of a blob's copies (measured). */
 export const bytesPerCopies = 176;
 export const bytesPerLack = 200;
 export const bytesPerSuspect = 100;

@@ -10,7 +10,7 @@ import type {
   StorageIdentity,
 } from "../protocol/model/cluster.ts";
 import type { BatchingEntry } from "./batching/input-batch.ts";
-import type { ReplicaPlace } from "../protocol/model/services.ts";
+import type { ReplicaEndpoint } from "../protocol/model/services.ts";
 import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
@@ -408,7 +408,7 @@ export interface Reserved {
   readonly worker: WorkerNumber;
 }
 
-// ── tokens, the key, the audit and the journal's place (feature level 2) ─────────────────
+// ── tokens, the key, the audit and the journal's location (feature level 2) ─────────────────
 
 export interface TokenMade {
   readonly kind: "tokenMade";
@@ -552,7 +552,7 @@ export interface ReplicaChanged {
   readonly task: number;
   readonly attempt: number;
   readonly state: ReplicaRecord["state"] | "waiting" | "free";
-  readonly place?: ReplicaPlace;
+  readonly place?: ReplicaEndpoint;
   /** With `ended`, if the replica ended by itself. */
   readonly ends?: { readonly count: number; readonly last: string };
 }

@@ -2,7 +2,7 @@
 //
 // `state.bytes` is the base, and columns.ts has its prices. It is part of the digest, so those prices never change.
 // This file adds what they leave out. Nothing here is journaled, so a later version may change any of it.
-// A packed job is on disk, so only its places in the indexes count.
+// A packed job is on disk, so only its positions in the indexes count.
 
 import { limits } from "../protocol/limits.ts";
 import { offsetBytesPerTask, runBytesPerTask, stateBytesPerTask } from "./columns.ts";
@@ -56,7 +56,7 @@ const bytesPerTimerObject = 76;
 const bytesPerBuffer = 600;
 /** About what the estimate charges for a delayed or suspended job with a small input. */
 export const bytesPerWaitingJob = 1_200;
-/** The places of a packed job in the indexes and lines, and how much of that is outside the heap. */
+/** The positions of a packed job in the indexes and lines, and how much of that is outside the heap. */
 const bytesPerRow = 60;
 const offHeapPerRow = 24;
 const bytesPerPage = 300;

@@ -95,7 +95,7 @@ export function* lastToFirst({ jobs, blocks }: JobLine): Generator<ScannedJob> {
 
 export function hasJob(line: JobLine, number: JobNumber, ticket = 0): boolean {
   const at = blockOf(line, number, ticket);
-  return line.blocks[at]?.[placeIn(line, at, number, ticket)] === number;
+  return line.blocks[at]?.[positionIn(line, at, number, ticket)] === number;
 }
 
 export function insertJob(line: JobLine, number: JobNumber, ticket = 0): void {
@@ -108,22 +108,22 @@ export function insertJob(line: JobLine, number: JobNumber, ticket = 0): void {
   if (ticket !== 0) line.tickets ??= line.blocks.map((block) => block.map(() => 0));
   const { blocks, tickets } = line;
   let at = blocks.length - 1;
-  let place = blocks[at]?.length ?? 0;
-  if (!isBefore(line, at, place - 1, number, ticket)) {
+  let position = blocks[at]?.length ?? 0;
+  if (!isBefore(line, at, position - 1, number, ticket)) {
     at = blockOf(line, number, ticket);
-    place = placeIn(line, at, number, ticket);
+    position = positionIn(line, at, number, ticket);
   }
-  insertAt(blocks, at, place, number);
-  if (tickets) insertAt(tickets, at, place, ticket);
+  insertAt(blocks, at, position, number);
+  if (tickets) insertAt(tickets, at, position, ticket);
 }
 
-function insertAt(blocks: number[][], at: number, place: number, value: number): void {
+function insertAt(blocks: number[][], at: number, position: number, value: number): void {
   const block = blocks[at] ?? broken("no block in the job line contains the job");
-  if (place === block.length) block.push(value);
-  else block.splice(place, 0, value);
+  if (position === block.length) block.push(value);
+  else block.splice(position, 0, value);
   if (block.length <= blockJobsMax) return;
   // A line that grows at its end leaves full blocks. The copies have no spare room.
-  const kept = place === blockJobsMax ? place : blockJobsMax / 2;
+  const kept = position === blockJobsMax ? position : blockJobsMax / 2;
   blocks.splice(at, 1, block.slice(0, kept), block.slice(kept));
 }
 
@@ -131,24 +131,24 @@ export function removeJob(line: JobLine, number: JobNumber, ticket = 0): void {
   const { blocks, tickets } = line;
   const isFirst = firstOf(line) === number;
   const at = isFirst ? 0 : blockOf(line, number, ticket);
-  const place = isFirst ? 0 : placeIn(line, at, number, ticket);
-  if (blocks[at]?.[place] !== number) broken(`job ${number} is not at its place in its line`);
-  removeAt(blocks, at, place);
-  if (tickets) removeAt(tickets, at, place);
+  const position = isFirst ? 0 : positionIn(line, at, number, ticket);
+  if (blocks[at]?.[position] !== number) broken(`job ${number} is not at its position in its line`);
+  removeAt(blocks, at, position);
+  if (tickets) removeAt(tickets, at, position);
   line.size--;
 }
 
-function removeAt(blocks: number[][], at: number, place: number): void {
+function removeAt(blocks: number[][], at: number, position: number): void {
   const block = blocks[at] ?? [];
-  if (place === 0) block.shift();
-  else block.splice(place, 1);
+  if (position === 0) block.shift();
+  else block.splice(position, 1);
   if (block.length === 0) blocks.splice(at, 1);
 }
 
-/** Whether the job at this place comes before the one with this number and ticket. */
-function isBefore(line: JobLine, at: number, place: number, number: JobNumber, ticket: number) {
-  const own = line.tickets?.[at]?.[place] ?? 0;
-  return own === ticket ? (line.blocks[at]?.[place] ?? 0) < number : own < ticket;
+/** Whether the job at this position comes before the one with this number and ticket. */
+function isBefore(line: JobLine, at: number, position: number, number: JobNumber, ticket: number) {
+  const own = line.tickets?.[at]?.[position] ?? 0;
+  return own === ticket ? (line.blocks[at]?.[position] ?? 0) < number : own < ticket;
 }
 
 /** The first block whose last job does not come before this one. */
@@ -164,7 +164,7 @@ function blockOf(line: JobLine, number: JobNumber, ticket: number): number {
 }
 
 /** The index of the job in a block, or the index at which it would be inserted. */
-function placeIn(line: JobLine, at: number, number: JobNumber, ticket: number): number {
+function positionIn(line: JobLine, at: number, number: JobNumber, ticket: number): number {
   let [low, high] = [0, line.blocks[at]?.length ?? 0];
   while (low < high) {
     const middle = (low + high) >> 1;

@@ -47,7 +47,7 @@ export function tasksOn(state: State, worker: Worker): TaskRange[] {
   const exact: TaskRange[] = [];
   let number = 0;
   let past = 0;
-  for (const range of worker.ranges.toSorted(byPlace)) {
+  for (const range of worker.ranges.toSorted(byTask)) {
     const job = state.jobs.get(range.job);
     if (!job) continue;
     if (range.job !== number) past = 0;
@@ -66,7 +66,7 @@ export function isOnAny(tasks: Columns, task: number): boolean {
   return stateOf(tasks, task) === taskState.assigned || isTerminating(tasks, task);
 }
 
-function byPlace(a: TaskRange, b: TaskRange): number {
+function byTask(a: TaskRange, b: TaskRange): number {
   return a.job === b.job ? a.first - b.first : a.job - b.job;
 }
 

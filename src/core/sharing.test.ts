@@ -36,7 +36,7 @@ describe("attempts that share slots", () => {
     expect(others.map((spec) => cluster.letters(submit(1, spec)))).toEqual(["r", "r"]);
   });
 
-  test("go to an open place before an empty worker", () => {
+  test("go to an open permit before an empty worker", () => {
     const { cluster, worker, submit } = sharing(1_000);
     submit(1);
     cluster.worker("empty", { cpu: 8_000 });
@@ -48,7 +48,7 @@ describe("attempts that share slots", () => {
     expect(cluster.letters(submit(3, { concurrency: { key: "k", limit: 2 } }))).toBe("aar");
   });
 
-  test("leave open places empty while another queue waits for the slot", () => {
+  test("leave open permits empty while another queue waits for the slot", () => {
     const { cluster, worker, submit } = sharing(1_000);
     const running = submit(1);
     const other = cluster.submit({ spec: { queue: "other" } });

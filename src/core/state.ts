@@ -2,7 +2,7 @@
 // changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
 import type { Charge } from "./call-limits/ledger.ts";
-import type { Places } from "../protocol/apps/places.ts";
+import type { Permits } from "../protocol/apps/permits.ts";
 import type { LateCancel } from "./ids/entries.ts";
 import type { SharedSlots } from "../protocol/compute/mixing.ts";
 import { createBatching, type Batching } from "./batching/input-batch.ts";
@@ -281,7 +281,7 @@ export interface Kind {
   readonly key: string;
   readonly spec: JobSettings;
   readonly keys: JobKeys;
-  /** Derived: the keys of its jobs that are children, by their place in a flow. */
+  /** Derived: the keys of its jobs that are children, by their position in a flow. */
   readonly childKeys: JobKeys[];
   readonly amounts: readonly Amount[];
   /** Derived: the shape of its plain class. A class lasts only while it has ready tasks, so each lone job creates one. */
@@ -735,7 +735,7 @@ export interface Worker {
   readonly used: Map<string, number>;
   /** Job → the number of its attempts that hold amounts here, including those of ended tasks. */
   readonly active: Map<JobNumber, number>;
-  /** By the active job that has borrowed a place, while there is one. Read it with `loanOf`. */
+  /** By the active job that has borrowed a permit, while there is one. Read it with `loanOf`. */
   loans?: Map<JobNumber, Loan> | undefined;
   /** By active job: its tasks whose attempts are overdue here, while there is one (see hosted/overdue.ts). */
   overdue?: Map<JobNumber, readonly number[]> | undefined;
@@ -745,7 +745,7 @@ export interface Worker {
   activeCount: number;
   /** Derived: the jobs in `active` that share no slots. Thousands of others may wait or sleep beside them. */
   readonly alone: Set<JobNumber>;
-  /** Derived: queue → its attempts among those ahead. A hosted worker counts them by their places instead. */
+  /** Derived: queue → its attempts among those ahead. A hosted worker counts them by their permits instead. */
   readonly aheadIn: Map<string, number>;
   /** Derived: the most slots that may have awake attempts here (S8), and how many have. */
   slotsMax: number;
@@ -763,12 +763,12 @@ export interface Worker {
   ranged: number;
 }
 
-/** The places of a hosted worker (see hosted/places.ts). */
+/** The permits of a hosted worker (see hosted/permits.ts). */
 export interface HostedUse {
   readonly limits: Hosted;
-  /** By task name: the places of its latest job, and that job's queue. Each job asks for them about ten times. */
-  readonly placesByTask: Map<string, { readonly queue: string; readonly places: Places }>;
-  /** The attempts that are awake, by the key of their places. */
+  /** By task name: the permits of its latest job, and that job's queue. Each job asks for them about ten times. */
+  readonly permitsByTask: Map<string, { readonly queue: string; readonly permits: Permits }>;
+  /** The attempts that are awake, by the key of their permits. */
   readonly taken: Map<string, number>;
   /** Among these active jobs are all that have a suspect here. */
   readonly suspected: Set<Job>;

@@ -213,7 +213,7 @@ export function assign(
   touch(state, job, worker);
 }
 
-/** Their batch has taken a place and its limits for all of them. */
+/** Their batch has taken a permit and its limits for all of them. */
 function startMembers(state: State, job: Job, { first, count }: { first: number; count: number }) {
   for (let task = first; task < first + count; task++)
     setStatus(state, present(memberOf(state, job, task), "a member"), "running");

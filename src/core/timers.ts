@@ -66,7 +66,7 @@ export interface StepTimer {
 
 /**
  * Each waiting job has up to three timers, so those of a job's first task are not objects. They are stored as
- * `4 * job` plus their place in this list.
+ * `4 * job` plus their position in this list.
  */
 const compactKinds: readonly Timer["kind"][] = ["wake", "step", "backoff", "queued"];
 type Stored = Timer | number;
@@ -115,11 +115,11 @@ export function nextTimerAt({ times }: Timers): number {
   return times[0] ?? Number.MAX_SAFE_INTEGER;
 }
 
-/** The timer at a place in the heap. The earliest one is at 0. */
-export function timerIn({ heap, times }: Timers, place: number): Timer | undefined {
-  const stored = heap[place];
+/** The timer at a position in the heap. The earliest one is at 0. */
+export function timerIn({ heap, times }: Timers, index: number): Timer | undefined {
+  const stored = heap[index];
   if (typeof stored !== "number") return stored;
-  const [at, job] = [times[place] ?? 0, Math.floor(stored / 4)];
+  const [at, job] = [times[index] ?? 0, Math.floor(stored / 4)];
   const kind = compactKinds[stored % 4];
   if (kind === "step" || kind === "backoff") return { at, kind, job, task: 0 };
   return kind === "queued" ? { at, kind, job, first: 0, count: 1 } : { at, kind: "wake", job };

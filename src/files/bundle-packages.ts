@@ -57,7 +57,7 @@ export function withFoundPackages(bundle: string, folder: string, links?: Labels
   for (const path of layered) linkToLayer(folder, path, links);
   for (const { specifier, from, path } of missing) {
     const name = packageOf(specifier);
-    const found = [from, ...ownProjects()].map((place) => findPackage(name, place)).find(Boolean);
+    const found = [from, ...ownProjects()].map((dir) => findPackage(name, dir)).find(Boolean);
     if (found !== undefined) replaceLink(found, join(folder, "node_modules", name));
     for (const spelled of path === undefined ? [] : [path, pathToFileURL(path).href])
       code = code.replaceAll(JSON.stringify(spelled), () => JSON.stringify(specifier));

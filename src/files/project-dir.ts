@@ -38,9 +38,11 @@ const sourceName = /\.(?:[cm]?[jt]sx?|map|py|md)$/i;
 export function checkProjectDir(project: ProjectDir): CheckedDir {
   const { dir, named, skipFolder } = project;
   const without = [".git", ...project.exclude];
-  const found = new Map(envFilesIn(dir, without, skipFolder).map((path) => [placeOf(path), path]));
-  const included = named.filter((path) => found.has(placeOf(path)));
-  for (const path of included) found.delete(placeOf(path));
+  const found = new Map(
+    envFilesIn(dir, without, skipFolder).map((path) => [locationOf(path), path]),
+  );
+  const included = named.filter((path) => found.has(locationOf(path)));
+  for (const path of included) found.delete(locationOf(path));
   if (found.size > 0) throw refusal([...found.values()].toSorted(), project);
   return { packing: { without, skipFolder }, included };
 }
@@ -83,7 +85,7 @@ function hasPackages(folder: string): boolean {
 }
 
 /** The same for every spelling of a path. */
-function placeOf(path: string): string {
+function locationOf(path: string): string {
   const parent = dirname(resolve(path));
   return join(existsSync(parent) ? realpathSync.native(parent) : parent, basename(path));
 }

@@ -27,7 +27,7 @@ const fileBytesMax = 32 * 2 ** 20;
 const fileName = /^(?<id>[\da-f]{32})\.(?<days>\d+)d$/;
 
 /** The file may be deleted once it has not been used for `days`. */
-export function placeOf(content: VariablesFile, folder: string, days: number) {
+export function locationOf(content: VariablesFile, folder: string, days: number) {
   const proof = proofOf(content);
   const path = join(folder, `${idOf(proof)}.${days}d`);
   return { path, reference: `${proof}:${path}` };

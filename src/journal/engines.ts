@@ -37,15 +37,15 @@ type Open = (rest: string, options: OpenJournalOptions) => Promise<Journal>;
 const engines: ReadonlyMap<string, Open> = new Map<string, Open>([
   ["memory", (name, options) => openMemoryJournal({ ...options, store: storeOf(name, options) })],
   ["sqlite", (path, options) => openSqliteJournal({ ...options, path })],
-  ["etcd", (place, options) => openEtcdJournal({ ...options, url: `etcd://${place}` })],
-  ["etcds", (place, options) => openEtcdJournal({ ...options, url: `etcds://${place}` })],
+  ["etcd", (location, options) => openEtcdJournal({ ...options, url: `etcd://${location}` })],
+  ["etcds", (location, options) => openEtcdJournal({ ...options, url: `etcds://${location}` })],
   ["postgres", openPostgres],
   ["postgresql", openPostgres],
 ]);
 
-async function openPostgres(place: string, options: OpenJournalOptions): Promise<Journal> {
+async function openPostgres(location: string, options: OpenJournalOptions): Promise<Journal> {
   const { openPostgresJournal } = await import("./postgres.ts");
-  return openPostgresJournal({ ...options, url: `postgres://${place}` });
+  return openPostgresJournal({ ...options, url: `postgres://${location}` });
 }
 
 /** Opens the journal at a URL: "memory:", "sqlite:/path/journal.db", "etcd://a:2379/prefix" or "postgres://…". */

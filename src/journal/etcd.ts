@@ -71,7 +71,7 @@ export async function openEtcdJournal(options: EtcdJournalOptions): Promise<Etcd
   if (wanted !== undefined) checkJournalId(wanted);
   const logins = etcdLogins(url, options.urlSource);
   const client = new EtcdClient({ logins, clock, ...(callMs !== undefined && { callMs }) });
-  const { place } = client;
+  const { config } = client;
   try {
     const settings = await survey(client, batchBytesMax + requestRoom);
     const journalId = await findOrCreate(client, wanted);
@@ -79,8 +79,8 @@ export async function openEtcdJournal(options: EtcdJournalOptions): Promise<Etcd
     const bytesMax = options.bytesMax ?? Number.MAX_SAFE_INTEGER;
     return new EtcdJournal({ client, clock, settings, journalId, bytesMax });
   } catch (error) {
-    client.close(closed(place.prefix));
-    throw error instanceof EtcdRefusal ? refusedAtOpening(error, place) : error;
+    client.close(closed(config.prefix));
+    throw error instanceof EtcdRefusal ? refusedAtOpening(error, config) : error;
   }
 }
 
@@ -90,19 +90,19 @@ export async function withEtcd<T>(
   work: (client: EtcdClient, settings: EtcdSettings) => Promise<T>,
 ): Promise<T> {
   const client = new EtcdClient({ logins: etcdLogins(url), clock: systemClock });
-  const { place } = client;
+  const { config } = client;
   try {
     return await work(client, await survey(client, batchBytesMax + requestRoom));
   } catch (error) {
-    throw error instanceof EtcdRefusal ? refusedAtOpening(error, place) : error;
+    throw error instanceof EtcdRefusal ? refusedAtOpening(error, config) : error;
   } finally {
-    client.close(closed(place.prefix));
+    client.close(closed(config.prefix));
   }
 }
 
 /** Returns the id of the journal under the prefix. Creates the journal if the prefix is empty. */
 async function findOrCreate(client: EtcdClient, wanted: string | undefined): Promise<string> {
-  const keys = new JournalKeys(client.place.prefix);
+  const keys = new JournalKeys(client.config.prefix);
   const [from, end] = keys.all;
   const look = [
     opRange({ key: keys.journal }),
@@ -268,7 +268,7 @@ export class EtcdJournal implements Journal {
 
   follow(notify: () => void): () => void {
     const { client, clock } = this.#parts;
-    const { head } = new JournalKeys(client.place.prefix);
+    const { head } = new JournalKeys(client.config.prefix);
     const end = followKey(client, { key: head, clock, notify });
     this.#follows.add(end);
     return () => {
@@ -281,13 +281,13 @@ export class EtcdJournal implements Journal {
     for (const end of this.#follows) end();
     this.#follows.clear();
     const { client } = this.#parts;
-    client.close(closed(client.place.prefix));
+    client.close(closed(client.config.prefix));
   }
 
   /** The fallback if this user may not read the status. The preflight checked that the metrics are readable. */
   async #usedBytes(): Promise<number> {
     const { client } = this.#parts;
-    const metrics = client.endpoint && (await readMetrics(client.endpoint, client.place));
+    const metrics = client.endpoint && (await readMetrics(client.endpoint, client.config));
     if (metrics && metrics.bytesInUse !== undefined) return metrics.bytesInUse;
     throw new EngineUnavailable("etcd does not report its usage: /metrics cannot be read");
   }

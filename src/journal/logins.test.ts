@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { etcdLogins } from "./etcd/url.ts";
 import { Logins } from "./logins.ts";
-import { changeOfPlace, parsePostgresUrl } from "./postgres/url.ts";
+import { changeOfConfig, parsePostgresUrl } from "./postgres/url.ts";
 
 function loginsOf(url: string, read: () => string) {
   const source = { name: "FILE", read, accepted() {} };
   const parse = (text: string) => parsePostgresUrl(text, {});
   return url.startsWith("etcd")
     ? etcdLogins(url, source)
-    : new Logins({ url, source, parse, changeOf: changeOfPlace });
+    : new Logins({ url, source, parse, changeOf: changeOfConfig });
 }
 
 test.each([

@@ -14,44 +14,44 @@ export interface UrlSource {
   accepted(url: string): void;
 }
 
-export interface Login<Place> {
+export interface Login<Config> {
   readonly url: string;
-  readonly place: Place;
+  readonly config: Config;
 }
 
-interface LoginOptions<Place> {
+interface LoginOptions<Config> {
   readonly url: string;
   readonly source?: UrlSource | undefined;
   /** Also reads the files that the URL names. */
-  readonly parse: (url: string) => Place;
+  readonly parse: (url: string) => Config;
   /** Describes a change that needs a restart, as in "names another database". */
-  readonly changeOf: (first: Place, next: Place) => string | undefined;
+  readonly changeOf: (first: Config, next: Config) => string | undefined;
 }
 
-export class Logins<Place> {
-  readonly first: Login<Place>;
-  readonly #options: LoginOptions<Place>;
-  #usable: Login<Place>;
+export class Logins<Config> {
+  readonly first: Login<Config>;
+  readonly #options: LoginOptions<Config>;
+  #usable: Login<Config>;
   #acceptedUrl: string;
   #problem: Pick<EngineWarning, "text" | "todo"> | undefined;
 
   /** Throws if the URL is not valid. */
-  constructor(options: LoginOptions<Place>) {
+  constructor(options: LoginOptions<Config>) {
     const { url, parse } = options;
     this.#options = options;
-    this.first = this.#usable = { url, place: parse(url) };
+    this.first = this.#usable = { url, config: parse(url) };
     this.#acceptedUrl = url;
   }
 
   /** Returns what the files hold now, or the last usable login if they are unusable. */
-  read(): Login<Place> {
+  read(): Login<Config> {
     const { source, url: given, parse, changeOf } = this.#options;
     const kept = "so this master keeps its previous connection settings.";
     try {
       const url = source?.read() ?? given;
-      const place = parse(url);
-      const change = changeOf(this.first.place, place);
-      if (change === undefined) [this.#usable, this.#problem] = [{ url, place }, undefined];
+      const config = parse(url);
+      const change = changeOf(this.first.config, config);
+      if (change === undefined) [this.#usable, this.#problem] = [{ url, config }, undefined];
       else {
         const text = `The URL in ${source?.name ?? "use"} now ${change}, ${kept}`;
         this.#problem = { text, todo: "Correct the URL, or restart the masters to apply it." };
@@ -65,7 +65,7 @@ export class Logins<Place> {
     return this.#usable;
   }
 
-  accepted({ url }: Login<Place>): void {
+  accepted({ url }: Login<Config>): void {
     if (url === this.#acceptedUrl) return;
     this.#acceptedUrl = url;
     this.#options.source?.accepted(url);

@@ -37,7 +37,7 @@ import { readIdentity } from "./postgres/identity.ts";
 import { createJournal, findJournal } from "./postgres/layout.ts";
 import { preflight } from "./postgres/preflight.ts";
 import { sql } from "./postgres/sql.ts";
-import { changeOfPlace, parsePostgresUrl } from "./postgres/url.ts";
+import { changeOfConfig, parsePostgresUrl } from "./postgres/url.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
 export interface PostgresJournalOptions {
@@ -79,15 +79,15 @@ async function withDatabase<T>(
   { url, urlSource: source, clock = systemClock }: PostgresJournalOptions,
   work: (database: Database, notes: string[]) => Promise<T>,
 ): Promise<T> {
-  const logins = new Logins({ url, source, parse: parsePostgresUrl, changeOf: changeOfPlace });
-  const { place } = logins.first;
+  const logins = new Logins({ url, source, parse: parsePostgresUrl, changeOf: changeOfConfig });
+  const { config } = logins.first;
   const database = connect(logins, clock);
   try {
-    return await work(database, await preflight(database, place.trustsDurability));
+    return await work(database, await preflight(database, config.trustsDurability));
   } catch (error) {
     await database[Symbol.asyncDispose]();
     const isLasting = error instanceof DatabaseFailure && error.kind === "refused";
-    throw isLasting ? unusable(place.address, error.why, error.todo) : error;
+    throw isLasting ? unusable(config.address, error.why, error.todo) : error;
   }
 }
 

@@ -31,7 +31,7 @@ import type {
 import type { SqliteSettings } from "./sqlite/calls.ts";
 import { fileIdentity } from "./sqlite/identity.ts";
 import { indexOf, SqliteThreads } from "./sqlite/threads.ts";
-import { checkPlace } from "./sqlite/preflight.ts";
+import { checkLocation } from "./sqlite/preflight.ts";
 import { WalKeeper } from "./sqlite/wal.ts";
 
 export interface SqliteJournalOptions {
@@ -58,7 +58,7 @@ const writeLockByte = 120;
 /** Opens or creates a journal in one file on a local disk. */
 export async function openSqliteJournal(options: SqliteJournalOptions): Promise<SqliteJournal> {
   const path = resolve(options.path);
-  const fileSystem = checkPlace(path, options.testing?.fileSystemType);
+  const fileSystem = checkLocation(path, options.testing?.fileSystemType);
   const { clock = systemClock, journalId, bytesMax, testing } = options;
   const ask = { path, journalId, bytesMax, unsafeSynchronous: testing?.synchronous };
   const threads = await SqliteThreads.open(ask, clock);

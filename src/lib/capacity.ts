@@ -80,7 +80,7 @@ export function containerMemory(root = "/"): (() => ContainerMemory | undefined)
     (folder) => (hardLimitIn(folder) ?? Infinity) < machineBytes,
   );
   if (limited.length === 0) return undefined;
-  const own = placesIn(root).map(({ folder, group }) => join(root, folder, group));
+  const own = mountsIn(root).map(({ folder, group }) => join(root, folder, group));
   const killsFile = ["memory.events", "memory.oom_control"]
     .flatMap((name) => own.map((folder) => join(folder, name)))
     .find((file) => textOf(file) !== "");
@@ -109,12 +109,12 @@ function swapLeftIn(folder: string, root: string, limitBytes: number, swapBytes:
 
 /** The folders of this process's groups and of their ancestors. */
 function groupFolders(root: string): string[] {
-  return placesIn(root).flatMap(({ folder, group }) =>
+  return mountsIn(root).flatMap(({ folder, group }) =>
     groupsAbove(group).map((above) => join(root, folder, above)),
   );
 }
 
-function placesIn(root: string): CgroupMount[] {
+function mountsIn(root: string): CgroupMount[] {
   const own = new Map<string, string>();
   // "4:cpu,cpuacct:/some/group"; version 2 names no controller.
   for (const line of linesOf(join(root, "proc/self/cgroup"))) {

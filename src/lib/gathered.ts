@@ -18,9 +18,9 @@ export function gathered<Key, Value>(
   };
   return (key) => {
     const { keys, values } = (open ??= begin());
-    const place = keys.push(key) - 1;
+    const index = keys.push(key) - 1;
     if (keys.length === keysMax) open = undefined;
     // `load` has returned a value for each key.
-    return values.then((all) => all[place] as Value);
+    return values.then((all) => all[index] as Value);
   };
 }

@@ -58,7 +58,7 @@ import {
   nameNeedsPostgres,
   type GivenName,
 } from "./storage/disk/cluster-name.ts";
-import { placeSecrets, type GivenSecrets } from "./storage/disk/cluster-secrets.ts";
+import { installSecrets, type GivenSecrets } from "./storage/disk/cluster-secrets.ts";
 import type { DataDir } from "./storage/disk/data-dir.ts";
 import { journalUrlOf } from "./storage/disk/journal-url.ts";
 import { readKeyFiles } from "./storage/disk/key-files.ts";
@@ -205,7 +205,7 @@ async function load(options: MasterOptions, opening: AsyncDisposableStack) {
     // a master that still has the old key.
     await checkAllStopped(await loadFolder({ ...options, token: undefined }, looking), oldPin);
   };
-  await onceEngineAnswers(() => placeSecrets({ ...options, beforeRenewal }), options);
+  await onceEngineAnswers(() => installSecrets({ ...options, beforeRenewal }), options);
   return loadFolder(options, opening);
 }
 

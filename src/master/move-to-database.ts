@@ -98,13 +98,13 @@ async function checkValues(state: State, id: string, options: CompleteMoveOption
   for (const [hash, use] of state.payloads) {
     if (use.uses === 0 || state.store.objects.has(hash)) continue;
     const size = sizes.get(hash);
-    if (size === undefined || !placeFor(use, size, objects)) left++;
+    if (size === undefined || !locationFor(use, size, objects)) left++;
   }
   if (left > 0) throw valuesMissing(left, "cannot begin");
 }
 
 /** Returns undefined for a blob that needs a bucket, if there is none. */
-function placeFor({ copies }: PayloadUse, size: number, objects: MasterOptions["objects"]) {
+function locationFor({ copies }: PayloadUse, size: number, objects: MasterOptions["objects"]) {
   if (copies === undefined) return "database";
   if (objects?.bucket) return "bucket";
   return size <= limits.databaseBlobBytesMax ? "database" : undefined;
@@ -138,7 +138,7 @@ async function storeValue(master: Master, hash: string, use: PayloadUse): Promis
   const { finder } = master.relay;
   const size = await finder.size(hash, { silenceMsMax: 0 });
   if (size === undefined) return false;
-  const place = placeFor(use, size, master.objects);
+  const place = locationFor(use, size, master.objects);
   if (place === undefined) return false;
   const open = (signal: AbortSignal) => finder.open({ hash, size }, signal);
   await present(master.store, "the store").secure({ hash, size, place }, open);

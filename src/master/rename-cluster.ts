@@ -66,13 +66,13 @@ export function confirmationOf(address: string): string {
 
 async function findName(database: Database): Promise<string | null> {
   if ((await findJournal(database)) !== undefined) return (await readName(database)) ?? null;
-  throw new SkeinError("not_found", `There is no cluster in ${placeOf(database)}.`, {
+  throw new SkeinError("not_found", `There is no cluster in ${locationOf(database)}.`, {
     hint: "Check the URL. A new cluster gets its name from its first master.",
   });
 }
 
 function inUse(database: Database): SkeinError {
-  const message = `A leader or another process is using the journal in ${placeOf(database)}. Nothing was changed.`;
+  const message = `A leader or another process is using the journal in ${locationOf(database)}. Nothing was changed.`;
   return new SkeinError("conflict", message, {
     hint: "Check that the URL is that of the copy, not of the original. If it is correct, stop this database's masters first.",
   });
@@ -80,14 +80,14 @@ function inUse(database: Database): SkeinError {
 
 function unconfirmed(database: Database, name: string | null): SkeinError {
   const cluster = name === null ? "the unnamed cluster" : `the cluster "${name}"`;
-  const message = `This would permanently delete ${cluster} in ${placeOf(database)}, with all its jobs, schedules and secrets. Nothing was changed, because --confirm does not name this database.`;
+  const message = `This would permanently delete ${cluster} in ${locationOf(database)}, with all its jobs, schedules and secrets. Nothing was changed, because --confirm does not name this database.`;
   return new SkeinError("usage", message, {
     hint: `Check that this is the copy, not the original. Then use --confirm ${shellWord(confirmationOf(database.address))}.`,
   });
 }
 
 function ownCluster(database: Database, name: string): SkeinError {
-  const message = `The cluster in ${placeOf(database)} is already named "${name}", so its jobs are not another cluster's. Nothing was changed.`;
+  const message = `The cluster in ${locationOf(database)} is already named "${name}", so its jobs are not another cluster's. Nothing was changed.`;
   return new SkeinError("conflict", message, {
     hint: "Check the URL. If this database is a copy, set SKEIN_CLUSTER to a name other than the original's.",
   });
@@ -100,6 +100,6 @@ function sharesBucket(bucket: string): SkeinError {
   });
 }
 
-function placeOf({ schemaName, address }: Database): string {
+function locationOf({ schemaName, address }: Database): string {
   return `schema ${schemaName} at ${address}`;
 }

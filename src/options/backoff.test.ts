@@ -28,7 +28,7 @@ test.for([
   [Array.from({ length: 101 }, () => 1), "retry.backoff has 101 delays"],
   [["1s", "soon"], 'retry.backoff[1]: "soon" is not a valid duration'],
   [[-1], "retry.backoff[0]: -1 is not a valid duration"],
-] as const)("an invalid list is refused with its place: %#", ([backoff, message]) => {
+] as const)("an invalid list is refused with its path: %#", ([backoff, message]) => {
   expect(() => parseBackoff({ backoff }, "retry")).toThrow(message);
 });
 

@@ -15,7 +15,7 @@ import { systemCode } from "../lib/files/no-space.ts";
 import { writeWhole } from "../lib/files/whole-file.ts";
 import type { Log } from "../lib/log.ts";
 import type { PayloadHash } from "../protocol/ids.ts";
-import { packsFolder, type Places, setAside } from "./payload-files.ts";
+import { packsFolder, type PayloadDirs, setAside } from "./payload-files.ts";
 
 export type PackContent = ReadonlyMap<PayloadHash, Uint8Array>;
 type PackIndex = ReadonlyMap<PayloadHash, number>;
@@ -32,7 +32,7 @@ const extension = ".pack";
 const packsPerTurn = 256;
 
 export class Packs {
-  readonly #places: Places;
+  readonly #dirs: PayloadDirs;
   readonly #log: Log;
   /** The pack of each payload. A payload in any other pack is dropped when that pack is pruned. */
   readonly #files = new Map<PayloadHash, string>();
@@ -42,22 +42,22 @@ export class Packs {
   readonly #unpruned = new Set<string>();
   #pruning = Promise.resolve();
 
-  constructor(places: Places, log: Log) {
-    this.#places = places;
+  constructor(dirs: PayloadDirs, log: Log) {
+    this.#dirs = dirs;
     this.#log = log;
   }
 
   /** Adds the packed payloads to `sizes`, and removes what a crash has left. */
   async scan(sizes: Map<PayloadHash, number>): Promise<void> {
-    for (const [i, name] of (await readdir(this.#places.packs)).entries()) {
+    for (const [i, name] of (await readdir(this.#dirs.packs)).entries()) {
       if ((i + 1) % packsPerTurn === 0) await nextTurn();
-      const file = join(this.#places.packs, name);
+      const file = join(this.#dirs.packs, name);
       if (name.endsWith(".draft")) {
         await rm(file, { force: true });
         continue;
       }
       const index = readIndex(file);
-      if (!index) await setAside(this.#places, file, "it is not a valid pack", this.#log);
+      if (!index) await setAside(this.#dirs, file, "it is not a valid pack", this.#log);
       const fresh = [...(index ?? [])].filter(([hash]) => !sizes.has(hash));
       for (const [hash, size] of fresh) {
         sizes.set(hash, size);
@@ -77,7 +77,7 @@ export class Packs {
 
   /** Resolves with the path of a new, durable pack. The caller adopts its payloads, or prunes it. */
   async write(content: PackContent): Promise<string> {
-    const file = join(this.#places.packs, randomUUID() + extension);
+    const file = join(this.#dirs.packs, randomUUID() + extension);
     await writeWhole(file, encode(content));
     return file;
   }

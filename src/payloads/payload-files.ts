@@ -20,7 +20,7 @@ import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import { sizeText } from "../text/format.ts";
 
-export interface Places {
+export interface PayloadDirs {
   readonly dir: string;
   readonly packs: string;
   readonly incoming: string;
@@ -30,7 +30,7 @@ export interface Places {
 const namePattern = /^([0-9a-f]{64})\.(\d{1,15})$/;
 
 /** Durably creates all folders up front, so that `put` never has to. */
-export async function makePlaces(dir: string): Promise<Places> {
+export async function makePayloadDirs(dir: string): Promise<PayloadDirs> {
   mkdirSync(dir, { recursive: true });
   const there = new Set(readdirSync(dir));
   const names = Array.from({ length: 256 }, (_, i) => folderName(i));
@@ -46,19 +46,22 @@ export function packsFolder(dir: string): string {
 }
 
 /** Returns the size of every stored payload by hash. Sets aside and logs files with a wrong name or size. */
-export async function scanPlaces(places: Places, log: Log): Promise<Map<PayloadHash, number>> {
-  for (const name of readdirSync(places.incoming)) {
+export async function scanPayloadDirs(
+  dirs: PayloadDirs,
+  log: Log,
+): Promise<Map<PayloadHash, number>> {
+  for (const name of readdirSync(dirs.incoming)) {
     log.info("removed an incomplete payload left by the last shutdown", { name });
-    rmSync(join(places.incoming, name), { force: true });
+    rmSync(join(dirs.incoming, name), { force: true });
   }
   const sizes = new Map<PayloadHash, number>();
   for (let i = 0; i < 256; i++) {
-    const folder = join(places.dir, folderName(i));
+    const folder = join(dirs.dir, folderName(i));
     for (const name of readdirSync(folder)) {
       const [, hash, digits] = namePattern.exec(name) ?? [];
       const { size } = statSync(join(folder, name));
       if (hash?.startsWith(folderName(i)) && digits === String(size)) sizes.set(hash, size);
-      else await setAside(places, join(folder, name), `it has ${size} bytes`, log);
+      else await setAside(dirs, join(folder, name), `it has ${size} bytes`, log);
     }
     // Yield to the event loop: scanning 100,000 files takes a third of a second.
     if (i % 16 === 15) await new Promise((resolve) => setImmediate(resolve));
@@ -66,18 +69,23 @@ export async function scanPlaces(places: Places, log: Log): Promise<Map<PayloadH
   return sizes;
 }
 
-export function payloadFile(places: Places, hash: PayloadHash, size: number): string {
+export function payloadFile(dirs: PayloadDirs, hash: PayloadHash, size: number): string {
   if (!hashPattern.test(hash)) throw new TypeError("invalid payload hash");
-  return join(places.dir, hash.slice(0, 2), `${hash}.${size}`);
+  return join(dirs.dir, hash.slice(0, 2), `${hash}.${size}`);
 }
 
-export async function setAside(places: Places, file: string, why: string, log: Log): Promise<void> {
+export async function setAside(
+  dirs: PayloadDirs,
+  file: string,
+  why: string,
+  log: Log,
+): Promise<void> {
   const name = `${basename(file)}.${process.pid}.${Date.now()}`;
-  await rename(file, join(places.damaged, name));
+  await rename(file, join(dirs.damaged, name));
   log.error("corrupt payload quarantined; treating it as missing", {
     file,
     why,
-    moved: join(places.damaged, name),
+    moved: join(dirs.damaged, name),
   });
 }
 

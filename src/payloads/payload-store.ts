@@ -21,8 +21,8 @@ import { SkeinError } from "../protocol/errors.ts";
 import { hashPattern, type PayloadHash } from "../protocol/ids.ts";
 import { packBytesMax, packPayloadsMax, Packs } from "./packs.ts";
 import { TempPayload } from "./temp-payload.ts";
-import { checkPayloadSpace, diskError, makePlaces, payloadFile } from "./payload-files.ts";
-import { scanPlaces, setAside, type Places } from "./payload-files.ts";
+import { checkPayloadSpace, diskError, makePayloadDirs, payloadFile } from "./payload-files.ts";
+import { scanPayloadDirs, setAside, type PayloadDirs } from "./payload-files.ts";
 
 /** Bytes `start` … `end - 1`, as in `slice`. The range is clamped to the payload's size. */
 export interface PayloadRange {
@@ -86,11 +86,11 @@ export interface PayloadStoreOptions {
 export async function openPayloadStore(options: PayloadStoreOptions): Promise<PayloadStore> {
   const log = options.log ?? silentLog;
   try {
-    const places = await makePlaces(options.dir);
-    const sizes = await scanPlaces(places, log);
-    const packs = new Packs(places, log);
+    const dirs = await makePayloadDirs(options.dir);
+    const sizes = await scanPayloadDirs(dirs, log);
+    const packs = new Packs(dirs, log);
     await packs.scan(sizes);
-    return new DiskStore(places, packs, log, sizes);
+    return new DiskStore(dirs, packs, log, sizes);
   } catch (cause) {
     throw diskError(cause, `The payload store at ${options.dir} cannot be opened`);
   }
@@ -101,7 +101,7 @@ const sliceBytes = 256 * 1024;
 const unnamed = "data";
 
 class DiskStore implements PayloadStore {
-  readonly #places: Places;
+  readonly #dirs: PayloadDirs;
   readonly #packs: Packs;
   readonly #log: Log;
   readonly #sizes: Map<PayloadHash, number>;
@@ -112,8 +112,8 @@ class DiskStore implements PayloadStore {
   #bytes = 0;
   #tempFiles = 0;
 
-  constructor(places: Places, packs: Packs, log: Log, sizes: Map<PayloadHash, number>) {
-    this.#places = places;
+  constructor(dirs: PayloadDirs, packs: Packs, log: Log, sizes: Map<PayloadHash, number>) {
+    this.#dirs = dirs;
     this.#packs = packs;
     this.#log = log;
     this.#sizes = sizes;
@@ -144,7 +144,7 @@ class DiskStore implements PayloadStore {
     if (!hashPattern.test(hash)) {
       throw new SkeinError("bad_request", "A payload hash must be 64 lower-case hex digits");
     }
-    if (!this.has(hash)) await checkPayloadSpace(this.#places.incoming, hash, bytes);
+    if (!this.has(hash)) await checkPayloadSpace(this.#dirs.incoming, hash, bytes);
     if (!(source instanceof Uint8Array)) return this.#receive(hash, source, maxBytes);
     if (source.length > maxBytes) throw tooLarge(hash, maxBytes);
     if (this.has(hash)) return this.#drained(hash, source.length);
@@ -213,7 +213,7 @@ class DiskStore implements PayloadStore {
     source: AsyncIterable<Uint8Array>,
     { maxBytes, bytes = 0 }: PutOptions,
   ): Promise<{ hash: PayloadHash; size: number }> {
-    await checkPayloadSpace(this.#places.incoming, unnamed, bytes);
+    await checkPayloadSpace(this.#dirs.incoming, unnamed, bytes);
     const temp = await this.#openTempFile(unnamed);
     let size = 0;
     try {
@@ -232,7 +232,7 @@ class DiskStore implements PayloadStore {
   }
 
   async link(hash: PayloadHash, file: { path: string; size: number }): Promise<boolean> {
-    const temp = join(this.#places.incoming, `link.${++this.#tempFiles}`);
+    const temp = join(this.#dirs.incoming, `link.${++this.#tempFiles}`);
     try {
       await link(file.path, temp);
       await this.#alone(hash, () => this.#keep(hash, temp, file.size));
@@ -259,7 +259,7 @@ class DiskStore implements PayloadStore {
   }
 
   async #openTempFile(hash: PayloadHash): Promise<TempPayload> {
-    const path = join(this.#places.incoming, `${hash}.${++this.#tempFiles}`);
+    const path = join(this.#dirs.incoming, `${hash}.${++this.#tempFiles}`);
     try {
       return new TempPayload(path, await open(path, "wx"));
     } catch (cause) {
@@ -269,7 +269,7 @@ class DiskStore implements PayloadStore {
 
   async #keep(hash: PayloadHash, temp: string, size: number): Promise<void> {
     if (this.has(hash)) return;
-    const file = payloadFile(this.#places, hash, size);
+    const file = payloadFile(this.#dirs, hash, size);
     try {
       await renameDurably(temp, file);
     } catch (cause) {
@@ -373,8 +373,8 @@ class DiskStore implements PayloadStore {
     if (this.#sizes.get(hash) !== size || this.#packs.has(hash)) return;
     this.#forget(hash, size);
     await setAside(
-      this.#places,
-      payloadFile(this.#places, hash, size),
+      this.#dirs,
+      payloadFile(this.#dirs, hash, size),
       "its hash does not match",
       this.#log,
     );
@@ -394,7 +394,7 @@ class DiskStore implements PayloadStore {
       // Keep a payload that was stored again in the meantime.
       const remove = async () => {
         if (this.#sizes.has(hash)) return;
-        await rm(payloadFile(this.#places, hash, size), { force: true });
+        await rm(payloadFile(this.#dirs, hash, size), { force: true });
       };
       const pack = this.#packs.forget(hash);
       if (pack === undefined) removals.push(this.#alone(hash, remove));
@@ -416,7 +416,7 @@ class DiskStore implements PayloadStore {
     const size = this.#sizes.get(hash);
     if (size === undefined) return undefined;
     try {
-      return await open(payloadFile(this.#places, hash, size), "r");
+      return await open(payloadFile(this.#dirs, hash, size), "r");
     } catch (cause) {
       if (systemCode(cause) !== "ENOENT") throw diskError(cause, `Payload ${hash} cannot be read`);
       // The file was just deleted, either by this store or by hand.
@@ -427,7 +427,7 @@ class DiskStore implements PayloadStore {
 
   async #missed(hash: PayloadHash, size: number): Promise<void> {
     if (!this.has(hash) || this.#packs.has(hash)) return;
-    if (existsSync(payloadFile(this.#places, hash, size))) return;
+    if (existsSync(payloadFile(this.#dirs, hash, size))) return;
     this.#log.error("payload missing from disk", { hash });
     this.#forget(hash, size);
   }

@@ -26,7 +26,7 @@ import {
 import { witnessHeader, witnessText } from "../protocol/headers/own-headers.ts";
 import { asBlockedRoute, ForeignResponse, foreignResponseHint } from "../protocol/responses.ts";
 import { isSuccess, refusalIn } from "../protocol/responses.ts";
-import { isPlainLoopback, type ClusterAddress } from "./place.ts";
+import { isPlainLoopback, type ClusterAddress } from "./cluster-address.ts";
 
 /** A wait has no time limit as a call. So its request ends this long after it should have, at the latest. */
 const overdueMsMax = 30_000;
@@ -84,8 +84,12 @@ interface Tried {
 /** The last change in each cluster. A program may create a producer per request, so its producers share this. */
 const lastChanges = new Map<string, string>();
 
-export function sendByFetch(place: ClusterAddress, fetch?: Fetch, exchange?: Exchange): FetchSend {
-  const [{ origins }, authorization] = [place, `Bearer ${place.token}`];
+export function sendByFetch(
+  address: ClusterAddress,
+  fetch?: Fetch,
+  exchange?: Exchange,
+): FetchSend {
+  const [{ origins }, authorization] = [address, `Bearer ${address.token}`];
   const versions = versionsOf(authorization, fetch);
   const sendTo = senderOf(origins.join(), versions, exchange ?? byFetch(fetch));
   let turn = 0;

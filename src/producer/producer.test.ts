@@ -149,7 +149,7 @@ describe("an input", () => {
     [new AbortController(), "instance of AbortController"],
     [{ f: () => 1 }, ".f: it is a function"],
     [circle, "circular reference"],
-  ])("that cannot arrive is refused with its place: %#", async (input, place) => {
+  ])("that cannot arrive is refused with its path: %#", async (input, place) => {
     const message = expect.stringContaining(place);
     expect(await ended(producer([accept]).enqueue("t", input))).toMatchObject({
       code: "bad_input",

@@ -1,4 +1,4 @@
-// Cuts bytes at arbitrary places, as pipes and sockets do.
+// Cuts bytes at arbitrary positions, as pipes and sockets do.
 
 import * as fc from "fast-check";
 

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { cutRecords, decodePieces, encodePiece, logStart, placeFlags } from "./log-push.ts";
+import { cutRecords, decodePieces, encodePiece, logStart, contextFlags } from "./log-push.ts";
 import { encodeLogRecord, encodeLogTime, LogRecordReader } from "./log-record.ts";
 
 const piece = fc.record({
@@ -62,10 +62,10 @@ describe("records for a piece", () => {
   it("are whole, and say what stands before the next", () => {
     const first = cutRecords(bytes, 13 + 9 + 11, logStart);
     expect(first).toMatchObject({ length: 33, at: 1_000 });
-    expect(placeFlags(first.after)).toBe(4);
+    expect(contextFlags(first.after)).toBe(4);
     const rest = cutRecords(bytes.subarray(first.length), 1_000, first.after);
     expect(rest).toMatchObject({ length: bytes.length - 33, at: 2_000 });
-    expect(placeFlags(rest.after)).toBe(0);
+    expect(contextFlags(rest.after)).toBe(0);
   });
 
   it("are none where none fits, or the last is torn", () => {

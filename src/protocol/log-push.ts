@@ -177,13 +177,13 @@ function invalid(why: string): SkeinError {
 }
 
 /** The context at a point in a log: the last time mark, and whether each stream is in mid-line. */
-export interface LogPlace {
+export interface LogContext {
   readonly at: number;
   readonly midStdout: boolean;
   readonly midStderr: boolean;
 }
 
-export const logStart: LogPlace = { at: 0, midStdout: false, midStderr: false };
+export const logStart: LogContext = { at: 0, midStdout: false, midStderr: false };
 
 export interface Cut {
   /** Bytes of whole records. */
@@ -191,11 +191,11 @@ export interface Cut {
   /** Time of the first record. */
   readonly at: number;
   /** The context after the last record. */
-  readonly after: LogPlace;
+  readonly after: LogContext;
 }
 
 /** As many whole records as fit into `room`. */
-export function cutRecords(bytes: Uint8Array, room: number, before: LogPlace): Cut {
+export function cutRecords(bytes: Uint8Array, room: number, before: LogContext): Cut {
   let { at, midStdout, midStderr } = before;
   let length = 0;
   let first: number | undefined;
@@ -215,6 +215,6 @@ export function cutRecords(bytes: Uint8Array, room: number, before: LogPlace): C
   return { length, at: first ?? at, after: { at, midStdout, midStderr } };
 }
 
-export function placeFlags({ midStdout, midStderr }: LogPlace): number {
+export function contextFlags({ midStdout, midStderr }: LogContext): number {
   return (midStdout ? pieceFlags.midStdout : 0) | (midStderr ? pieceFlags.midStderr : 0);
 }

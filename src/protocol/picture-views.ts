@@ -6,7 +6,7 @@ import { lazyObject } from "./lazy-object.ts";
 import { workerStates } from "./model/workers.ts";
 import { workSchema } from "./summary-views.ts";
 import { counts } from "./views.ts";
-import { placeCountsSchema } from "./apps/place-views.ts";
+import { permitCountsSchema } from "./apps/permit-views.ts";
 import { jobPhases } from "./model.ts";
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
@@ -31,8 +31,8 @@ export const overviewSchema = z.object({
   /** The number of services. Absent if there are none. */
   services: z.int().optional(),
   cpu: z.object({ used: z.number(), total: z.number() }),
-  /** The places of all hosted workers. Absent if there is no such worker. */
-  places: placeCountsSchema.optional(),
+  /** The permits of all hosted workers. Absent if there is no such worker. */
+  places: permitCountsSchema.optional(),
   /** How long the oldest ready task has waited, or 0 if none is ready. */
   oldestWaitMs: z.number(),
   workers: z.object({
@@ -45,7 +45,7 @@ export const overviewSchema = z.object({
         used: z.number(),
         total: z.number(),
         /** Only a hosted worker has these. Its `used` and `total`, which count CPUs, are 0. */
-        places: placeCountsSchema.optional(),
+        places: permitCountsSchema.optional(),
         running: z.int(),
       }),
     ),

@@ -18,7 +18,7 @@ import { databaseSchema, storeSchema } from "./data/store-views.ts";
 import { historySchema, memorySchema } from "./data/usage-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
-import { placeCountsSchema, placesSchema } from "./apps/place-views.ts";
+import { permitCountsSchema, permitsSchema } from "./apps/permit-views.ts";
 import { parkedSchema } from "./apps/parked-view.ts";
 
 export const counts = lazyObject(() => ({
@@ -357,7 +357,7 @@ export const workerSchema = lazyObject(() => ({
   takes: takesSchema.optional(),
   labels: z.record(z.string(), z.string()),
   /** Only a hosted worker has these, in place of amounts: its concurrency for each queue or task, and its use. */
-  places: z.array(placesSchema).optional(),
+  places: z.array(permitsSchema).optional(),
   amounts: z.record(z.string(), z.number()),
   /** The names of the amounts that it assigns as devices. */
   devices: devicesSchema.optional(),
@@ -495,8 +495,8 @@ export const statusSchema = z.object({
     lost: z.int(),
   }),
   slots: z.object({ cpu: z.number(), used: z.number() }),
-  /** The places of all hosted workers that are neither lost nor gone. Absent if there is no such worker. */
-  places: placeCountsSchema.optional(),
+  /** The permits of all hosted workers that are neither lost nor gone. Absent if there is no such worker. */
+  places: permitCountsSchema.optional(),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   tasks: counts,
   phases: workSchema,

@@ -129,8 +129,8 @@ function spawnUp(cli: string, dataDir: string, options: LaptopOptions): ChildPro
 
 /** The compiled CLI, beside this file or, when this runs from source, in dist. */
 function cliFile(): string {
-  const places = ["../cli/main.js", "../../dist/cli/main.js"];
-  const files = places.map((place) => fileURLToPath(new URL(place, import.meta.url)));
+  const candidates = ["../cli/main.js", "../../dist/cli/main.js"];
+  const files = candidates.map((path) => fileURLToPath(new URL(path, import.meta.url)));
   const file = files.find((candidate) => existsSync(candidate));
   if (file !== undefined) return file;
   throw new SkeinError("unreachable", `The skein CLI was not found at ${files.join(" or ")}.`, {

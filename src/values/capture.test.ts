@@ -123,7 +123,7 @@ test("the getters of a copy can read private fields", () => {
   expect(encodeValue(capture(new Options()))).toBe(encodeValue(new Options()));
 });
 
-test("a cycle is reported at the same place in a copy", () => {
+test("a cycle is reported at the same path in a copy", () => {
   const a = { b: [] as object[] };
   a.b.push(a, a);
   expect(() => encodeValue(capture({ a }))).toThrow("at .a.b[0]: it contains a circular");

@@ -35,7 +35,7 @@ export interface DecodeOptions {
 /**
  * Parses JSON text and restores its tags and dates. An integer that a number would round becomes a bigint.
  *
- * @throws SyntaxError, or BadValue with the place
+ * @throws SyntaxError, or BadValue with the path
  */
 export function decodeValue(text: string, makeFile = asFields, options?: DecodeOptions): unknown {
   const asBigInt = options?.isInput ? unsafeIntegerTag : bigIntTag;
@@ -212,7 +212,7 @@ function giveModes({ outputs, layout }: Fields): void {
   }
 }
 
-/** The keys of an Error tag, which are no step in the place of a bad value. */
+/** The keys of an Error tag, which are no step in the path of a bad value. */
 const errorKeys = ["of"];
 const noTag = Symbol("no tag");
 
@@ -293,7 +293,7 @@ const hiddenFields = new Set(["name", "message", "stack", "cause"]);
 
 function toError(fields: Fields): Error {
   const error = new (errorClasses.find(({ name }) => name === fields.name) ?? Error)();
-  // This stack would show the decoder instead of the place of the error.
+  // This stack would show the decoder instead of the path of the error.
   delete error.stack;
   for (const [key, value] of Object.entries(fields)) {
     const enumerable = !hiddenFields.has(key);

@@ -30,7 +30,7 @@ import { valueRules } from "./value-rules.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 
 export interface EncodeOptions {
-  /** Called for each place that holds a file. */
+  /** Called for each position that holds a file. */
   readonly onFile?: (file: FileRef) => void;
   /** Returns the number of a reference to a job's output. Without it, references are refused. */
   readonly onReference?: (job: string, task: number | undefined, reference: object) => number;
@@ -45,7 +45,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The quick walk gives up at this depth, because it does not detect cycles. */
 const depthMax = 32;
 
-/** @throws BadValue with the place, or an error for which `isTooLong` is true */
+/** @throws BadValue with the path, or an error for which `isTooLong` is true */
 export function encodeValue(value: unknown, options?: EncodeOptions): string {
   // For ids and indexes, setting up JSON.stringify takes longer than the conversion.
   if (Number.isSafeInteger(value)) return String(value);
@@ -115,7 +115,7 @@ interface Container {
   readonly identity: unknown;
   readonly parts: Parts;
   readonly key: string | number;
-  /** Turns the key into a step of an error's place. */
+  /** Turns the key into a step of an error's path. */
   readonly step: typeof stepTo;
 }
 
@@ -372,7 +372,7 @@ function* tagged(type: string, parts: Parts): Parts {
   return tag(type, yield* parts);
 }
 
-/** Adds a step to the place of an error. A getter or a `toJSON` may have thrown it. */
+/** Adds a step to the path of an error. A getter or a `toJSON` may have thrown it. */
 function placed(error: unknown, step: string): unknown {
   if (error instanceof BadValue) return error.under(step);
   if (!(error instanceof Error) || isTooLong(error)) return error;

@@ -13,7 +13,7 @@ export const combinationMutants: readonly Mutant[] = [
     patches: [
       {
         file: channel,
-        find: "if (place !== this.#open[0])",
+        find: "if (entry !== this.#open[0])",
         replace: "order.after = undefined; if (false)",
       },
     ],

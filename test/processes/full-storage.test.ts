@@ -55,7 +55,7 @@ async function expectNoHarm(cluster: ProcessCluster, mails: number): Promise<voi
 
   const { jobId } = await jobs.enqueue("campaign", null, { id: "1" });
   const why = async () => (await skein.client.why(jobId, 0)).verdict;
-  await expect.poll(why, patient).toContain("has released its place");
+  await expect.poll(why, patient).toContain("has released its capacity");
   await expect(jobs.enqueue("mail", mailTo("late"), { callTimeout: "3s" })).rejects.toMatchObject({
     code: "journal_full",
   });

@@ -86,7 +86,7 @@ test.each([
 
   const { id, jobId } = await jobs.enqueue("campaign", { via, access, people });
   const why = async () => (await skein.client.why(jobId, 0)).verdict;
-  await until(async () => (await why()).includes("has released its place"));
+  await until(async () => (await why()).includes("has released its capacity"));
   const env = { ...process.env, SKEIN_URL: access.url, SKEIN_TOKEN: access.token };
   const { stdout } = await promisify(execFile)(process.execPath, [cli, "why", jobId], { env });
   expect(stdout.replaceAll(/\s+/g, " ")).toContain('Queue "default" allows at most 3 waiting');

@@ -6,7 +6,7 @@ import { tasksOn } from "../../src/core/on-worker.ts";
 import { amountEach } from "../../src/core/sharing.ts";
 import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
 import type { Pace } from "../../src/core/rates/pace-state.ts";
-import { placesFor } from "../../src/protocol/apps/places.ts";
+import { permitsFor } from "../../src/protocol/apps/permits.ts";
 import type { Hosted } from "../../src/protocol/model/workers.ts";
 import { holds, same, type Counted, timersOf } from "./counted.ts";
 
@@ -39,7 +39,7 @@ function checkPlaces(state: State, worker: Worker, limits: Hosted): void {
   for (const [number, count] of worker.active) {
     const job = state.jobs.get(number);
     if (!job) continue;
-    const { key } = placesFor(limits, job.spec);
+    const { key } = permitsFor(limits, job.spec);
     const awake = count - sleepersOn(worker, job);
     if (awake > 0) taken.set(key, (taken.get(key) ?? 0) + awake);
   }
@@ -51,8 +51,8 @@ function checkPlaces(state: State, worker: Worker, limits: Hosted): void {
   for (const { job: number, count } of worker.ahead) {
     const job = state.jobs.get(number);
     if (!job) continue;
-    const { key, limit } = placesFor(limits, job.spec);
-    holds((taken.get(key) ?? 0) >= limit, `${name} has attempts ahead of free places in ${key}`);
+    const { key, limit } = permitsFor(limits, job.spec);
+    holds((taken.get(key) ?? 0) >= limit, `${name} has attempts ahead of free permits in ${key}`);
     ahead.set(key, (ahead.get(key) ?? 0) + count);
   }
   for (const [key, count] of ahead)

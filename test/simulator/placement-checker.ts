@@ -3,7 +3,7 @@
 
 import { workerOf } from "../../src/core/columns.ts";
 import type { Assigned, AttemptFailed, Entry } from "../../src/core/entry.ts";
-import { placesOf } from "../../src/core/hosted/places.ts";
+import { permitsOf } from "../../src/core/hosted/permits.ts";
 import { isSuitable } from "../../src/core/placement/filters.ts";
 import type { Job, State, Worker } from "../../src/core/state.ts";
 import { limits } from "../../src/protocol/limits.ts";
@@ -93,7 +93,7 @@ export class PlacementChecker {
       (one) =>
         !visited.has(one.number) &&
         isSuitable(state, job, one) &&
-        (!one.hosted || placesOf(one.hosted, job).limit > 0),
+        (!one.hosted || permitsOf(one.hosted, job).limit > 0),
     );
     return other && `S16: ${key} returns to worker ${number} without waiting for ${other.info.id}`;
   }

@@ -185,11 +185,11 @@ export class WorkerLife {
   }
 
   /** The application of a hosted worker changes its concurrency. */
-  setPlaces(limits: Hosted): void {
+  setConcurrency(limits: Hosted): void {
     this.process.enter("setConcurrency", () => {
       this.#world.timeline.trace(`${this.process.name} has the limits ${JSON.stringify(limits)}`);
       if (this.host) this.host.limits = limits;
-      this.agent.setPlaces(limits);
+      this.agent.setConcurrency(limits);
       this.#registerAgain("it has new limits");
     });
   }

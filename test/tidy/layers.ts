@@ -117,7 +117,7 @@ const coreMayUse = [
   "lines",
   "varint",
   "apps/input-keys",
-  "apps/places",
+  "apps/permits",
   "apps/undos",
   "compute/memory-max",
   "compute/mixing",

@@ -105,7 +105,7 @@ test("a job that keeps enqueuing its successor does not outrun it", async () => 
   expect([count("link b"), await jobs.where({ tenant: "b" }).count()]).toEqual([links, 0]);
 });
 
-test("a job that erases a tenant lends its place to the undos", async () => {
+test("a job that erases a tenant lends its permit to the undos", async () => {
   await charged("c");
   const { id } = await jobs.enqueue("close", "c");
   expect([await jobs.job("close", id).result(), count("refund c")]).toEqual([3, 1]);

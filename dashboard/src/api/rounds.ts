@@ -13,7 +13,7 @@ export interface GangRound {
   readonly started: string | null;
   /** The member that has broken the round. */
   readonly cause: Member | undefined;
-  readonly places: readonly RankRange[];
+  readonly ranges: readonly RankRange[];
 }
 
 /** Consecutive ranks that are on one worker and in one state. */
@@ -45,15 +45,15 @@ function roundOf(number: number, members: readonly Member[]): GangRound {
     members.find(({ charged }) => charged) ?? inState("lost", "given_back") ?? inState("failed");
   const shown = cause ?? inState("running", "assigned") ?? inState("cancelled");
   const started = members.flatMap((one) => one.started ?? []).toSorted()[0] ?? null;
-  return { number, state: shown?.state ?? "succeeded", started, cause, places: placesOf(members) };
+  return { number, state: shown?.state ?? "succeeded", started, cause, ranges: rangesOf(members) };
 }
 
-function placesOf(members: readonly Member[]): RankRange[] {
-  const places: RankRange[] = [];
+function rangesOf(members: readonly Member[]): RankRange[] {
+  const ranges: RankRange[] = [];
   for (const { task, worker, state } of members.toSorted((a, b) => a.task - b.task)) {
-    const before = places.at(-1);
+    const before = ranges.at(-1);
     if (before?.worker === worker && before.state === state) before.last = task;
-    else places.push({ worker, state, first: task, last: task });
+    else ranges.push({ worker, state, first: task, last: task });
   }
-  return places;
+  return ranges;
 }

@@ -159,7 +159,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
           {...common}
           title="Running"
           value={count(view.workers.items.reduce((sum, { running }) => sum + running, 0))}
-          note={`${count(view.places.used)} of ${count(view.places.total)} places`}
+          note={`${count(view.places.used)} of ${count(view.places.total)} permits`}
           points={series.assigned}
           tone="run"
           format={count}

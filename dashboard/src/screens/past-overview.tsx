@@ -38,7 +38,7 @@ export function PastOverview() {
             </Fact>
           )}
           {status.places ? (
-            <Fact name="Places in use">
+            <Fact name="Concurrency in use">
               {count(status.places.used)} <small>of {count(status.places.total)}</small>
             </Fact>
           ) : null}

@@ -171,7 +171,7 @@ function ranked(text: string, { jump, named, labelled, called }: Found): Hit[] {
     const exact = others.filter((hit) => hit.text === text);
     return [...called, ...exact, ...first, ...others.filter((hit) => !exact.includes(hit))];
   }
-  // A screen, worker or queue keeps its place when the labels come.
+  // A screen, worker or queue keeps its position when the labels come.
   return [...[...called, ...others].slice(0, hitsMax - labelled.length), ...labelled];
 }
 

@@ -29,7 +29,7 @@ import { SearchDialog } from "./search.tsx";
 import { applyTheme, currentTheme, nextTheme } from "./theme.ts";
 import { Prose } from "../ui/prose.tsx";
 
-const places: readonly { to: string; name: string; icon: IconName; key: string }[] = [
+const sections: readonly { to: string; name: string; icon: IconName; key: string }[] = [
   { to: "/", name: "Overview", icon: "overview", key: "g o" },
   { to: "/jobs", name: "Jobs", icon: "jobs", key: "g j" },
   { to: "/apps", name: "Apps", icon: "apps", key: "g a" },
@@ -75,7 +75,7 @@ function Frame() {
       c: () => setOpen("cli"),
       p: () => isPast || setPaused(!isPaused()),
       t: () => setTheme(nextTheme),
-      ...Object.fromEntries(places.map(({ key, to }) => [key, () => void navigate({ to })])),
+      ...Object.fromEntries(sections.map(({ key, to }) => [key, () => void navigate({ to })])),
     }),
     [navigate, isPast],
   );
@@ -223,7 +223,7 @@ function Nav() {
         <span>Skein</span>
       </Link>
       <ul>
-        {places.map(({ to, name, icon }) => (
+        {sections.map(({ to, name, icon }) => (
           <li key={to}>
             <Link to={to} activeOptions={{ exact: to === "/", includeSearch: false }}>
               <Icon name={icon} />

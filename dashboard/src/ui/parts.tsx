@@ -103,7 +103,7 @@ export function Id({ id, what }: { readonly id: string; readonly what: string })
 const flag = /((?<!\S)--[a-z-]{1,24})/;
 
 export function Command({ text }: { readonly text: string }) {
-  // The flags are at the odd places.
+  // The flags are at the odd positions.
   const parts = text.split(flag).map((part, at) => (at % 2 ? <span key={at}>{part}</span> : part));
   return (
     <span className="command">

@@ -90,18 +90,18 @@ export function Bars({ title, from, stepMs, points, tone, format, max = 0, marks
   const numbers = points.filter((one) => one !== null);
   const top = Math.max(max, ...numbers);
   // A small value must look different from zero.
-  const bars = points.map((one, place) =>
+  const bars = points.map((one, position) =>
     one
-      ? `M${place + 0.1},${height}h0.8v-${Math.max(3, (one / top) * height).toFixed(1)}h-0.8Z`
+      ? `M${position + 0.1},${height}h0.8v-${Math.max(3, (one / top) * height).toFixed(1)}h-0.8Z`
       : "",
   );
   // A mark precedes the bar of its time, which already shows the event's effect.
-  const placeOf = (wall: number) => Math.floor((wall - from) / stepMs);
+  const indexOf = (wall: number) => Math.floor((wall - from) / stepMs);
   const pointed = points[at] ?? null;
   const tooltip = [
     `${title}: ${pointed === null ? "none" : format(pointed)} at ${clockTime(from + at * stepMs)}`,
     ...marks
-      .filter((mark) => Math.abs(placeOf(mark.at) - at) <= 1)
+      .filter((mark) => Math.abs(indexOf(mark.at) - at) <= 1)
       .map((mark) => `${mark.text} at ${clockTime(mark.at)}`),
   ];
   return (
@@ -121,8 +121,8 @@ export function Bars({ title, from, stepMs, points, tone, format, max = 0, marks
         <line
           key={text}
           className="mark"
-          x1={placeOf(wall)}
-          x2={placeOf(wall)}
+          x1={indexOf(wall)}
+          x2={indexOf(wall)}
           y1="0"
           y2={height}
         />

@@ -108,9 +108,9 @@ const barOrder = [
 ];
 
 function segmentsOf(counts: ShownCounts): ShownCounts {
-  const placeOf = (state: string) =>
+  const indexOf = (state: string) =>
     barOrder.includes(state) ? barOrder.indexOf(state) : barOrder.length;
-  return counts.toSorted(([a], [b]) => placeOf(a) - placeOf(b));
+  return counts.toSorted(([a], [b]) => indexOf(a) - indexOf(b));
 }
 
 /** Shows a job's task counts by state as one stacked bar. */

@@ -31,7 +31,10 @@ export function defineBackup(backup: Command, cli: Cli): void {
       const endedBytesMax = parseSize(options.endedMax, "--ended-max");
       const client = await cli.client(options);
       const { journal } = await client.status({ signal: cli.io.signal });
-      const { masters, token, dialer } = await findCluster(await cli.place(options), cli.io.env);
+      const { masters, token, dialer } = await findCluster(
+        await cli.selectCluster(options),
+        cli.io.env,
+      );
       const { items } = await client.masters({ signal: cli.io.signal });
       const away = items.filter(({ state }) => state === "away").map(({ address }) => address);
       const learned = isForProxy(token, masters) ? [] : items;
@@ -59,8 +62,8 @@ export function defineBackup(backup: Command, cli: Cli): void {
 function sayMade(cli: Cli, path: string, made: BackedUp): void {
   const { ok, warn } = cli.err.symbols;
   const what = `${sizeText(made.bytes)}, up to batch ${count(made.index)}`;
-  const place = homePath(made.file, cli.io.env["HOME"]);
-  const text = `${ok} ${place}: ${what}, ${plural(made.payloads, "payload")}.`;
+  const shownPath = homePath(made.file, cli.io.env["HOME"]);
+  const text = `${ok} ${shownPath}: ${what}, ${plural(made.payloads, "payload")}.`;
   cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);
   if (made.leftOut) {
     const blobs = plural(made.leftOut, "blob");
@@ -80,8 +83,10 @@ function sayArchiveGaps(cli: Cli, { archiveGaps }: Pick<BackedUp, "archiveGaps">
 
 /** This is said with --json too, because it is the reason in the log of a nightly job. */
 function sayIncomplete(cli: Cli, file: string, gaps: readonly Gap[]): void {
-  const place = homePath(file, cli.io.env["HOME"]);
-  cli.say(`${cli.err.symbols.fail} The backup ${place} is incomplete. Keep your older backups.`);
+  const shownPath = homePath(file, cli.io.env["HOME"]);
+  cli.say(
+    `${cli.err.symbols.fail} The backup ${shownPath} is incomplete. Keep your older backups.`,
+  );
   cli.say(`  It is missing ${gapsText(gaps)}.`);
   cli.say(
     "  No master or worker could provide that data. `skein status` shows which workers to start.",

@@ -45,8 +45,8 @@ export function defineComplete(
     .passThroughOptions()
     .argument("[words...]")
     .action(async (words: readonly string[]) => {
-      const { items, kind, files, place } = candidatesFor(await buildProgram(words), words);
-      const named = kind ? await namesOf(kind, words.at(-1) ?? "", place, cli) : [];
+      const { items, kind, files, clusterFlags } = candidatesFor(await buildProgram(words), words);
+      const named = kind ? await namesOf(kind, words.at(-1) ?? "", clusterFlags, cli) : [];
       const lines = [...items, ...named].map(
         ({ value, text }) => `${bare(value)}\t${bare(text)}\n`,
       );
@@ -62,7 +62,7 @@ function bare(text: string): string {
 async function namesOf(
   kind: Kind,
   typed: string,
-  place: ClusterFlags,
+  clusterFlags: ClusterFlags,
   cli: Cli,
 ): Promise<Candidate[]> {
   try {
@@ -73,7 +73,7 @@ async function namesOf(
         .filter((name) => name.startsWith(typed));
       return names.map((value) => ({ value, text: "joined cluster" }));
     }
-    const { masters, token, dialer } = await findCluster(place, env);
+    const { masters, token, dialer } = await findCluster(clusterFlags, env);
     const client = createClient({ masters, token, retryMs: 0, transport: httpTransportBy(dialer) });
     // SKEIN_COMPLETE_MS is for tests on busy machines. It is not a supported setting.
     const late = AbortSignal.timeout(Number(env["SKEIN_COMPLETE_MS"]) || askMs);

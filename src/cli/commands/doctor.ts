@@ -26,7 +26,7 @@ export function defineDoctor(doctor: Command, cli: Cli): void {
   ).action(async (options: DoctorOptions & { readonly all?: boolean }) => {
     const { examine } = await import("../doctor/examine.ts");
     if (!options.json) cli.progress(`checking ${cli.err.symbols.ellipsis}`);
-    const examined = await examine(await cli.place(options), cli.io);
+    const examined = await examine(await cli.selectCluster(options), cli.io);
     const { results, localOnly } = examined;
     cli.progress("");
     const level = worstOf(results);

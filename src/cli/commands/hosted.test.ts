@@ -18,8 +18,11 @@ const hosted = (more: Partial<WorkerView> = {}) =>
   });
 
 test.each([
-  [[hosted()], /^WORKER +STATE +PLACES +RUNNING +LABELS\n[^]*shop-1 +\S* ?active +3\/6 /],
-  [[fakeWorker(), hosted()], /^WORKER +STATE +CPU +MEMORY +PLACES[^]*shop-1 +\S* ?active +3\/6 /],
+  [[hosted()], /^WORKER +STATE +CONCURRENCY +RUNNING +LABELS\n[^]*shop-1 +\S* ?active +3\/6 /],
+  [
+    [fakeWorker(), hosted()],
+    /^WORKER +STATE +CPU +MEMORY +CONCURRENCY[^]*shop-1 +\S* ?active +3\/6 /,
+  ],
 ])("the list of workers shows places, and no CPUs that a worker lacks: %#", async (all, text) => {
   await using cluster = await fakeCluster({ "GET /v1/workers": () => page(all) });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };

@@ -53,8 +53,8 @@ export async function runEnsure(command: Command, cli: Cli): Promise<void> {
   for (const warning of [outdated, ignored]) {
     if (warning) cli.say(`${cli.err.symbols.warn} ${warning}`);
   }
-  const place = homePath(dataDir, cli.io.env["HOME"]);
-  const text = `${cli.err.symbols.ok} master ready  ${url}   (data: ${place})`;
+  const shownPath = homePath(dataDir, cli.io.env["HOME"]);
+  const text = `${cli.err.symbols.ok} master ready  ${url}   (data: ${shownPath})`;
   cli.sayNext(text, [
     "stop",
     `skein master stop${flags.data ? ` --data ${shellWord(flags.data)}` : ""}`,
@@ -108,10 +108,10 @@ export function defineMasterStop(stop: Command, cli: Cli): void {
     const apps = await stopIn(dataDir, cli);
     if (flags.json)
       return cli.json({ data: dataDir, stopped: apps !== undefined, apps: apps ?? [] });
-    const place = homePath(dataDir, cli.io.env["HOME"]);
-    if (apps === undefined) return cli.say(`No master is running in ${place}.`);
+    const shownPath = homePath(dataDir, cli.io.env["HOME"]);
+    if (apps === undefined) return cli.say(`No master is running in ${shownPath}.`);
     const { ok, warn } = cli.err.symbols;
-    cli.say(`${ok} The master in ${place} has stopped. Its jobs are kept.`);
+    cli.say(`${ok} The master in ${shownPath} has stopped. Its jobs are kept.`);
     if (apps.length === 0) return;
     cli.say(`${warn} A running application starts it again. Stop ${listed(apps, 3)} first.`);
   });
@@ -169,7 +169,7 @@ async function connectedApps(data: string, cli: Cli): Promise<readonly string[]>
 }
 
 async function folderOf(flags: LocalFlags, cli: Cli): Promise<string> {
-  const data = (await cli.place(flags)).data ?? cli.io.env["SKEIN_DATA"];
+  const data = (await cli.selectCluster(flags)).data ?? cli.io.env["SKEIN_DATA"];
   if (data) return resolve(data);
   throw usageError(
     "No application's data directory was found.",

@@ -305,8 +305,8 @@ function reportReady(
     const warned = shutOut.length > 0 && { shutOut };
     cli.jsonLine({ ready: true, id: options.id, url, address, pid: process.pid, ...warned });
   } else if (logsAsText(options, cli)) {
-    const place = homePath(options.dataDir, cli.io.env["HOME"]);
-    cli.say(`${cli.err.symbols.ok} master ready  ${address ?? url}   (data: ${place})`);
+    const shownPath = homePath(options.dataDir, cli.io.env["HOME"]);
+    cli.say(`${cli.err.symbols.ok} master ready  ${address ?? url}   (data: ${shownPath})`);
   }
 }
 
@@ -362,10 +362,10 @@ function settingsOf(options: MasterOptions & { readonly id: string }) {
   const { id } = options;
   const { listen, nextPort, newKey, cert: certFile, key: keyFile } = options;
   const advertise = options.advertise?.split(",")[0]?.trim() || undefined;
-  const place = { listen, host, port, nextPort, advertise, certFile, keyFile };
+  const endpoint = { listen, host, port, nextPort, advertise, certFile, keyFile };
   const join = options.join?.flatMap((list) => list.match(/[^\s,]+/g) ?? []);
   return {
-    ...place,
+    ...endpoint,
     ...(options.database && { isCache: true, loopbackIfOffline: true }),
     publicUrl: options.publicUrl,
     probePort: options.probePort,

@@ -85,7 +85,7 @@ function statusPage(view: Status, errors: readonly string[], cli: Cli): string {
       ["workers", [`${workers.active} active`, ...ill].join(", ")],
       ["cpu", slots.cpu > 0 ? `${slots.used} of ${slots.cpu} in use` : undefined],
       [
-        "places",
+        "concurrency",
         places && `${count(places.used)} of ${count(places.total)} in use on hosted workers`,
       ],
       [

@@ -29,7 +29,7 @@ export function defineUi(ui: Command, cli: Cli): void {
 async function runUi(options: UiOptions, cli: Cli): Promise<void> {
   const { findCluster } = await import("../connection/connection.ts");
   const { openEntrance } = await import("../tunnel/entrance.ts");
-  const cluster = await findCluster(await cli.place(options), cli.io.env);
+  const cluster = await findCluster(await cli.selectCluster(options), cli.io.env);
   await using entrance = await openEntrance(cluster, options.port ?? 0, cli);
   const { url, expires, tunnelTo } = entrance;
   if (tunnelTo === undefined) {

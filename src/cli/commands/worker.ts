@@ -29,7 +29,7 @@ import {
   described,
   dryRunOption,
   jsonOption,
-  placeOptions,
+  locationOptions,
   readOptions,
   showOptions,
   someOf,
@@ -40,7 +40,7 @@ import { state, table } from "../text/render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
 import { tokenFileOf, withListenVariables, withSharedToken } from "../daemon/variables.ts";
-import { countPlaces } from "../../protocol/apps/places.ts";
+import { countPermits } from "../../protocol/apps/permits.ts";
 import { drainEffect, loadText, tasksRunning } from "../../display/worker-text.ts";
 
 const lookMs = 500;
@@ -76,7 +76,7 @@ export function defineWorker(worker: Command, cli: Cli): void {
         ).hideHelp(),
       ),
   );
-  showOptions(placeOptions(worker, { isDaemon: true })).action(async (given: WorkerOptions) => {
+  showOptions(locationOptions(worker, { isDaemon: true })).action(async (given: WorkerOptions) => {
     const env = withSharedToken("worker", cli.io.env);
     const options = inProject({ ...given, url: given.master?.join(",") ?? given.url }, env);
     const cluster = await findCluster(options, env);
@@ -144,7 +144,7 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
     { title: "CPU", cell: use("cpu"), align: "right" },
     { title: "MEMORY", cell: use("memory"), align: "right" },
   ] as const;
-  const places = { title: "PLACES", cell: placesCell, align: "right" } as const;
+  const places = { title: "CONCURRENCY", cell: concurrencyCell, align: "right" } as const;
   const others = (worker: WorkerItem) =>
     Object.entries(worker.amounts)
       .filter(([name]) => name !== "cpu" && name !== "memory")
@@ -201,9 +201,9 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
   );
 }
 
-function placesCell({ places }: WorkerItem): string {
+function concurrencyCell({ places }: WorkerItem): string {
   if (!places) return "";
-  const { used, total } = countPlaces(places);
+  const { used, total } = countPermits(places);
   return `${count(used)}/${count(total)}`;
 }
 

@@ -30,7 +30,7 @@ export interface Candidates {
   /** Whether the shell should complete file names. */
   readonly files?: boolean;
   /** The cluster options typed so far. */
-  readonly place: ClusterFlags;
+  readonly clusterFlags: ClusterFlags;
 }
 
 export interface ClusterFlags {
@@ -46,7 +46,7 @@ interface CursorContext {
   /** The option whose value is being completed. */
   readonly option: Option | undefined;
   readonly used: ReadonlySet<Option>;
-  readonly place: ClusterFlags;
+  readonly clusterFlags: ClusterFlags;
 }
 
 /** `words` are the arguments after the program name. The last one is the partial word at the cursor. */
@@ -59,7 +59,7 @@ export function candidatesFor(program: Command, words: readonly string[]): Candi
   return {
     ...found,
     items: found.items.filter(({ value }) => value.startsWith(typed)),
-    place: spot.place,
+    clusterFlags: spot.clusterFlags,
   };
 }
 
@@ -69,11 +69,11 @@ function walk(program: Command, words: readonly string[]): CursorContext {
   let option: Option | undefined;
   let only = false;
   const used = new Set<Option>();
-  const place: Record<string, string> = {};
+  const clusterFlags: Record<string, string> = {};
   for (const word of words) {
     if (option) {
       if (word === "=") continue;
-      place[option.attributeName()] = word;
+      clusterFlags[option.attributeName()] = word;
       option = undefined;
     } else if (only) args++;
     else if (word === "--") only = true;
@@ -81,7 +81,7 @@ function walk(program: Command, words: readonly string[]): CursorContext {
       const [name, value] = word.split("=", 2);
       const named = command.options.find((one) => one.long === name || one.short === name);
       if (named) used.add(named);
-      if (named && value !== undefined) place[named.attributeName()] = value;
+      if (named && value !== undefined) clusterFlags[named.attributeName()] = value;
       else if (named?.required) option = named;
     } else {
       const child = args === 0 ? subcommand(command, word) : undefined;
@@ -89,12 +89,12 @@ function walk(program: Command, words: readonly string[]): CursorContext {
       else args++;
     }
   }
-  return { command, args, option, used, place };
+  return { command, args, option, used, clusterFlags };
 }
 
 const none = { items: [] };
 
-function valuesOf(option: Option): Omit<Candidates, "place"> {
+function valuesOf(option: Option): Omit<Candidates, "clusterFlags"> {
   const words = wordsOf(option);
   if (words) return { items: words.map((value) => ({ value, text: "" })) };
   const kind = optionKinds.get(option.long ?? "");
@@ -111,7 +111,7 @@ function wordsOf({ argChoices, parseArg }: Option | Argument): readonly string[]
 function wordsAt(
   { command, args, used }: CursorContext,
   current: string,
-): Omit<Candidates, "place"> {
+): Omit<Candidates, "clusterFlags"> {
   if (current.startsWith("-")) {
     const items = command.options
       .filter((one) => !one.hidden && one.long !== undefined && (!used.has(one) || one.variadic))

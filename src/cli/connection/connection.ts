@@ -167,8 +167,8 @@ export async function findCluster(options: ClusterOptions, env: Io["env"]): Prom
     });
   // A command that is given its masters does not need to look for a project.
   const isGiven = Boolean(options.url ?? env["SKEIN_URL"]);
-  const place = isGiven ? options : (await import("./project.ts")).inProject(options, env);
-  return { ...(await locate(place, env)), isForPeople: !options.json };
+  const selection = isGiven ? options : (await import("./project.ts")).inProject(options, env);
+  return { ...(await locate(selection, env)), isForPeople: !options.json };
 }
 
 async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
@@ -178,9 +178,9 @@ async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster>
   // files.
   const prefersDataDir =
     data !== undefined && (await addressFiles()).leftAddresses(data).length > 0;
-  let place: Pick<Cluster, "hint" | "dataDir"> = { hint: startOne };
+  let selection: Pick<Cluster, "hint" | "dataDir"> = { hint: startOne };
   const localMasters = (hasToken: boolean) => {
-    place = { ...place, dataDir };
+    selection = { ...selection, dataDir };
     return findMasters(dataDir, hasToken);
   };
   const given = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
@@ -193,11 +193,11 @@ async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster>
   const { token } = found;
   const needsKey = !parseToken(token) && isElsewhere(found);
   const dialer = needsKey && (await import("./given-key.ts")).dialerByKey(env);
-  if (dialer) return { ...found, ...place, dialer, listens: true };
+  if (dialer) return { ...found, ...selection, dialer, listens: true };
   const dirs = tokenFile === undefined ? [dataDir] : [dirname(tokenFile), dataDir];
   const keyDir = dirs.find((dir) => existsSync(join(dir, "tls.pem")));
   const listens = (parseToken(token)?.pin ?? keyDir) !== undefined;
-  return { ...found, ...place, dialer: dialerFor(token, keyDir ?? dataDir), listens };
+  return { ...found, ...selection, dialer: dialerFor(token, keyDir ?? dataDir), listens };
 }
 
 /** A command that is given its masters does not need this module. */

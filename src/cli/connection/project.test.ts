@@ -16,7 +16,7 @@ import {
   inProjectOrPackage,
   launcherDir,
   rememberProject,
-  type Place,
+  type ClusterSelection,
 } from "./project.ts";
 
 let home: string;
@@ -39,7 +39,7 @@ function launched(path: string): string {
   return join(home, path);
 }
 
-const foundFrom = (path: string) => inProject<Place>({}, {}, folder(path)).data;
+const foundFrom = (path: string) => inProject<ClusterSelection>({}, {}, folder(path)).data;
 
 test("a command finds the nearest .skein that an application has used", () => {
   const [outer, inner] = [launched("shop/.skein"), launched("shop/admin/.skein")];
@@ -89,7 +89,7 @@ test("in a monorepo, a folder is found both where the application was started an
   expect([foundFrom("shop"), foundFrom("shop/apps/web")]).toEqual([data, data]);
 });
 
-test.each<[Place, Record<string, string>]>([
+test.each<[ClusterSelection, Record<string, string>]>([
   [{ data: "other" }, {}],
   [{ url: "film" }, {}],
   [{ tokenFile: "token" }, {}],
@@ -113,7 +113,7 @@ describe.each([
     rememberProject(data, shop);
   });
 
-  function clientIn(path: string, flags: Place = {}) {
+  function clientIn(path: string, flags: ClusterSelection = {}) {
     const env = { XDG_STATE_HOME: join(home, "state"), XDG_CONFIG_HOME: join(home, "config") };
     const said: string[] = [];
     return { ...inProjectOrPackage(flags, env, (line) => said.push(line), folder(path)), said };
@@ -160,7 +160,7 @@ describe.each([
 
 describe("the folder of data: true", () => {
   const env = () => ({ XDG_STATE_HOME: join(home, "state") });
-  const found = (path: string) => inProject<Place>({}, env(), folder(path)).data;
+  const found = (path: string) => inProject<ClusterSelection>({}, env(), folder(path)).data;
   let data: string;
 
   beforeEach(() => {

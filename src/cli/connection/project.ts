@@ -30,7 +30,7 @@ import {
 import { shellWord } from "../../text/shell/command-line.ts";
 import { defaultDataDir, mayHaveJoined, type Environment } from "../../sdk/locate.ts";
 
-export interface Place {
+export interface ClusterSelection {
   readonly data?: string | undefined;
   readonly url?: string | undefined;
   readonly tokenFile?: string | undefined;
@@ -46,7 +46,7 @@ export function launcherDir(dataDir: string): string {
 }
 
 /** Fills in `data`, unless a flag or a variable selects a cluster. */
-export function inProject<Options extends Place>(
+export function inProject<Options extends ClusterSelection>(
   options: Options,
   env: Environment,
   cwd?: string,
@@ -60,38 +60,37 @@ export function inProject<Options extends Place>(
  * Like `inProject`, for a client. In a monorepo's root, it uses the data directory of a package if the command could
  * mean no other cluster. A stopped default cluster counts, because a script may be waiting for `skein up`.
  */
-export function inProjectOrPackage<Options extends Place>(
+export function inProjectOrPackage<Options extends ClusterSelection>(
   options: Options,
   env: Environment,
   say: (text: string) => void,
   cwd?: string,
 ): Options {
-  const place = inProject(options, env, cwd);
+  const selection = inProject(options, env, cwd);
   const [root] = upwardFrom(cwd);
-  if (root === undefined || selectsCluster(place, env)) return place;
+  if (root === undefined || selectsCluster(selection, env)) return selection;
   const folders = [...new Set(packagesOf(root).flatMap((dir) => nearestFolder([dir], env) ?? []))];
-  if (folders.length === 0) return place;
+  if (folders.length === 0) return selection;
   const defaultDir = defaultDataDir(env);
-  if (leftAddresses(defaultDir).length > 0 || mayHaveJoined(defaultDir, env)) return place;
+  if (leftAddresses(defaultDir).length > 0 || mayHaveJoined(defaultDir, env)) return selection;
   const shown = (folder: string) => (isStateDir(folder) ? folder : relative(root, folder));
   const flags = folders.map((folder) => `--data ${shellWord(shown(folder))}`).join(" or ");
   if (folders.length > 1 || existsSync(mastersDir(defaultDir))) {
     say(`To reach an application of this monorepo, pass ${flags}.`);
-    return place;
+    return selection;
   }
   say(`Using ${flags}, the only data directory of this monorepo.`);
-  return { ...place, data: folders[0] };
+  return { ...selection, data: folders[0] };
 }
 
-function selectsCluster({ data, url, tokenFile }: Place, env: Environment): boolean {
+function selectsCluster({ data, url, tokenFile }: ClusterSelection, env: Environment): boolean {
   return (data ?? url ?? tokenFile) !== undefined || clusterVariables.some((name) => env[name]);
 }
 
 /** Like `inProject`, for a command that starts masters. A journal of their own selects another cluster too. */
-export function mastersInProject<Options extends Place & { readonly journal?: string | undefined }>(
-  options: Options,
-  env: Environment,
-): Options {
+export function mastersInProject<
+  Options extends ClusterSelection & { readonly journal?: string | undefined },
+>(options: Options, env: Environment): Options {
   const hasJournal = options.journal || env["SKEIN_JOURNAL"] || env["SKEIN_JOURNAL_FILE"];
   return hasJournal ? options : inProject(options, env);
 }

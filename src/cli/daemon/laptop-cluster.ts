@@ -144,7 +144,7 @@ export class LaptopCluster {
     for (const id of workers) {
       const args = [
         "worker",
-        ...this.#place(),
+        ...this.#clusterArgs(),
         "--id",
         id,
         ...share,
@@ -182,7 +182,7 @@ export class LaptopCluster {
       advertise: advertise && !hasPort(advertise) ? advertise : undefined,
     };
     const listen = listening.listen === undefined ? [] : listenWords(own);
-    const args = ["gateway", ...this.#place(), "--id", this.#host, ...listen];
+    const args = ["gateway", ...this.#clusterArgs(), "--id", this.#host, ...listen];
     const start = (port: number | undefined) =>
       this.#start("gateway", port === undefined ? args : [...args, "--port", String(port)]);
     this.#gateway = new Gateway(this.#host, gatewayPort, start);
@@ -295,7 +295,7 @@ export class LaptopCluster {
     return living[leads.indexOf(true)];
   }
 
-  #place(): readonly string[] {
+  #clusterArgs(): readonly string[] {
     return ["--data", this.#options.dataDir, ...this.urls.flatMap((url) => ["--master", url])];
   }
 

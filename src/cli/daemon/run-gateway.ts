@@ -35,8 +35,8 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   // With the shared token nobody is asked, so the gateway may start before the masters.
   const isNamed = parseToken(cluster.token) && cluster.token !== sharedToken("gateway", cli.io.env);
   const id = options.id ?? (isNamed ? await tokenName(client, cli) : idOfHost());
-  const place = { port, listen, advertise, certFile, keyFile };
-  const gateway = await startGateway({ id, client, trust, log, ...place });
+  const endpoint = { port, listen, advertise, certFile, keyFile };
+  const gateway = await startGateway({ id, client, trust, log, ...endpoint });
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   const { url } = gateway;
   if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, url, port: gateway.port });

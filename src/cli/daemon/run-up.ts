@@ -285,7 +285,7 @@ class Up {
   #tellMasters(leader: string | undefined): void {
     const { masters } = this.#cluster;
     const { symbols } = this.#cli.err;
-    const place = `(data: ${homePath(this.#dataDir, this.#cli.io.env["HOME"])})`;
+    const dataNote = `(data: ${homePath(this.#dataDir, this.#cli.io.env["HOME"])})`;
     const joined = readJoinedMaster(this.#dataDir);
     const room = Math.max(...masters.map(({ url, address = url }) => address.length));
     for (const [i, service] of masters.entries()) {
@@ -295,7 +295,7 @@ class Up {
         ? `master ${id} ready  ${address.padEnd(room)}`
         : `master ready  ${address}`;
       const role = several ? `   ${id === leader ? "leader" : "standby"}` : "";
-      const where = i === 0 ? `   ${place}` : "";
+      const where = i === 0 ? `   ${dataNote}` : "";
       const text = id === joined?.id ? joinedText(joined, leader, address) : `${name}${role}`;
       this.#note(`${symbols.ok} ${text}${where}`);
       const only = `--data ${this.#dataDir}${several ? ` --id ${id}` : ""}`;

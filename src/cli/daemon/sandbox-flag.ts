@@ -1,4 +1,4 @@
-// The option --sandbox, and the places of Skein's secrets that it hides from tasks.
+// The option --sandbox, and the locations of Skein's secrets that it hides from tasks.
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -46,7 +46,7 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   if (missing !== undefined) {
     throw usageError(`--hide: ${missing} does not exist.`, "Correct the path, or create it first.");
   }
-  // A master of the same user may keep its data in a default place, whatever this worker was told.
+  // A master of the same user may keep its data in a default location, whatever this worker was told.
   const usual = defaultDataDir({ ...env, SKEIN_DATA: "" });
   const beside = (dir: string) =>
     [stateDirsName, variablesFolderName].map((name) => join(dir, "..", name));

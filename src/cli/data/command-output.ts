@@ -19,10 +19,10 @@ export class CommandOutput implements AsyncIterable<Uint8Array>, Disposable {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     const [program = "", ...words] = this.#words;
-    const place = { env: this.#env, cwd: "." };
-    const { file, args, ...more } = invocationOf(program, words, place);
+    const context = { env: this.#env, cwd: "." };
+    const { file, args, ...more } = invocationOf(program, words, context);
     const stdio = ["inherit", "pipe", "inherit"] as const;
-    const child = startCommand(file, args, { ...more, ...place, stdio });
+    const child = startCommand(file, args, { ...more, ...context, stdio });
     this.#child = child;
     const failure = new Promise<string | undefined>((resolve) => {
       child.on("error", (error) => resolve(`could not be started (${asError(error).message})`));

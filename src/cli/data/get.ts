@@ -43,7 +43,7 @@ interface LocatedValue {
   /** The value, with tags. */
   readonly json: string;
   /** Where it goes without a PATH. This follows from what the user typed, never from the value. */
-  readonly place: string;
+  readonly defaultPath: string;
 }
 
 export async function getData(
@@ -84,7 +84,7 @@ export async function getData(
 async function saveValue(
   cli: Cli,
   transfer: Transfer,
-  { json, place, isTask }: LocatedValue & { readonly isTask: boolean },
+  { json, defaultPath, isTask }: LocatedValue & { readonly isTask: boolean },
   { path, ...options }: GetOptions & { readonly path: string | undefined },
 ): Promise<void> {
   // Such JSON is an object.
@@ -96,24 +96,24 @@ async function saveValue(
   if (file) {
     const to = await pathFor(
       file,
-      isTask ? file.name : place,
-      path ?? (isTask ? `${place}/` : "."),
+      isTask ? file.name : defaultPath,
+      path ?? (isTask ? `${defaultPath}/` : "."),
     );
     await transfer.file(file).save(to);
     const files = [{ ...file, path: to }];
     return options.json ? cli.json({ value: to, files }) : saySaved(files, to, cli);
   }
-  const wanted = new FilesToSave(path ?? place);
+  const wanted = new FilesToSave(path ?? defaultPath);
   const plain = addValue(json, wanted);
-  if (!wanted.isEmpty) await makeFolder(path ?? place);
+  if (!wanted.isEmpty) await makeFolder(path ?? defaultPath);
   const files = wanted.isEmpty ? [] : await transfer.save(wanted);
   const jsonPath =
-    wanted.isEmpty && path !== undefined ? await saveJson(plain, place, path) : undefined;
+    wanted.isEmpty && path !== undefined ? await saveJson(plain, defaultPath, path) : undefined;
   if (options.json)
     return cli.json({ value: fitsStack(plain) ? plainParsed(parseForView(plain)) : plain, files });
   if (jsonPath !== undefined) return cli.say(`${cli.err.symbols.ok} Saved ${jsonPath}.`);
   cli.print(`${plain}\n`);
-  if (files.length > 0) saySaved(files, path ?? place, cli);
+  if (files.length > 0) saySaved(files, path ?? defaultPath, cli);
 }
 
 async function getJob(
@@ -154,7 +154,7 @@ async function getJob(
 
 async function findKept(client: Client, name: string, signal: AbortSignal): Promise<LocatedValue> {
   const json = await keptJson(client, name, signal);
-  if (json !== undefined) return { json, place: name };
+  if (json !== undefined) return { json, defaultPath: name };
   throw new SkeinError("not_found", `Nothing is stored under the name "${name}".`, {
     hint: "`skein data list` shows the names.",
   });
@@ -180,10 +180,11 @@ async function findResult(
   }
   if (view.unusable !== undefined) throw unusableResult(view.unusable, `Task ${id}/${task}`);
   for await (const line of client.results(view.job, { from: task, signal })) {
-    const place = `${id}-${task}`;
-    if (!line.startsWith("@")) return { json: withOutputsAsFiles(line), place };
+    const defaultPath = `${id}-${task}`;
+    if (!line.startsWith("@")) return { json: withOutputsAsFiles(line), defaultPath };
     const { stored }: { stored?: StoredPayload } = JSON.parse(line.slice(1));
-    if (stored) return { json: JSON.stringify(fileTag({ ...stored, name: "result" })), place };
+    if (stored)
+      return { json: JSON.stringify(fileTag({ ...stored, name: "result" })), defaultPath };
     break;
   }
   throw new SkeinError("not_found", `The result of ${id}/${task} is no longer stored.`, {

@@ -95,12 +95,12 @@ export async function getKept(
   const [first, second] = wanted;
   if (!first) return cli.say("Nothing was saved: the job keeps no files besides its outputs.");
   if (unsaved === wanted.length) return;
-  const place = join(folder, placeOf(second ? { task: "N", attempt: "N" } : first));
-  const text = `Saved the files of ${plural(wanted.length - unsaved, "attempt")} in ${oneLine(place)}.`;
+  const destination = join(folder, folderOf(second ? { task: "N", attempt: "N" } : first));
+  const text = `Saved the files of ${plural(wanted.length - unsaved, "attempt")} in ${oneLine(destination)}.`;
   cli.say(`${cli.err.symbols.ok} ${text}`);
 }
 
-function placeOf({ task, attempt }: Record<"task" | "attempt", number | string>): string {
+function folderOf({ task, attempt }: Record<"task" | "attempt", number | string>): string {
   return `task-${task}/attempt-${attempt}`;
 }
 
@@ -108,7 +108,7 @@ function placeOf({ task, attempt }: Record<"task" | "attempt", number | string>)
 async function filesOf(kept: KeptAttempt, folder: string, client: Client, signal: AbortSignal) {
   const directory = ({ hash, size }: KeptPayload) => {
     const files = new FilesToSave(folder);
-    files.add({ hash, size, encoding: "tar", name: placeOf(kept) });
+    files.add({ hash, size, encoding: "tar", name: folderOf(kept) });
     return files;
   };
   if ("hash" in kept && !kept.isResult) return [directory(kept)];
@@ -117,7 +117,7 @@ async function filesOf(kept: KeptAttempt, folder: string, client: Client, signal
       ? kept.result
       : new TextDecoder().decode(await client.payload(kept.hash, { signal })),
   );
-  const outputs = new FilesToSave(join(folder, placeOf(kept), "out"));
+  const outputs = new FilesToSave(join(folder, folderOf(kept), "out"));
   outputs.addOutputs(result);
   const others = keptIn(result);
   return others ? [directory(others), outputs] : [outputs];

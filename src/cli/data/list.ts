@@ -60,11 +60,11 @@ function expiryOf({ until }: NameView, now: number): string {
 }
 
 function copiesOf({ workers, masters, away, store }: Payload, { out }: Cli): string {
-  const places = [
+  const locations = [
     ...(store ? [`the ${store}`] : []),
     ...workers,
     ...masters.map((id) => `master ${id}`),
     ...away.map((id) => `${id} ${out.yellow("(away)")}`),
   ];
-  return places.join(", ") || out.red("none");
+  return locations.join(", ") || out.red("none");
 }

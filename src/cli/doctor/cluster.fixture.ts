@@ -52,13 +52,13 @@ export function fakeArchive(more: Partial<StatusView["archive"]> = {}): StatusVi
 }
 
 export function fakeStatus(more: Partial<StatusView> = {}): StatusView {
-  const place = { id: "m1", term: 1, address: "http://127.0.0.1:7420", since: noon };
+  const common = { id: "m1", term: 1, address: "http://127.0.0.1:7420", since: noon };
   const own = { incarnation: "a", version, node: "v20.20.2", pid: 1, leads: true };
   return {
     verdict: "Healthy",
     journal: { id: "j", engine: "sqlite", index: 42, trimmed: 0, bytes: 4_096 },
-    master: { ...place, ...own },
-    leader: place,
+    master: { ...common, ...own },
+    leader: common,
     masters: { standingBy: [], away: [], unknown: [] },
     survives: "Nothing is lost when it dies.",
     workers: { active: 1, suspect: 0, draining: 0, lost: 0 },

@@ -366,7 +366,7 @@ describe("this machine", () => {
 
   test("is measured without leaving anything behind", async () => {
     const far = join(dir, "not", "there");
-    const found = await machine.placeOf(far);
+    const found = await machine.inspectDir(far);
     expect(found).toMatchObject({ dir: far, there: dir, exists: false, writable: true });
     expect(found.freeBytes).toBeGreaterThan(0);
     expect(await machine.measureFsyncMs(dir)).toBeGreaterThanOrEqual(0);

@@ -90,8 +90,8 @@ async function examineHere(
   { env, machine = ownMachine }: DoctorIo,
 ): Promise<CheckResult[]> {
   const dir = inProject(options, env).data ?? defaultDataDir(env);
-  const [place, token, names, loopback, owner] = await Promise.all([
-    machine.placeOf(dir),
+  const [dirFacts, token, names, loopback, owner] = await Promise.all([
+    machine.inspectDir(dir),
     machine.tokenFile(dir, env),
     machine.lookups(masters.map(local.hostOf).filter((host) => host !== "")),
     machine.loopbackFailure(),
@@ -103,7 +103,7 @@ async function examineHere(
     ...joinedFiles(dir, env),
   ]);
   const capacity = machine.capacity();
-  const syncMs = place.writable ? await machine.measureFsyncMs(place.there) : undefined;
+  const syncMs = dirFacts.writable ? await machine.measureFsyncMs(dirFacts.there) : undefined;
   const modes = [
     // A machine that has joined keeps its token in another file.
     ...(token.mode === undefined && secrets.length > 0 ? [] : [local.checkToken(token)]),
@@ -112,8 +112,8 @@ async function examineHere(
   return [
     // This is for bug reports. On a version that is too old, no command starts (main.ts).
     ok("node", process.version),
-    local.checkDataDir(place),
-    local.checkDiskFree(place),
+    local.checkDataDir(dirFacts),
+    local.checkDiskFree(dirFacts),
     local.checkDiskSpeed(syncMs),
     ...(isWindows ? [local.uncheckedAccess(dir)] : modes),
     local.checkOpenFiles(machine.openFilesLimit()),

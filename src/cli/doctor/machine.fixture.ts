@@ -2,7 +2,7 @@ import type { MachineProbe } from "./machine.ts";
 
 /** A real probe can see a slow disk or a port in use while other tests run. */
 export const healthyMachine: MachineProbe = {
-  placeOf: async (dir) => {
+  inspectDir: async (dir) => {
     const size = { freeBytes: 50 * 2 ** 30, totalBytes: 100 * 2 ** 30 };
     const fileSystem = { kind: "disk" } as const;
     return { dir, there: dir, exists: true, writable: true, fileSystem, ...size };

@@ -15,7 +15,7 @@ export { capacity, firstProgram, openFilesLimit };
 
 /** The measurements as an interface, so that tests can supply a fake machine. */
 export interface MachineProbe {
-  readonly placeOf: typeof placeOf;
+  readonly inspectDir: typeof inspectDir;
   readonly measureFsyncMs: typeof measureFsyncMs;
   readonly tokenFile: typeof tokenFile;
   readonly openFilesLimit: typeof openFilesLimit;
@@ -32,7 +32,7 @@ const lookupMs = 2_000;
 const dialMs = 1_000;
 
 /** Inspects the directory or, if it does not exist, its nearest existing parent. */
-export async function placeOf(dir: string): Promise<DataDirFacts & { readonly there: string }> {
+export async function inspectDir(dir: string): Promise<DataDirFacts & { readonly there: string }> {
   const exists = await isThere(dir);
   let there = dir;
   while (!(await isThere(there)) && dirname(there) !== there) there = dirname(there);

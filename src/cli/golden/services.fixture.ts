@@ -50,8 +50,8 @@ const v5: ServiceVersionView = {
 
 function replica({ number, job }: ServiceVersionView, task: number): ReplicaView {
   const since = "2026-11-20T11:59:00.000Z";
-  const place = { worker: "w1", zone: null, since, ends: 0, lastEnd: null, calls: 4 };
-  return { version: number, job, task, attempt: 1, state: "ready", ...place };
+  const common = { worker: "w1", zone: null, since, ends: 0, lastEnd: null, calls: 4 };
+  return { version: number, job, task, attempt: 1, state: "ready", ...common };
 }
 
 const calls = {

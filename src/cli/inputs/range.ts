@@ -45,9 +45,9 @@ export function parseDecimalRange(text: string, asText: boolean, flag: string): 
   const [, from, to, by = "0"] = decimals.exec(text) ?? [];
   if (from === undefined || to === undefined) return undefined;
   const numbers = [from, to, by].map((one) => one.split("."));
-  const places = Math.max(...numbers.map(([, fraction = ""]) => fraction.length));
+  const scale = Math.max(...numbers.map(([, fraction = ""]) => fraction.length));
   const [first = 0n, last = 0n, step = 0n] = numbers.map(([whole, fraction = ""]) =>
-    BigInt(`${whole}${fraction.padEnd(places, "0")}`),
+    BigInt(`${whole}${fraction.padEnd(scale, "0")}`),
   );
   if (step === 0n) {
     const hint = "Write FIRST..LAST..STEP, as in 0.1..0.5..0.1.";
@@ -57,8 +57,8 @@ export function parseDecimalRange(text: string, asText: boolean, flag: string): 
   const size = checkSize(Number((last - first) / stride) + 1, text, flag);
   function* items() {
     for (let i = 0, n = first; i < size; i++, n += stride) {
-      const digits = String(n < 0n ? -n : n).padStart(places + 1, "0");
-      const value = `${n < 0n ? "-" : ""}${digits.slice(0, -places)}.${digits.slice(-places)}`;
+      const digits = String(n < 0n ? -n : n).padStart(scale + 1, "0");
+      const value = `${n < 0n ? "-" : ""}${digits.slice(0, -scale)}.${digits.slice(-scale)}`;
       yield asText ? value : Number(value);
     }
   }

@@ -3,26 +3,28 @@
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { usageError } from "../text/errors.ts";
 
-const placeGroup = "Cluster options:";
+const locationGroup = "Cluster options:";
 const showGroup = "Global options:";
 
 /** Adds the options that select a cluster. */
-export function placeOptions(command: Command, { isDaemon = false } = {}): Command {
+export function locationOptions(command: Command, { isDaemon = false } = {}): Command {
   // A daemon has this option only to pass it to a subcommand, or to say what to use instead.
   const database = new Option("--database [url]", "database of the cluster (DATABASE_URL)");
   return command
-    .addOption(new Option("--url <url>", "address of a master (SKEIN_URL)").helpGroup(placeGroup))
+    .addOption(
+      new Option("--url <url>", "address of a master (SKEIN_URL)").helpGroup(locationGroup),
+    )
     .addOption(
       new Option("--token-file <file>", "file that contains the token (SKEIN_TOKEN)").helpGroup(
-        placeGroup,
+        locationGroup,
       ),
     )
     .addOption(
       new Option("--data <dir>", "data directory of the cluster (SKEIN_DATA)").helpGroup(
-        placeGroup,
+        locationGroup,
       ),
     )
-    .addOption(database.helpGroup(placeGroup).hideHelp(isDaemon));
+    .addOption(database.helpGroup(locationGroup).hideHelp(isDaemon));
 }
 
 /** Flags that work before and after a command; program.ts reads them before anything else. */
@@ -35,7 +37,7 @@ export function showOptions(command: Command): Command {
 
 /** Adds the options of every command that talks to a cluster. */
 export function clusterOptions(command: Command): Command {
-  return showOptions(placeOptions(command));
+  return showOptions(locationOptions(command));
 }
 
 /** Like `clusterOptions`, for the commands that can show a past moment. */

@@ -20,7 +20,7 @@ import {
   workerFiles,
   type Environment,
 } from "../../sdk/locate.ts";
-import { workerLock } from "./place.ts";
+import { workerLock } from "./join-target.ts";
 
 export interface WorkerSearch {
   readonly dataDir: string;

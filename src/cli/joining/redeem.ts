@@ -28,8 +28,8 @@ import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import { idOfHost } from "../daemon/worker-offer.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import { checkMasterPlace } from "./master-place.ts";
-import { fileFor, type JoinTarget } from "./place.ts";
+import { checkMasterDir } from "./master-dir.ts";
+import { fileFor, type JoinTarget } from "./join-target.ts";
 
 export interface Offer extends JoinTarget {
   readonly url: string;
@@ -55,7 +55,7 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
     if (!isRefused || !existsSync(pending)) throw error;
   });
   if (offered && !offered.invitation) return store(offer, offered, offer.token);
-  if (offered?.role === "master") await checkMasterPlace(offer.dataDir, offered.journalId);
+  if (offered?.role === "master") await checkMasterDir(offer.dataDir, offered.journalId);
   else if (offered) {
     const name = offered.role === "worker" ? id : offered.name;
     const folder = dirname(await fileFor({ ...offered, name, url, token: offer.token }, offer));
@@ -75,7 +75,7 @@ export async function redeem(offer: Offer, cli: Cli): Promise<Redeemed> {
   });
   if (answer.role === "master") {
     // A repeated join learns its role only now, and the directory may have been used since the first try.
-    if (!offered) await checkMasterPlace(offer.dataDir, answer.journalId, "used");
+    if (!offered) await checkMasterDir(offer.dataDir, answer.journalId, "used");
     return { kind: "master", answer, stored };
   }
   const redeemed = await store(offer, answer, token);

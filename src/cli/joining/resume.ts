@@ -18,7 +18,7 @@ import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { renameHint } from "./own-worker.ts";
-import type { JoinTarget } from "./place.ts";
+import type { JoinTarget } from "./join-target.ts";
 import { clientAt, type Offer } from "./redeem.ts";
 
 /** Returns what the same line gave this machine before. With another --id, the line makes a new worker. */

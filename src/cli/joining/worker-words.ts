@@ -8,7 +8,7 @@ import { defaultDataDir } from "../../sdk/locate.ts";
 import { appDirWords } from "../daemon/app-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../daemon/run-worker.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { workerRuns } from "./place.ts";
+import { workerRuns } from "./join-target.ts";
 
 /** These options apply to one start only. */
 export const processFlags = ["data", "json", "as", "logLevel", "logFormat", "exitWithStdin"];

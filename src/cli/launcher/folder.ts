@@ -51,10 +51,10 @@ export function prepareFolder(dataDir: string): void {
       : "Choose a folder that this user can write. A container needs a volume for it.";
     throw new SkeinError("data_unusable", message, { hint, cause });
   }
-  checkPlace(realpathSync.native(dataDir));
+  checkLocation(realpathSync.native(dataDir));
 }
 
-function checkPlace(dir: string): void {
+function checkLocation(dir: string): void {
   const bytes = Buffer.byteLength(dir);
   if (bytes > pathBytesMax) {
     const message = `The path of the data directory is too long for SQLite: it has ${bytes} bytes, and the limit is ${pathBytesMax}.`;

@@ -41,7 +41,7 @@ export async function startDetached({ dataDir, owner, env }: StartOptions): Prom
   if (!readLaunched(dataDir)) rmSync(join(launcherDir(dataDir), "port"), { force: true });
   const port = /^\d+$/.exec(readLauncherFile(dataDir, "port") ?? "")?.[0] ?? "0";
   // The path may lead through a link in a release, which the master outlives.
-  const place = [
+  const clusterArgs = [
     "--data",
     realpathSync.native(dataDir),
     "--id",
@@ -53,7 +53,7 @@ export async function startDetached({ dataDir, owner, env }: StartOptions): Prom
   const life = ["--launched", ...(owner === undefined ? [] : ["--owner", String(owner)])];
   const log = openSync(logFile(dataDir), "a", 0o600);
   const logStart = fstatSync(log).size;
-  const args = [mainFile(), "master", ...place, ...life, "--log-format", "text"];
+  const args = [mainFile(), "master", ...clusterArgs, ...life, "--log-format", "text"];
   // It has a session of its own, and no parent once the launcher has exited. So it gets neither Ctrl-C nor the
   // signal that nodemon sends to all descendants of the application.
   const child = spawn(process.execPath, args, {

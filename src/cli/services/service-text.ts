@@ -92,14 +92,14 @@ function versionTable(versions: readonly ServiceVersionView[], cli: Cli): string
 /** Returns "" if there are none. */
 export function replicaTable(replicas: readonly Replica[], cli: Cli): string {
   if (replicas.length === 0) return "";
-  const place = ({ worker, zone }: Replica) => (worker ?? "-") + (zone ? ` (${zone})` : "");
+  const location = ({ worker, zone }: Replica) => (worker ?? "-") + (zone ? ` (${zone})` : "");
   const ends = { title: "LAST EXIT", cell: (one: Replica) => one.lastEnd ?? "", prose: true };
   return table<Replica>(
     [
       { title: "REPLICA", cell: ({ version, task }) => replicaLabel(version, task) },
       { title: "STATE", cell: (one) => state(one.state, cli.out) },
       { title: "FOR", cell: ({ since }) => between(since, null, cli.now()), align: "right" },
-      { title: "WORKER", cell: place, shrinks: true },
+      { title: "WORKER", cell: location, shrinks: true },
       {
         title: "IN FLIGHT",
         cell: ({ calls = null }) => (calls === null ? "-" : count(calls)),

@@ -4,7 +4,7 @@ import { type BigIntStats, existsSync } from "node:fs";
 import { dirname, sep } from "node:path";
 import { contentHash, fileStats, hostId, stampOf } from "../../files/named/file-state.ts";
 import { isScript, namedPaths } from "../../files/named/record-files.ts";
-import { pathOf, type Place, scriptOnPath } from "../../files/named/word-paths.ts";
+import { pathOf, type ExecContext, scriptOnPath } from "../../files/named/word-paths.ts";
 import type { NamedFile, NamedFiles } from "../../protocol/compute/facts.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { CommandCode } from "../../protocol/model.ts";
@@ -16,7 +16,7 @@ interface Recorded extends NamedFile {
 }
 
 export class ChangedFiles {
-  readonly #place: Place;
+  readonly #context: ExecContext;
   readonly #pathsOf: ReturnType<typeof namedPaths>;
   readonly #isIgnored: (stats: BigIntStats) => boolean;
   readonly #host = hostId();
@@ -28,8 +28,8 @@ export class ChangedFiles {
   #lastEnd = 0;
 
   /** `own` are the files that the CLI itself writes. */
-  constructor(code: Command, env: Place["env"], own: readonly BigIntStats[] = []) {
-    this.#place = { cwd: code.cwd, env: { ...env, ...code.env } };
+  constructor(code: Command, env: ExecContext["env"], own: readonly BigIntStats[] = []) {
+    this.#context = { cwd: code.cwd, env: { ...env, ...code.env } };
     this.#pathsOf = namedPaths(code, { searchesPath: code.cwd !== undefined });
     this.#isIgnored = ({ dev, ino }) => own.some((one) => one.dev === dev && one.ino === ino);
   }
@@ -42,15 +42,15 @@ export class ChangedFiles {
   addResult({ host, files }: NamedFiles): void {
     for (const file of files) {
       const path = file.isOnPath
-        ? this.#programs.getOrInsertComputed(file.name, (name) => scriptOnPath(name, this.#place))
-        : pathOf(file.name, this.#place);
+        ? this.#programs.getOrInsertComputed(file.name, (name) => scriptOnPath(name, this.#context))
+        : pathOf(file.name, this.#context);
       if (path !== undefined) this.#recorded.getOrInsert(path, []).push({ ...file, host });
     }
   }
 
   /** For a result from 0.11.0, whose files only times can judge. */
   addUnrecorded(input: string, [start, end]: readonly [number, number]): void {
-    for (const one of this.#pathsOf(input, this.#place.env)) {
+    for (const one of this.#pathsOf(input, this.#context.env)) {
       const known = this.#timed.get(one.path);
       // Infinity stands for a file that the tasks may write, and spares reading it again.
       if (known?.until === Infinity || (known && known.until <= start)) continue;
@@ -88,7 +88,7 @@ export class ChangedFiles {
 
   /** A file that is missing here may be on a disk that only the workers have. */
   #isVisible(path: string, records: readonly Recorded[]): boolean {
-    const { cwd } = this.#place;
+    const { cwd } = this.#context;
     if (records.some(({ host }) => host === this.#host)) return true;
     return existsSync(cwd !== undefined && path.startsWith(cwd + sep) ? cwd : dirname(path));
   }

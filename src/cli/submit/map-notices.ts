@@ -68,19 +68,19 @@ async function sayCpuLimit(map: SubmittedMap, cli: Cli, signal: AbortSignal): Pr
         one.state === "active" && required.every(([name, value]) => one.labels[name] === value),
     )
     .map(({ amounts }) => amounts["cpu"] ?? 0);
-  const places = offers.reduce(
+  const permits = offers.reduce(
     (sum, offer) => sum + Math.floor(offer / Math.round(parseCores(cpu) * 1_000)),
     0,
   );
   // A job without any worker has its own warning.
-  if (!(places > 0 && places < flags.jobs)) return;
+  if (!(permits > 0 && permits < flags.jobs)) return;
   const { tasks, counts } = await client.job(map.id, { signal });
-  if (tasks - (flags.resume ? counts.succeeded : 0) <= places) return;
+  if (tasks - (flags.resume ? counts.succeeded : 0) <= permits) return;
   const cpus = offers.reduce((sum, offer) => sum + offer, 0) / 1_000;
-  // Each further worker can waste a part of a place.
+  // Each further worker can waste a part of a permit.
   const share = cpuShare(cpus, flags.jobs + offers.length - 1);
   cli.say(
-    `-j ${flags.jobs}: the workers' CPUs allow only ${plural(places, "task")} at a time. If the tasks mostly wait, use --needs cpu=${share} to run ${count(flags.jobs)}.`,
+    `-j ${flags.jobs}: the workers' CPUs allow only ${plural(permits, "task")} at a time. If the tasks mostly wait, use --needs cpu=${share} to run ${count(flags.jobs)}.`,
   );
 }
 

@@ -125,13 +125,13 @@ export class MapWatch {
     const { error, reason, attempt } = outcome;
     const name = `${shortId(job)}/${task}`;
     const { dim, symbols } = this.#cli.err;
-    const place = topFrame(error.stack ?? "");
+    const location = topFrame(error.stack ?? "");
     const tries = attempt > 1 ? ` in attempt ${attempt}` : "";
     this.#cli.say(
       `${symbols.fail} task ${name} failed${tries}: ${describeTaskError(error, reason)}`,
     );
     if (input !== undefined) this.#cli.raw(`  input: ${input}\n`);
-    if (place !== undefined) this.#cli.say(dim(`  ${place}`));
+    if (location !== undefined) this.#cli.say(dim(`  ${location}`));
     if (String(reason) === "environment_failed" && error.tail)
       this.#cli.say(visibleLines(error.tail.trimEnd()).replace(/^/gm, "  "));
     if (error.hint !== undefined) this.#cli.say(`  ${error.hint}`);

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { makeWholeSync, renameOverSync, syncFolderSync } from "../../lib/files/whole-file.ts";
 import { variablesFolderName } from "../../locations/project-data.ts";
-import { daysKept, placeOf, type SavedVariables } from "../../files/variables-file.ts";
+import { daysKept, locationOf, type SavedVariables } from "../../files/variables-file.ts";
 import type { Environment } from "../../sdk/locate.ts";
 import { stateHome } from "../process/state-home.ts";
 import { isOfSession } from "./shell-variables.ts";
@@ -44,7 +44,7 @@ export function saveVariables(folder: string, saving: Saving): string {
   const key = keyedHash(folder)(JSON.stringify([repeatedAs, hashed, umask]));
   const [variables, session] = [Object.fromEntries(hashed), Object.fromEntries(unhashed)];
   const content = { key, variables, session, umask };
-  const { path, reference } = placeOf(content, folder, days);
+  const { path, reference } = locationOf(content, folder, days);
   const text = JSON.stringify(content);
   if (existsSync(path) && readFileSync(path, "utf8") === text) {
     const now = new Date();

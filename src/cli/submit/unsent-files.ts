@@ -109,11 +109,11 @@ function unsentAdvice(argv: readonly string[], flags: FileFlags, failed: FailedI
     steps.push(["send under its base name", `--in ${shellWord(fixed[0])}`]);
   if (paths.every((path) => isAbsolute(path)))
     return { text: `A worker that does not share this disk cannot read your ${what}.`, steps };
-  const place =
+  const location =
     flags.dir === undefined ? "an empty directory" : `a copy of ${shellWord(flags.dir)}`;
   if (flags.dir === undefined)
     steps.push(["send this directory", "--dir ."], ["use a shared disk", "--cwd ."]);
-  return { text: `The command ran in ${place} on a worker, without your ${what}.`, steps };
+  return { text: `The command ran in ${location} on a worker, without your ${what}.`, steps };
 }
 
 function sentNames(input: unknown): string[] {

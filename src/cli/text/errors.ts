@@ -33,7 +33,7 @@ const selfExplaining: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** System errors that mean the user gave an unusable path. */
-const places: ReadonlySet<string> = new Set([
+const pathErrors: ReadonlySet<string> = new Set([
   "EACCES",
   "EEXIST",
   "EISDIR",
@@ -53,7 +53,7 @@ export function exitCodeOf(thrown: unknown): number {
   if (error instanceof PipeClosed) return exitCodes.pipe;
   if (error instanceof SkeinError) return error.kind.exit;
   if (isNoSpace(error)) return exitCodes.limit;
-  return places.has(systemCode(error)) ? exitCodes.usage : exitCodes.internal;
+  return pathErrors.has(systemCode(error)) ? exitCodes.usage : exitCodes.internal;
 }
 
 /** Returns the text for stderr, or "" for a silent exit. */

@@ -79,7 +79,7 @@ function sparks(
     ["done", series?.succeeded, `${perSecondText(rates.succeeded)}${failed}`],
     ["ready", series?.ready, `${count(phases.tasks.ready)}${wait}${others && `; ${others}`}`],
     places && cpu.total === 0
-      ? ["places", series?.assigned, `${places.used} of ${places.total}, ${assigned}`]
+      ? ["permits", series?.assigned, `${places.used} of ${places.total}, ${assigned}`]
       : ["cpu", series?.used, `${cpu.used} of ${cpu.total}, ${assigned}`],
   ];
   return rows.map(([name, values, text]) => {
@@ -187,7 +187,7 @@ function workerLines(
     const name = truncate(id, wide, style).padEnd(wide);
     const load = bar(total === 0 ? 0 : used / total, barWidth, style);
     const said = state(word, style) + " ".repeat(Math.max(0, 8 - word.length));
-    return `${name}  ${said}  ${load}  ${used} of ${total} ${places ? "places" : "cpu"}  ${running} running`;
+    return `${name}  ${said}  ${load}  ${used} of ${total} ${places ? "permits" : "cpu"}  ${running} running`;
   });
   const more = workers.total - shown.length;
   return [
@@ -213,7 +213,7 @@ export function clusterLine(
     verdict,
     `workers ${workers.total}`,
     places && cpu.total === 0 ? "" : `cpu ${cpu.used}/${cpu.total}`,
-    places ? `places ${places.used}/${places.total}` : "",
+    places ? `permits ${places.used}/${places.total}` : "",
     `waiting ${tasks.waiting}`,
     `assigned ${tasks.assigned}`,
     jobs.length === 0 ? "" : `jobs ${jobs.join(" ")}`,

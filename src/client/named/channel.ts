@@ -3,7 +3,7 @@
 //
 // - A message follows the one before it without waiting only if a link has numbered that one. The leader then rejects
 //   it if it has rejected the earlier one. Over HTTP, one message is in flight at a time.
-// - A message that has failed keeps its place. It is resent when all before it have ended, and no new one follows it.
+// - A message that has failed keeps its position. It is resent when all before it have ended, and no new one follows it.
 
 import type { RequestOrder } from "../transport.ts";
 import { pause } from "../wait.ts";
@@ -22,7 +22,7 @@ export interface Message<Result> extends Pick<RequestOrder, "nextBody" | "onDupl
   readonly beforeResend?: () => void;
 }
 
-interface Place {
+interface Entry {
   readonly order: RequestOrder;
   /** The number of its first try on a link, until that fails. */
   id: number | undefined;
@@ -35,7 +35,7 @@ const openMax = 4;
 
 export class Channel {
   readonly #onRoom: (() => void) | undefined;
-  readonly #open: Place[] = [];
+  readonly #open: Entry[] = [];
 
   /** `onRoom` is called whenever `hasRoom` may have become true. */
   constructor(onRoom?: () => void) {
@@ -53,33 +53,33 @@ export class Channel {
     let isFirstTry = true;
     const onSent = (id: number) => {
       if (!isFirstTry) return;
-      place.id = id;
+      entry.id = id;
       this.#onRoom?.();
     };
     const order = { after, onSent, nextBody, onDuplicateFailed };
-    const place: Place = { order, id: undefined, onTurn: undefined };
-    this.#open.push(place);
+    const entry: Entry = { order, id: undefined, onTurn: undefined };
+    this.#open.push(entry);
     try {
       for (; ; isFirstTry = false) {
         try {
           return await message.send(order);
         } catch (error) {
           if (signal.aborted) throw error;
-          place.id = undefined;
+          entry.id = undefined;
           const ms = message.pauseMsAfter(error, isFirstTry && after !== undefined);
-          if (place !== this.#open[0]) await new Promise<void>((go) => (place.onTurn = go));
+          if (entry !== this.#open[0]) await new Promise<void>((go) => (entry.onTurn = go));
           if (ms > 0) await pause(ms, signal);
           signal.throwIfAborted();
           message.beforeResend?.();
         }
       }
     } finally {
-      this.#leave(place);
+      this.#leave(entry);
     }
   }
 
-  #leave(place: Place): void {
-    this.#open.splice(this.#open.indexOf(place), 1);
+  #leave(entry: Entry): void {
+    this.#open.splice(this.#open.indexOf(entry), 1);
     const [oldest] = this.#open;
     if (oldest) {
       oldest.order.after = undefined;

@@ -1,4 +1,4 @@
-// Tells the leader which attempt is waiting for a job. The leader can then run the job in that attempt's place (F15),
+// Tells the leader which attempt is waiting for a job. The leader can then run the job with that attempt's permit (F15),
 // and refuse a wait that would never end (F14).
 //
 // A stream of waits cannot say that, because many attempts share it. So a wait that lasts is reported on the route for

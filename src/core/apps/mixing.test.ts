@@ -22,7 +22,7 @@ function world(amounts: Amounts = { cpu: 1_000 }) {
   return { cluster, run, worker };
 }
 
-test("each value has its own places in one slot, and the fullest one decides about the next slot", () => {
+test("each value has its own permits in one slot, and the fullest one decides about the next slot", () => {
   const { cluster, run, worker } = world();
   expect([run("export", 2), run("ping", 4), run("thumb", 1)]).toEqual(["aa", "aaaa", "a"]);
   expect(cluster.workerOf(worker).used.get("cpu")).toBe(1_000);

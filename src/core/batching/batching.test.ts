@@ -119,7 +119,7 @@ describe("a batch", () => {
     expect(cluster.running).toEqual(["1 2 3", "4"]);
   });
 
-  test("takes one place, and fills while it waits for that", () => {
+  test("takes one permit, and fills while it waits for that", () => {
     const { cluster, jobs } = running();
     cluster.add(1);
     cluster.wait(5_000);
@@ -294,7 +294,7 @@ test("an input with an error of its own joins another batch", () => {
   expect(cluster.seeds).not.toEqual(seeds);
 });
 
-test("a cancelled member keeps the batch's place and key until the batch is over", () => {
+test("a cancelled member keeps the batch's permit and key until the batch is over", () => {
   const { cluster, jobs } = running({ concurrency: { key: "api", limit: 1 } });
   cluster.add(3);
   cluster.cancelJob(jobs[0]);

@@ -13,7 +13,7 @@ export interface InputBatch {
   readonly queue: string;
   /** In the order of the function's inputs. One that has ended stays, so that a restart has the same inputs. */
   members: Member[];
-  /** Set from its start until all attempts are over. It takes its place and its limits in the name of `head`. */
+  /** Set from its start until all attempts are over. It takes its permit and its limits in the name of `head`. */
   run: BatchRun | null;
   /** Derived: the members whose attempts are on the worker, and those that are pending. */
   running: number;
@@ -69,7 +69,7 @@ export function createBatching<Line>(): Batching<Line> {
   };
 }
 
-/** The batch takes a place on the worker. `assigned` entries for its unfinished members follow. */
+/** The batch takes a permit on the worker. `assigned` entries for its unfinished members follow. */
 export interface InputBatchStarted extends BatchRun {
   readonly kind: "inputBatchStarted";
   readonly v: 1;

@@ -90,7 +90,7 @@ function isFull(state: State, line: BatchLine): boolean {
   return line.ready >= settingsOf(state, first).size || first.kind.spec.concurrency?.hold === true;
 }
 
-/** A batch has one place, one concurrency key and one timeout, so its members must agree on these too. */
+/** A batch has one permit, one concurrency key and one timeout, so its members must agree on these too. */
 function lineKey({ kind, spec }: ScannedJob): string {
   const { batch, batchKey, code, concurrency, tenant } = spec;
   const timeouts = code.kind === "app" && code.timeouts;

@@ -61,8 +61,8 @@ export function queueOf({ queues }: State, { queue }: InputBatch): Queue {
   return present(queues.get(queue), "the queue of a batch");
 }
 
-/** Whether the task is the one in whose name its batch takes a place, or is in no batch. */
-export function takesPlace(state: State, job: Job, task: number): boolean {
+/** Whether the task is the one in whose name its batch takes a permit, or is in no batch. */
+export function takesPermit(state: State, job: Job, task: number): boolean {
   const head = memberOf(state, job, task)?.batch.run?.head;
   return !head || (head[0] === job.number && head[1] === task);
 }

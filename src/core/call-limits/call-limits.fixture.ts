@@ -17,9 +17,9 @@ export class LimitCluster extends StepCluster {
   static check: (state: State) => void;
   isChecked = true;
 
-  constructor(places = 100, featureLevel = 12) {
+  constructor(permits = 100, featureLevel = 12) {
     super(Object.assign(createState("test", new MemorySpill(0)), { featureLevel }));
-    if (places > 0) this.join("w", { cpu: places * 1_000 });
+    if (permits > 0) this.join("w", { cpu: permits * 1_000 });
   }
 
   override ask<R extends Request>(request: R): AnswerOf<R> {

@@ -1,7 +1,7 @@
 // Keeps the calls that wait for limits in lanes, and the lanes in the lines of buckets (S20). serve.ts moves them.
 //
 // A line serves higher priorities first, and shares the rest among tenants by cost (self-clocked fair queueing). Its first
-// lane keeps its place until there is room, so cheaper calls cannot overtake it forever.
+// lane keeps its position until there is room, so cheaper calls cannot overtake it forever.
 
 import { insertJob, makeLine, removeJob, firstOf } from "../job-line.ts";
 import { Heap } from "../placement/heap.ts";
@@ -14,7 +14,7 @@ import type { Charge, Invitation, LimitWait } from "./ledger.ts";
 
 export type Lane = Of.Lane<JobLine>;
 export type Line = Of.Line<JobLine>;
-type Place = Of.Place<JobLine>;
+type Position = Of.Position<JobLine>;
 
 const noCharges: readonly Charge[] = [];
 const newBucket = createBucket("");
@@ -54,7 +54,7 @@ export function lineOf({ waiters }: State, id: string): Line {
   if (line) return line;
   // oxfmt-ignore
   line = {
-    id, places: undefined, size: 0, serving: 0, turns: undefined, reserving: undefined,
+    id, positions: undefined, size: 0, serving: 0, turns: undefined, reserving: undefined,
     reservedCalls: 0, reservedCost: 0, timerAt: Infinity,
   };
   waiters.lines.set(id, line);
@@ -81,7 +81,7 @@ export function lineChanged({ waiters }: State, line: Line): void {
   if (line.size > 0) return void waiters.dueLines.add(line);
   waiters.dueLines.delete(line);
   if (line.reservedCalls === 0) waiters.lines.delete(line.id);
-  else [line.places, line.turns] = [undefined, undefined];
+  else [line.positions, line.turns] = [undefined, undefined];
 }
 
 // ── members ──────────────────────────────────────────────────────────────────────────────
@@ -106,7 +106,7 @@ function laneFor(state: State, ...of: Parameters<typeof laneIdOf>): Lane {
   // oxfmt-ignore
   lane = {
     id, classKey, tenant: spec.tenant ?? "", priority: spec.priority, isKeyed, members: makeLine(state),
-    place: undefined, restsIn: undefined, moves: 0, reserved: noCharges,
+    position: undefined, restsIn: undefined, moves: 0, reserved: noCharges,
   };
   state.waiters.lanes.set(id, lane);
   state.waiters.dueLanes.add(lane);
@@ -118,7 +118,7 @@ export function addJob(state: State, task: number, ...of: Parameters<typeof lane
   insertJob(lane.members, job.number, job.ticket);
   state.waiters.jobs.set(job.number, lane);
   if (task > 0) state.waiters.taskOfJob.set(job.number, task);
-  if (lane.place && firstOf(lane.members) === job.number) lineChanged(state, lane.place.line);
+  if (lane.position && firstOf(lane.members) === job.number) lineChanged(state, lane.position.line);
 }
 
 /** Returns whether the job was in a lane. */
@@ -144,7 +144,7 @@ export function addStep(
   if (task > 0) state.waiters.taskOfStep.set(ticket, task);
   for (const { limit } of charges) count(state.waiters.stepCounts, limit, 1);
   if (firstTicket(lane) !== ticket) return;
-  if (lane.place) lineChanged(state, lane.place.line);
+  if (lane.position) lineChanged(state, lane.position.line);
   // This step's attempt may hold the key that the lane waits for.
   else rouse(state, [lane]);
 }
@@ -184,10 +184,10 @@ export function setReserved(state: State, lane: Lane, charges: readonly Charge[]
   reserve(state, charges, 1);
   reserve(state, lane.reserved, -1);
   lane.reserved = charges;
-  lane.place?.line.reserving?.delete(lane);
+  lane.position?.line.reserving?.delete(lane);
 }
 
-// ── places ───────────────────────────────────────────────────────────────────────────────
+// ── positions ───────────────────────────────────────────────────────────────────────────────
 
 export function enterLine(state: State, lane: Lane, charge: Charge): void {
   unplace(state, lane);
@@ -196,27 +196,27 @@ export function enterLine(state: State, lane: Lane, charge: Charge): void {
   const after = Math.max(line.serving, turns.get(lane.tenant) ?? 0);
   const turn = after + Math.max(1, charge.cost);
   turns.set(lane.tenant, turn);
-  lane.place = { lane, line, after, turn, arrival: state.waiters.arrivals++ };
+  lane.position = { lane, line, after, turn, arrival: state.waiters.arrivals++ };
   if (lane.reserved.length > 0) (line.reserving ??= new Set()).add(lane);
-  (line.places ??= new Heap([], isBefore)).push(lane.place);
+  (line.positions ??= new Heap([], isBefore)).push(lane.position);
   line.size++;
   state.waiters.dueLines.add(line);
 }
 
-function isBefore(a: Place, b: Place): boolean {
+function isBefore(a: Position, b: Position): boolean {
   if (a.lane.priority !== b.lane.priority) return a.lane.priority > b.lane.priority;
   return a.turn === b.turn ? a.arrival < b.arrival : a.turn < b.turn;
 }
 
-export function firstLane({ places }: Line): Lane | undefined {
-  while (places?.first && places.first.lane.place !== places.first) places.pop();
-  return places?.first?.lane;
+export function firstLane({ positions }: Line): Lane | undefined {
+  while (positions?.first && positions.first.lane.position !== positions.first) positions.pop();
+  return positions?.first?.lane;
 }
 
 /** Call this when the first lane of a line has had its turn. */
-export function noteTurn({ place, tenant }: Lane): void {
-  if (!place) return;
-  const { line, turn } = place;
+export function noteTurn({ position, tenant }: Lane): void {
+  if (!position) return;
+  const { line, turn } = position;
   line.serving = Math.max(line.serving, turn);
   if (line.turns?.get(tenant) === turn) line.turns.delete(tenant);
 }
@@ -250,12 +250,12 @@ export function rouseKey(state: State, key: string): void {
 }
 
 function unplace(state: State, lane: Lane): void {
-  const { place } = lane;
+  const { position } = lane;
   state.waiters.dueLanes.delete(lane);
   lane.restsIn?.delete(lane);
-  lane.place = lane.restsIn = undefined;
-  if (!place) return;
-  const { line, after, turn } = place;
+  lane.position = lane.restsIn = undefined;
+  if (!position) return;
+  const { line, after, turn } = position;
   // A tenant is not charged for a turn that it has not had.
   if (line.turns?.get(lane.tenant) === turn) {
     if (after > line.serving) line.turns.set(lane.tenant, after);

@@ -72,7 +72,7 @@ export interface Hold {
 
 /** The wait of a step, as its task's steps hold it. */
 export interface LimitWait {
-  /** Its place in its lane. It is unique in the cluster. */
+  /** Its position in its lane. It is unique in the cluster. */
   readonly ticket: number;
   readonly charges: readonly Charge[];
 }
@@ -202,7 +202,7 @@ export interface Lane<Jobs> {
   /** Its members also have the same keys. Any other lane passes a member on to such a one when its key is full. */
   readonly isKeyed: boolean;
   readonly members: Jobs;
-  place: Place<Jobs> | undefined;
+  position: Position<Jobs> | undefined;
   /** The set in `behindKeys` or `stalled` that it is in. */
   restsIn: Set<Lane<Jobs>> | undefined;
   /** How often its first member has lost its turn in one line to another limit, and what it has reserved since. */
@@ -213,8 +213,8 @@ export interface Lane<Jobs> {
 /** The lanes that wait for one bucket, and what is reserved in it. */
 export interface Line<Jobs> {
   readonly id: string;
-  /** A place is stale unless its lane still has it. */
-  places: Heap<Place<Jobs>> | undefined;
+  /** A position is stale unless its lane still has it. */
+  positions: Heap<Position<Jobs>> | undefined;
   size: number;
   /** The turn that was served last, and the last turn of each tenant beyond it. */
   serving: number;
@@ -226,7 +226,7 @@ export interface Line<Jobs> {
   timerAt: number;
 }
 
-export interface Place<Jobs> {
+export interface Position<Jobs> {
   readonly lane: Lane<Jobs>;
   readonly line: Line<Jobs>;
   /** The tenant's previous turn, and this one. */

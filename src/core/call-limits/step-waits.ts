@@ -25,7 +25,7 @@ export function mayBeServedSoon(state: State, { charges }: LimitWait): boolean {
   });
 }
 
-/** Whether so few steps wait that this one is worth its place even if other jobs need that. */
+/** Whether so few steps wait that this one is worth its permit even if other jobs need that. */
 export function isNearFront({ waiters }: State, { ticket, charges }: LimitWait): boolean {
   const isShort = (limit: string) =>
     (waiters.stepCounts.get(limit) ?? 0) <= limits.limitLingerersMax;

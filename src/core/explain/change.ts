@@ -20,8 +20,8 @@ import {
 import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
-import type { Places } from "../../protocol/apps/places.ts";
-import { hostingApp, placesOf } from "../hosted/places.ts";
+import type { Permits } from "../../protocol/apps/permits.ts";
+import { hostingApp, permitsOf } from "../hosted/permits.ts";
 
 export type Change =
   /** Let the versions that have refused a parked job try it again. */
@@ -38,7 +38,7 @@ export type Change =
   | { readonly kind: "slotsMax"; readonly worker: string; readonly to: number }
   /** Raise the concurrency of a queue or task in the process of a hosted worker. */
   | ({ readonly kind: "concurrency"; readonly app: string; readonly to: number } & Pick<
-      Places,
+      Permits,
       "of" | "name"
     >)
   /** Start a process of an app whose hosted workers handle the task. */
@@ -84,7 +84,7 @@ export function smallestChange(
   if (able.length === 0) return [...steps, changeOfWorkers(state, job, all, ailing)];
   if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;
   const ordinary = able.filter(({ worker }) => !worker.hosted);
-  if (ordinary.length === 0) return changeOfPlaces(job, able, line);
+  if (ordinary.length === 0) return changeOfPermits(job, able, line);
   const limit = changeOfLimit(job, ordinary, line);
   if (limit) return [limit];
   // Other tasks are in the way. An extra worker helps immediately only if this task is next.
@@ -117,10 +117,10 @@ function drains({ state }: Worker): boolean {
 }
 
 /** The change that helps if only hosted workers could run the task. Nothing but time helps behind a suspect. */
-function changeOfPlaces(job: Job, able: readonly Refused[], line: InLine): Change[] {
+function changeOfPermits(job: Job, able: readonly Refused[], line: InLine): Change[] {
   const { hosted, info } = able.find(({ by }) => by.join() === "places")?.worker ?? {};
   if (!hosted || !info?.app) return [];
-  const { of, name, key, limit } = placesOf(hosted, job);
+  const { of, name, key, limit } = permitsOf(hosted, job);
   const to = (hosted.taken.get(key) ?? 0) + 1;
   // With tasks ahead of it, waiting is enough unless none of them can start.
   const helps = (limit === 0 || line.tasks === 0) && to <= limits.placesMax;

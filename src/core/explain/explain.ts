@@ -167,7 +167,7 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
     return [reason("result", text, [id])];
   }
   if (stalled !== undefined) {
-    const does = awaitsRoom(job, task) ? "has released its place" : "is running";
+    const does = awaitsRoom(job, task) ? "has released its capacity" : "is running";
     const text = `It ${does} on worker ${id}, and its timeouts are paused: ${stalled}.`;
     return [reason("stalled", text, [id])];
   }
@@ -215,7 +215,7 @@ function chosen(state: State, job: Job, task: number): Reason | undefined {
   const loan = loanOf(worker, job);
   if (loan?.task === task) {
     const lender = state.jobs.peek(loan.lender.job)?.id;
-    const text = `It found no room, and started in the place of ${lender ? `job ${lender}` : "a job"}, which was waiting for it.`;
+    const text = `It found no room, and started with the capacity of ${lender ? `job ${lender}` : "a job"}, which was waiting for it.`;
     return reason("placed", text, [worker.info.id]);
   }
   const fallback = fallbackText(state, job, worker);
@@ -382,7 +382,7 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
   return isUnrecoverable ? [...refusals, ...reasons] : [...reasons, ...refusals];
 }
 
-/** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
+/** Lists which filter rejects which workers and, if any worker passes, the task's position in the queue. */
 function byWorkers(
   state: State,
   job: Job,

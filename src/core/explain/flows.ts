@@ -16,7 +16,7 @@ export function sleepText(state: State, job: Job, task: number): string | undefi
   const child = state.jobs.get(first);
   if (!waits || !child) return undefined;
   const lent = state.workers.get(workerOf(job.tasks, task))?.hosted
-    ? ["its place"]
+    ? ["its capacity"]
     : job.amounts.filter(([name]) => isLendable(name)).map((one) => words(...one));
   const lends = lent.length > 0 ? ` and has released ${lent.join(" and ")} in the meantime` : "";
   const [whom, which] =

@@ -7,7 +7,7 @@ import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
-import { competeOn, placesOf } from "../hosted/places.ts";
+import { competeOn, permitsOf } from "../hosted/permits.ts";
 import { waitsAsSuspect } from "../hosted/suspects.ts";
 import { hasRoom } from "../placement/choose.ts";
 import { isEligible } from "../placement/filters.ts";
@@ -59,13 +59,13 @@ export function forecast(state: State, job: Job, { line, suitable, time }: Situa
     if (left === undefined) return unmeasured(job);
     work += left;
   }
-  const slots = usablePlaces(state, job, takers, { known, time });
+  const slots = usablePermits(state, job, takers, { known, time });
   if (slots <= 0) {
     const text =
       "No estimate: the running tasks that it waits for are taking much longer than usual.";
     return { ms: null, text };
   }
-  // Queues do not compete for the places of a hosted worker.
+  // Queues do not compete for the permits of a hosted worker.
   const isHosted = takers.every(({ hosted }) => hosted);
   const share = isHosted ? { own: 1, all: 1 } : shareOf(state, job);
   const ms = Math.ceil((work * share.all) / (slots * share.own) / 1_000);
@@ -74,13 +74,13 @@ export function forecast(state: State, job: Job, { line, suitable, time }: Situa
   const others = share.all > share.own ? `, ${share.own} of ${share.all} shares` : "";
   return {
     ms,
-    text: `It will start in ${ms < 1_000 ? "" : "about "}${lasting(ms)}: ${first}, ${plural(slots, isHosted ? "place" : "slot")}${others}, based on measured run times.`,
+    text: `It will start in ${ms < 1_000 ? "" : "about "}${lasting(ms)}: ${first}, ${plural(slots, isHosted ? "permit" : "slot")}${others}, based on measured run times.`,
   };
 }
 
 /** How many of the job's attempts the worker could run concurrently. */
 function capacityOf(worker: Worker, job: Job): number {
-  if (worker.hosted) return placesOf(worker.hosted, job).limit;
+  if (worker.hosted) return permitsOf(worker.hosted, job).limit;
   return slotCount(worker, job.amounts, 1_000_000) * perSlotOf(job);
 }
 
@@ -149,8 +149,8 @@ function leftOn(state: State, waiting: Job, worker: Worker, known: RunTimes): nu
   return micros;
 }
 
-/** The places that the job can count on. The mean run time says nothing about the end of an overdue attempt. */
-function usablePlaces(
+/** The permits that the job can count on. The mean run time says nothing about the end of an overdue attempt. */
+function usablePermits(
   state: State,
   job: Job,
   takers: readonly Worker[],
@@ -160,25 +160,25 @@ function usablePlaces(
     const meanMs = (meanMicros(one.job, known) ?? meanMicros(job, known) ?? Infinity) / 1_000;
     return time - one.since > overdueFactor * meanMs + startMs;
   };
-  let places = 0;
+  let permits = 0;
   const lost = { queue: 0, key: 0 };
   for (const worker of takers) {
     const all = occupantsOf(state, job, worker);
     const awake = all.filter(({ isAsleep }) => !isAsleep);
     const overdue = awake.filter(isOverdue);
     const capacity = capacityOf(worker, job);
-    if (hasRoom(worker, job)) places += Math.max(1, capacity - overdue.length);
+    if (hasRoom(worker, job)) permits += Math.max(1, capacity - overdue.length);
     else if (awake.length > 0) {
       // Attempts differ in size, so their share is a better guide than their number.
-      places += Math.ceil((capacity * (awake.length - overdue.length)) / awake.length);
-    } else if (all.length === 0 || !all.every(isOverdue)) places += capacity;
+      permits += Math.ceil((capacity * (awake.length - overdue.length)) / awake.length);
+    } else if (all.length === 0 || !all.every(isOverdue)) permits += capacity;
     for (const { job: other } of overdue) {
       if (other.spec.queue === job.spec.queue) lost.queue++;
       if (other.spec.concurrency?.key === job.spec.concurrency?.key) lost.key++;
     }
   }
   const allowed = fullLimitsOf(state, job).map(({ of, limit }) => limit - lost[of]);
-  return Math.min(places, ...allowed);
+  return Math.min(permits, ...allowed);
 }
 
 /** The weight of the job's queue, and the total weight of all unpaused queues with ready tasks. */

@@ -9,7 +9,7 @@ import { taskState } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
 import { stateOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
-import { competeOn } from "../hosted/places.ts";
+import { competeOn } from "../hosted/permits.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import type { Job, JobLine, KeyLine, ScannedJob, State, TaskClass, Worker } from "../state.ts";
 import { present } from "../invariants.ts";
@@ -47,7 +47,7 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
   let jobs = 0;
   for (const own of rivals) {
     const leads = leadOf(own, job) > 0;
-    const roomOf = (other: Place) => (leads ? Infinity : ticketsBefore(other, job, older));
+    const roomOf = (other: Position) => (leads ? Infinity : ticketsBefore(other, job, older));
     // A key's rate counts only that key's tasks, so no sample mixes them with others.
     for (const sharesKey of [true, false]) {
       let [last, unread] = [0, 0];
@@ -91,18 +91,18 @@ function leadOf({ priority, depth }: TaskClass, { spec }: Job): number {
   return priority - spec.priority || depth - (spec.childOf?.depth ?? 0);
 }
 
-/** The most tasks of `other` that go before the task which has `place` ready ones of its own job before it. */
-function ticketsBefore(other: Place, job: Job, place: number): number {
+/** The most tasks of `other` that go before the task which has `position` ready ones of its own job before it. */
+function ticketsBefore(other: Position, job: Job, position: number): number {
   const isOlder = other.number < job.number;
   if (job.ticket === 0) return isOlder ? Infinity : 0;
-  return job.ticket + place - other.ticket + Number(isOlder);
+  return job.ticket + position - other.ticket + Number(isOlder);
 }
 
 function readyIn({ jobs }: State, number: JobNumber): number {
   return jobs.isPacked(number) ? 1 : (jobs.get(number)?.tasks.counts[taskState.ready] ?? 0);
 }
 
-/** The sentence about the job's place among those of its class. */
+/** The sentence about the job's position among those of its class. */
 export function orderText(state: State, own: TaskClass, job: Job): string {
   let before = 0;
   const walk = new Walk(state, job);
@@ -122,7 +122,7 @@ export function orderText(state: State, own: TaskClass, job: Job): string {
     : `Tenants are served round-robin, and ${before} ${first}.`;
 }
 
-type Place = Pick<Job, "number" | "ticket">;
+type Position = Pick<Job, "number" | "ticket">;
 
 /** Visits the other jobs that are ahead of one job. It overtakes those that wait for another key which is full. */
 class Walk {
@@ -144,12 +144,12 @@ class Walk {
   visit(
     own: TaskClass,
     sharesKey: boolean,
-    isAhead: (other: Place) => boolean,
-    see: (other: Place) => void,
+    isAhead: (other: Position) => boolean,
+    see: (other: Position) => void,
   ): void {
-    const seeJob = (other: Place) => other.number !== this.#job.number && see(other);
+    const seeJob = (other: Position) => other.number !== this.#job.number && see(other);
     // A line of inputs that may be batched together has only its first job in the other lines.
-    const seeOther = (other: Place) => {
+    const seeOther = (other: Position) => {
       const batched = this.#byBatchFront.get(other.number);
       return batched ? visitWhile(batched, isAhead, seeJob) : seeJob(other);
     };
@@ -182,15 +182,15 @@ class Walk {
 
 function visitWhile(
   { blocks, tickets }: JobLine,
-  isAhead: (other: Place) => boolean,
-  see: (other: Place) => void,
+  isAhead: (other: Position) => boolean,
+  see: (other: Position) => void,
 ): void {
   for (const [at, block] of blocks.entries()) {
     const own = tickets?.[at];
     for (let i = 0; i < block.length; i++) {
-      const place = { number: block[i] ?? 0, ticket: own?.[i] ?? 0 };
-      if (!isAhead(place)) return;
-      see(place);
+      const position = { number: block[i] ?? 0, ticket: own?.[i] ?? 0 };
+      if (!isAhead(position)) return;
+      see(position);
     }
   }
 }

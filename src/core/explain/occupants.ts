@@ -1,10 +1,10 @@
-// Examines the attempts that occupy the places for which a ready task waits. An estimate must not count on a place
+// Examines the attempts that occupy the permits for which a ready task waits. An estimate must not count on a permit
 // whose attempt may hang, or on one that higher priorities keep taking.
 
 import { classFor } from "../classes.ts";
 import { sinceOf } from "../columns.ts";
 import { isAsleep } from "../flows/families.ts";
-import { competeOn } from "../hosted/places.ts";
+import { competeOn } from "../hosted/permits.ts";
 import { tasksOn } from "../on-worker.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
@@ -36,7 +36,7 @@ export function occupantsOf(state: State, waiting: Job, worker: Worker): Occupan
   });
 }
 
-/** Whether higher priorities have taken places since the job's class last got one. Nobody knows how many more will arrive. */
+/** Whether higher priorities have taken permits since the job's class last got one. Nobody knows how many more will arrive. */
 export function isOvertaken(state: State, job: Job, { suitable, time }: Situation): boolean {
   const { headSince, queue, priority } = classFor(state, job);
   if (time - headSince < overtakenAfterMs) return false;

@@ -72,7 +72,7 @@ export function outlook(
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
   if (held) return { line, change, forecast: null };
-  // The forecasts count one place for each task that is ahead.
+  // The forecasts count one permit for each task that is ahead.
   if (job.spec.batch) {
     const filling = fillingLineOf(state, job);
     return {

@@ -28,7 +28,7 @@ export function aheadOf(state: State, { number, tasks, spec }: Job): number {
 export function aheadInQueue(state: State, queue: string): number {
   let sum = 0;
   for (const { hosted, ahead, aheadIn } of state.workers.values()) {
-    // A hosted worker counts them by their places, which may be those of a task.
+    // A hosted worker counts them by their permits, which may be those of a task.
     if (!hosted) sum += aheadIn.get(queue) ?? 0;
     else
       for (const { job, count } of ahead)

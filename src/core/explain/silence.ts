@@ -7,8 +7,8 @@ import { regularWorkers } from "../on-worker.ts";
 import type { State } from "../state.ts";
 
 /** The labels that say where a worker is, widest first. */
-const placeLabels = ["region", "zone", "rack"];
-const placesShown = 3;
+const locationLabels = ["region", "zone", "rack"];
+const locationsShown = 3;
 
 /** Returns undefined unless the brake holds at `time` and a worker is still silent. */
 export function brakeText(state: State, time: number): string | undefined {
@@ -34,34 +34,34 @@ export function inactivityText({ silent, live, where, untilWall }: Silence): str
   return `${who}. ${silent === 1 ? "Its" : "Their"} work will not be reassigned until ${timeOfDay(untilWall)}`;
 }
 
-/** Names the place that all workers share. If there is none, it counts the workers in each place. */
+/** Names the location that all workers share. If there is none, it counts the workers in each location. */
 function whereText(workers: readonly Labels[]): string {
   const shared: string[] = [];
-  for (const label of placeLabels) {
-    const places = countPlaces(workers, label);
-    const [largest] = places;
+  for (const label of locationLabels) {
+    const locations = countLocations(workers, label);
+    const [largest] = locations;
     if (!largest) continue;
-    if (largest.count === workers.length) shared.push(largest.place);
+    if (largest.count === workers.length) shared.push(largest.location);
     // Two zones may each have a rack 1, so narrower labels mean nothing from here on.
     else if (shared.length > 0) break;
     else {
-      const shown = places.slice(0, placesShown);
-      return shown.map(({ place, count }) => `${count} in ${place}`).join(", ");
+      const shown = locations.slice(0, locationsShown);
+      return shown.map(({ location, count }) => `${count} in ${location}`).join(", ");
     }
   }
   if (shared.length === 0) return "";
   return `${workers.length === 1 ? "in" : "all in"} ${shared.join(", ")}`;
 }
 
-/** The place with the most workers comes first. */
-function countPlaces(workers: readonly Labels[], label: string) {
+/** The location with the most workers comes first. */
+function countLocations(workers: readonly Labels[], label: string) {
   const counts = new Map<string, number>();
   for (const { [label]: value } of workers) {
     if (value !== undefined) counts.set(value, (counts.get(value) ?? 0) + 1);
   }
   return [...counts]
-    .map(([value, count]) => ({ place: `${label} ${value}`, count }))
-    .toSorted((a, b) => b.count - a.count || (a.place < b.place ? -1 : 1));
+    .map(([value, count]) => ({ location: `${label} ${value}`, count }))
+    .toSorted((a, b) => b.count - a.count || (a.location < b.location ? -1 : 1));
 }
 
 /** Masters and readers may be in different time zones, so the text names its own. */

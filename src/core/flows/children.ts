@@ -20,7 +20,7 @@ import { childConcurrency } from "../settling/ordered-keys.ts";
 import { checkChildKey } from "../settling/key-checks.ts";
 import { jobAbove } from "../settling/settled.ts";
 
-/** The job of an attempt that is assigned now (F1). One in an input batch has no children, steps or place of its own. */
+/** The job of an attempt that is assigned now (F1). One in an input batch has no children, steps or permit of its own. */
 export function runningJob(state: State, { job: number, task, attempt }: AttemptName) {
   const job = state.jobs.get(number);
   const runs = job?.stopping === null && isCurrent(job, task, attempt, workerOf(job.tasks, task));

@@ -4,7 +4,7 @@
 import { asleepSlotsMax } from "../../protocol/compute/process-limit.ts";
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { placesOf } from "../hosted/places.ts";
+import { permitsOf } from "../hosted/permits.ts";
 import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { memoryOf } from "../memory/outgrown.ts";
@@ -42,7 +42,7 @@ export function hasEnoughAsleep(state: State, job: Job, worker: Worker): boolean
 
 /** Those that fill `asleepMax` slots, and no more once the slots need a quarter of the worker's memory. */
 export function asleepMaxOn(job: Job, worker: Worker): number {
-  if (worker.hosted) return limits.asleepMax * Math.max(1, placesOf(worker.hosted, job).limit);
+  if (worker.hosted) return limits.asleepMax * Math.max(1, permitsOf(worker.hosted, job).limit);
   const memory = memoryOf(job);
   const byMemory = memory === 0 ? Infinity : (worker.total.get("memory") ?? 0) / (4 * memory);
   return Math.min(asleepSlotsMax(worker.info.processesMax), Math.ceil(byMemory)) * perSlotOf(job);

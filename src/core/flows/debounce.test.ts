@@ -43,7 +43,7 @@ test("behind a running job only the newest one waits, and it starts as soon as t
   expect(surviving(jobs)).toEqual(["39:a"]);
 });
 
-test("an overdue job keeps its place while no worker is free, and only one job waits behind it", () => {
+test("an overdue job keeps its position while no worker is free, and only one job waits behind it", () => {
   const jobs = steady(40);
   expect(surviving(jobs)).toEqual(["11:r", "39:w"]);
   cluster.worker("w", { cpu: 2_000 });

@@ -89,7 +89,7 @@ export interface JobFollows {
   readonly follows: boolean;
 }
 
-/** Precedes the `assigned` entry of an attempt that borrows the place of one that waits for it (F15). */
+/** Precedes the `assigned` entry of an attempt that borrows the permit of one that waits for it (F15). */
 export interface PlaceLent extends AttemptName {
   readonly kind: "placeLent";
   readonly v: 1;
@@ -97,7 +97,7 @@ export interface PlaceLent extends AttemptName {
   readonly lender: AttemptName;
 }
 
-/** The attempt has long ignored its abort on a hosted worker, and lends its place until it ends (H8). */
+/** The attempt has long ignored its abort on a hosted worker, and lends its permit until it ends (H8). */
 export interface AttemptOverdue extends AttemptName {
   readonly kind: "attemptOverdue";
   readonly v: 1;

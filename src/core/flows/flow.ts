@@ -91,7 +91,7 @@ export interface Parent extends AttemptName {
   readonly waits: boolean;
 }
 
-/** The attempt of a job that runs in the place of another (see loans.ts). */
+/** The attempt of a job that runs with the permit of another (see loans.ts). */
 export interface Loan extends Omit<AttemptName, "job"> {
   readonly lender: AttemptName;
 }

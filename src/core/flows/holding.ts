@@ -86,7 +86,7 @@ export function expireHeld(turn: Turn, timer: HeldTimer): number {
     sweep(turn, job, first, task - first, reason, expiryError(reason));
     work += entryWeight;
   }
-  // A task behind this place may have been held meanwhile, so the search wraps around.
+  // A task behind this position may have been held meanwhile, so the search wraps around.
   if (flow.held > 0) addTimer(turn.state.timers, { ...timer, first: task % job.tasks.count });
   return work;
 }

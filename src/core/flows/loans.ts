@@ -1,4 +1,4 @@
-// A job that an attempt is waiting for may run in that attempt's place (F15). placement/borrow.ts decides when.
+// A job that an attempt is waiting for may run with that attempt's permit (F15). placement/borrow.ts decides when.
 //
 // Nothing is freed for the borrower. It is booked like any other attempt, but whether it fits or not, and the lender
 // stays booked too. So no other job ever sees room, and nothing has to be taken back when the wait or the lender ends.

@@ -15,7 +15,7 @@ function running(tasks = 1) {
   return { cluster, own, job, lists };
 }
 
-test("an attempt that waits for room releases its place until its worker no longer lists it", () => {
+test("an attempt that waits for room releases its permit until its worker no longer lists it", () => {
   const { cluster, own, job, lists } = running();
   const mail = cluster.submit();
   lists([0, 0]);
@@ -55,7 +55,7 @@ test("a list that is wrong or late changes nothing", () => {
   expect([cluster.used(own), job.ended, cluster.state.asleep.size]).toEqual([0, "succeeded", 0]);
 });
 
-test("the place stays taken while the cluster is at the previous level", () => {
+test("the permit stays taken while the cluster is at the previous level", () => {
   const { cluster, own, lists } = running();
   cluster.state.featureLevel = 11;
   lists([0]);

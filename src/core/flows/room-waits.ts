@@ -1,4 +1,4 @@
-// An attempt sleeps while one of its calls waits for room (P12), so that the jobs which would make room can use its place.
+// An attempt sleeps while one of its calls waits for room (P12), so that the jobs which would make room can use its permit.
 // Only its worker knows of the wait, because the call may have used any token. The worker repeats its complete list.
 
 import type { WorkerNumber } from "../../protocol/ids.ts";

@@ -41,7 +41,7 @@ export class GangCluster extends FlowCluster {
   }
 
   /** The worker of each rank, or 0. */
-  places({ tasks }: Job): number[] {
+  workersOf({ tasks }: Job): number[] {
     return Array.from({ length: tasks.count }, (_, task) => workerOf(tasks, task));
   }
 
@@ -58,7 +58,7 @@ export class GangCluster extends FlowCluster {
 
   /** Ends every member that still runs. */
   endAll(job: Job, code = 0): void {
-    const running = this.places(job).flatMap((worker, task) => (worker === 0 ? [] : [task]));
+    const running = this.workersOf(job).flatMap((worker, task) => (worker === 0 ? [] : [task]));
     for (const task of running) this.end(job, code, task);
   }
 

@@ -148,7 +148,7 @@ describe("a round that breaks", () => {
     expect(cluster.letters(job)).toBe("aaa");
     cluster.end(job, endReasons.drained.code);
     cluster.endAll(job, roundOver.code);
-    expect([cluster.places(job), cluster.workerOf(1).state]).toEqual([[2, 3, 4], "drained"]);
+    expect([cluster.workersOf(job), cluster.workerOf(1).state]).toEqual([[2, 3, 4], "drained"]);
   });
 
   test("avoids a worker that died under it, if the others have the room", () => {
@@ -156,7 +156,7 @@ describe("a round that breaks", () => {
     cluster.lose(1);
     cluster.host("w1", 1, { incarnation: "again" });
     cluster.endAll(job, roundOver.code);
-    expect(cluster.places(job)).toEqual([2, 3, 4]);
+    expect(cluster.workersOf(job)).toEqual([2, 3, 4]);
   });
 
   test("is poison when it has killed three machines, also if it is always the same one", () => {
@@ -264,6 +264,6 @@ describe("a new leader", () => {
     cluster.end(job, endReasons.superseded.code, 1);
     const reasons = cluster.seen("attempt").map(({ reason }) => reason);
     expect(reasons).toEqual([workerLost.code, roundOver.code, roundOver.code]);
-    expect(cluster.places(job)).toEqual([2, 3, 4]);
+    expect(cluster.workersOf(job)).toEqual([2, 3, 4]);
   });
 });

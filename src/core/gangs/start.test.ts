@@ -77,8 +77,8 @@ describe("a gang starts", () => {
 
   test("on as few workers as possible, and leaves the largest gap whole", () => {
     const cluster = new GangCluster(assertState).hosts(1, 2, 4, 3);
-    expect(cluster.places(cluster.gang(2))).toEqual([2, 2]);
-    expect(cluster.places(cluster.gang(5))).toEqual([3, 3, 3, 3, 1]);
+    expect(cluster.workersOf(cluster.gang(2))).toEqual([2, 2]);
+    expect(cluster.workersOf(cluster.gang(5))).toEqual([3, 3, 3, 3, 1]);
   });
 
   test("in one zone if a zone has the room, and across zones otherwise", () => {
@@ -86,16 +86,16 @@ describe("a gang starts", () => {
     cluster.host("a1", 3, { labels: { zone: "a" } });
     for (const id of ["b1", "b2"]) cluster.host(id, 2, { labels: { zone: "b" } });
     const first = cluster.gang(4);
-    expect(cluster.places(first)).toEqual([2, 2, 3, 3]);
+    expect(cluster.workersOf(first)).toEqual([2, 2, 3, 3]);
     cluster.endAll(first);
-    expect(cluster.places(cluster.gang(5))).toEqual([1, 1, 1, 2, 2]);
+    expect(cluster.workersOf(cluster.gang(5))).toEqual([1, 1, 1, 2, 2]);
   });
 
   test("on workers with its preferred labels if they have the room", () => {
     const cluster = new GangCluster(assertState).hosts(4);
     for (const id of ["f1", "f2"]) cluster.host(id, 1, { labels: { net: "fast" } });
     const wish = { ...needs({ cpu: 1_000 }).needs, preferred: { net: "fast" } };
-    expect(cluster.places(cluster.gang(2, { needs: wish }))).toEqual([2, 3]);
+    expect(cluster.workersOf(cluster.gang(2, { needs: wish }))).toEqual([2, 3]);
   });
 
   test("with no more members than a worker has slots", () => {

@@ -83,9 +83,9 @@ function add(state: State, hook: Hook, occurrence: WaitingOccurrence): void {
     return;
   }
   // A flood of failed jobs must not hide the alert that explains it.
-  const place = isWebhook && "trouble" in occurrence ? waiting.findLastIndex(isAboutJob) : -1;
-  const [left = occurrence] = place < 0 ? [] : waiting.splice(place, 1);
-  if (place >= 0) waiting.push(occurrence);
+  const index = isWebhook && "trouble" in occurrence ? waiting.findLastIndex(isAboutJob) : -1;
+  const [left = occurrence] = index < 0 ? [] : waiting.splice(index, 1);
+  if (index >= 0) waiting.push(occurrence);
   more[left.type] = (more[left.type] ?? 0) + 1;
 }
 

@@ -3,7 +3,7 @@
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { noteAsked, type Actor } from "../audit.ts";
 import { attemptOf, workerOf } from "../columns.ts";
-import { takesPlace } from "../batching/members.ts";
+import { takesPermit } from "../batching/members.ts";
 import type { AttemptName } from "../flows/flow.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { isOnAny } from "../on-worker.ts";
@@ -18,7 +18,7 @@ export interface NoteOverdueRequest {
   readonly attempts: readonly AttemptName[];
 }
 
-/** Below the entry's level, the attempt keeps its place too. The worker repeats its list, so a later request frees it. */
+/** Below the entry's level, the attempt keeps its permit too. The worker repeats its list, so a later request frees it. */
 export function noteOverdue(turn: Turn, request: NoteOverdueRequest): Answer {
   const { state } = turn;
   const worker = state.workers.get(request.worker);
@@ -26,7 +26,7 @@ export function noteOverdue(turn: Turn, request: NoteOverdueRequest): Answer {
   for (const name of request.attempts) {
     const { task, attempt } = name;
     const job = jobRunningOn(state, worker, name);
-    if (job && !isOverdue(state, job, task) && takesPlace(state, job, task))
+    if (job && !isOverdue(state, job, task) && takesPermit(state, job, task))
       emit(turn, { kind: "attemptOverdue", v: 1, job: job.number, task, attempt });
   }
   return { ok: true };

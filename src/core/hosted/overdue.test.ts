@@ -18,7 +18,7 @@ function noteOverdue(
   return cluster.entries.filter(({ kind }) => kind === "attemptOverdue").length;
 }
 
-/** One job runs, the next waits for its key, and two more wait for its place. */
+/** One job runs, the next waits for its key, and two more wait for its permit. */
 function crowded(limit: "worker" | "queue", hold = false) {
   const cluster = new HostedCluster();
   const worker = cluster.host({ queues: { mail: limit === "worker" ? 1 : 10 } });
@@ -34,7 +34,7 @@ function crowded(limit: "worker" | "queue", hold = false) {
 describe.each(["worker", "queue"] as const)(
   "under the limit of a %s, an overdue attempt",
   (limit) => {
-    test.each([false, true])("frees its place, but not its key (ordered: %s)", (hold) => {
+    test.each([false, true])("frees its permit, but not its key (ordered: %s)", (hold) => {
       const { cluster, worker, first, others, running } = crowded(limit, hold);
       expect(running()).toEqual([true, false, false, false]);
       noteOverdue(cluster, worker, first);
@@ -45,7 +45,7 @@ describe.each(["worker", "queue"] as const)(
       expect(running()).toEqual([false, true, false, false]);
     });
 
-    test("stays overdue through a cancel and a snapshot, and frees no second place when it ends", () => {
+    test("stays overdue through a cancel and a snapshot, and frees no second permit when it ends", () => {
       const { cluster, worker, first, next, others } = crowded(limit);
       noteOverdue(cluster, worker, first);
       cluster.cancel(first);
@@ -62,7 +62,7 @@ describe.each(["worker", "queue"] as const)(
   },
 );
 
-test("an attempt that was cancelled before it became overdue frees its place too", () => {
+test("an attempt that was cancelled before it became overdue frees its permit too", () => {
   const { cluster, worker, first, next, others } = crowded("worker");
   cluster.cancel(first);
   noteOverdue(cluster, worker, first);
@@ -87,7 +87,7 @@ test.each(["times out", "succeeds", "is lost"])(
   },
 );
 
-test("a parent that sleeps lends its place only once, before or after it is overdue", () => {
+test("a parent that sleeps lends its permit only once, before or after it is overdue", () => {
   const cluster = new HostedCluster();
   const worker = cluster.host();
   const job = enqueue(cluster, "send");
@@ -114,7 +114,7 @@ test("a report that is repeated, late or from another worker changes nothing", (
   expect([wrong, twice, noteOverdue(cluster, worker, first)]).toEqual([[0, 0], [1, 0], 0]);
 });
 
-test("at the previous release's level, an overdue attempt keeps its place, and its abandonment is not recorded", () => {
+test("at the previous release's level, an overdue attempt keeps its permit, and its abandonment is not recorded", () => {
   const { cluster, worker, first, running } = crowded("worker");
   cluster.state.featureLevel = lowestLevelCap;
   cluster.state.pin = "pin";

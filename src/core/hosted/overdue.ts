@@ -1,7 +1,7 @@
-// An attempt that has long ignored its abort on a hosted worker is overdue (H8). It lends its place on the worker and
+// An attempt that has long ignored its abort on a hosted worker is overdue (H8). It lends its permit on the worker and
 // in its queue, as a sleeping one does. Its code is still running, so it keeps its key and its task.
 //
-// It takes the place back just before it ends or is released, so whatever frees an attempt finds it awake.
+// It takes the permit back just before it ends or is released, so whatever frees an attempt finds it awake.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { lend, takeBack } from "../accounting.ts";
@@ -18,7 +18,7 @@ export function isOverdue({ workers }: State, job: Job, task: number): boolean {
 export function applyAttemptOverdue(state: State, { job: number, task }: AttemptOverdue): void {
   const job = jobNumbered(state, number);
   const worker = present(state.workers.get(workerOf(job.tasks, task)), "an attempt's worker");
-  // An attempt has only one place to lend.
+  // An attempt has only one permit to lend.
   stopWaiting(state, job, task);
   lend(state, worker, job);
   setOverdue(state, worker, job, [...(worker.overdue?.get(number) ?? []), task]);

@@ -115,7 +115,7 @@ test("a job is poison even if each of its crashes also ends the master, as in a 
   expect(bad.tasks.run?.reason[0]).toBe(endReasons.poison.code);
 });
 
-test("a suspect needs a free place too", () => {
+test("a suspect needs a free permit too", () => {
   const { cluster, crash, rest } = application(1);
   const suspect = enqueue(cluster, "send");
   crash(2);

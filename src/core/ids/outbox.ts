@@ -8,9 +8,9 @@ import type { State } from "../state.ts";
 /** No key of a request can name this client, because of the space. */
 export const outboxClient = "the outbox";
 
-/** The receipt for the row at `place` in a round. A round must be smaller than a client's window of keys. */
-export function receiptFor(state: State, row: string, place: number): RequestKey {
-  const n = (state.clients.get(outboxClient)?.highest ?? 0) + 1 + place;
+/** The receipt for the row at `index` in a round. A round must be smaller than a client's window of keys. */
+export function receiptFor(state: State, row: string, index: number): RequestKey {
+  const n = (state.clients.get(outboxClient)?.highest ?? 0) + 1 + index;
   return { kind: "client", client: outboxClient, n, fingerprint: row };
 }
 

@@ -89,7 +89,7 @@ function createKeys(spec: JobSettings): JobKeys {
   return { classKey, shareKey: shareKeyOf(spec), parentKey: parentKeyOf({ classKey, spec }) };
 }
 
-/** `spec` is the kind's with a job's own fields. Of those, only a child's place changes the keys. */
+/** `spec` is the kind's with a job's own fields. Of those, only a child's position changes the keys. */
 export function keysOf(kind: Kind, spec: JobSettings): JobKeys {
   const { childOf } = spec;
   if (!childOf) return kind.keys;

@@ -40,9 +40,9 @@ export function workOfNamedTask({ kinds }: State, task: string): Work {
 function sumOf(tallies: readonly Tally[]): Work {
   const work = { jobs: noPhaseCounts(), tasks: noPhaseCounts() };
   for (const { jobs, tasks } of tallies) {
-    for (const [place, phase] of jobPhases.entries()) {
-      work.jobs[phase] += jobs[place] ?? 0;
-      work.tasks[phase] += tasks[place] ?? 0;
+    for (const [index, phase] of jobPhases.entries()) {
+      work.jobs[phase] += jobs[index] ?? 0;
+      work.tasks[phase] += tasks[index] ?? 0;
     }
   }
   return work;
@@ -71,7 +71,7 @@ const open = jobPhases.indexOf("open");
 
 /** Returns undefined for a job that has ended. */
 export function phaseOf(job: ScannedJob): JobPhase | undefined {
-  return job.ended === "" ? jobPhases[placeOf(job)] : undefined;
+  return job.ended === "" ? jobPhases[indexOf(job)] : undefined;
 }
 
 /** Returns undefined unless the task is `waiting` or in `backoff`, the two states that cover several phases. */
@@ -85,7 +85,7 @@ export function phaseOfTask(job: ScannedJob, task: number): JobPhase | undefined
 }
 
 /** Of several tasks, the one that is furthest along decides. */
-function placeOf(job: ScannedJob): number {
+function indexOf(job: ScannedJob): number {
   if (isPacked(job)) return jobPhases.indexOf(job.phase);
   const { counts } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) > 0) return running;
@@ -117,14 +117,14 @@ function hasUpstream({ waitsFor, spec }: Job): boolean {
 /** Call this with -1 before anything changes that decides a job's kind or a phase, and with 1 afterward. */
 export function countPhase(job: ScannedJob, sign: 1 | -1): void {
   if (job.ended !== "") return;
-  const place = placeOf(job);
+  const index = indexOf(job);
   const { phases, tallies, watched } = job.kind;
   if (watched.tenants.size > 0 && watched.tenants.has(job.spec.tenant ?? ""))
     watched.changed.add(job.number);
-  add(phases, place + (isChild(job) ? jobPhases.length : 0), sign);
+  add(phases, index + (isChild(job) ? jobPhases.length : 0), sign);
   for (const { jobs, tasks } of tallies) {
-    add(jobs, place, sign);
-    if (isPacked(job)) add(tasks, place, sign);
+    add(jobs, index, sign);
+    if (isPacked(job)) add(tasks, index, sign);
     else countTasks(tasks, job, sign);
   }
 }
@@ -173,11 +173,11 @@ function countTasks(tasks: number[], job: ScannedJob, sign: 1 | -1): void {
   add(tasks, retrying, sign * (backoff - heldTasks - suspendedTasks - parkedIn(job)));
 }
 
-function add(counts: number[], place: number, change: number): void {
-  if (change !== 0) counts[place] = (counts[place] ?? 0) + change;
+function add(counts: number[], index: number, change: number): void {
+  if (change !== 0) counts[index] = (counts[index] ?? 0) + change;
 }
 
-/** The counters of a new kind. Its own have one place per phase, and then the same for children. */
+/** The counters of a new kind. Its own have one counter per phase, and then the same for children. */
 export function createCounters(kinds: Kinds, spec: JobSettings): Pick<Kind, "phases" | "tallies"> {
   const tallies = homesOf(kinds, spec).map(([home, name]) => {
     const tally = home.get(name) ?? { kinds: 0, jobs: zeros(), tasks: zeros() };

@@ -142,7 +142,7 @@ describe("a full queue", () => {
     expect(enqueue({ ...mail, queue: other.queue }).ok).toBe(true);
   });
 
-  test("makes no task wait that cannot release its place", () => {
+  test("makes no task wait that cannot release its permit", () => {
     const { cluster, enqueue, to } = full({}, () => other);
     cluster.state.featureLevel = 11;
     expect(enqueue({ ...mail, queue: to }).ok).toBe(true);

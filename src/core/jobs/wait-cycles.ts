@@ -55,8 +55,8 @@ export function isOfLaggingHook(turn: Turn, sender: Job): boolean {
  */
 function heldUpBy(turn: Turn, sender: Job): Set<string> | undefined {
   const { state } = turn;
-  const keepsPlace = sender.spec.gang !== undefined || !mayWrite(state, "roomAwaited");
-  if (keepsPlace || isOfLaggingHook(turn, sender)) return undefined;
+  const keepsPermit = sender.spec.gang !== undefined || !mayWrite(state, "roomAwaited");
+  if (keepsPermit || isOfLaggingHook(turn, sender)) return undefined;
   const names = new Set<string>();
   for (const job of [sender, ...jobsAbove(state, sender.spec)]) {
     for (const spec of [job.spec, ...followersOf(state, job)])

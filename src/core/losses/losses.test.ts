@@ -83,7 +83,7 @@ describe("an earlier job", () => {
     expect(cluster.statesOf(...gangs)).toBe("aa aa");
   });
 
-  test("keeps its place before a new job with its ordered key", () => {
+  test("keeps its position before a new job with its ordered key", () => {
     const cluster = new LossCluster();
     const spec = { concurrency: { key: "k", limit: 1, hold: true } } as const;
     const jobs = [cluster.submit({ spec }), cluster.loseAt().submit({ spec })];

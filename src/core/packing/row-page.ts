@@ -41,8 +41,8 @@ export class RowPage implements PageRows<Job, PackedJob> {
   #phases = 0;
   #kinds = 0;
   #hasStarted = false;
-  /** The place and the offset of the row that was found last. Most look-ups go through a page in order. */
-  #lastPlace = 0;
+  /** The position and the offset of the row that was found last. Most look-ups go through a page in order. */
+  #lastIndex = 0;
   #lastOffset = 0;
 
   constructor(state: State, key: number, rows: Uint8Array) {
@@ -60,8 +60,8 @@ export class RowPage implements PageRows<Job, PackedJob> {
   }
 
   has(number: JobNumber): boolean {
-    const place = number % jobsPerPage;
-    return ((this.#bits[Math.floor(place / bitsPerWord)] ?? 0) & (1 << place)) !== 0;
+    const index = number % jobsPerPage;
+    return ((this.#bits[Math.floor(index / bitsPerWord)] ?? 0) & (1 << index)) !== 0;
   }
 
   mayHave({ started, kinds = -1 }: RowHints): boolean {
@@ -70,14 +70,14 @@ export class RowPage implements PageRows<Job, PackedJob> {
 
   find(number: JobNumber): Row | undefined {
     if (!this.has(number)) return undefined;
-    const [rows, place] = [this.#read(), number % jobsPerPage];
+    const [rows, index] = [this.#read(), number % jobsPerPage];
     const reader = new ByteReader(
       rows,
-      place < this.#lastPlace ? this.#offsetOf(rows, number) : this.#lastOffset,
+      index < this.#lastIndex ? this.#offsetOf(rows, number) : this.#lastOffset,
     );
     let start = reader.offset;
     while (skipRow(reader) < number) start = reader.offset;
-    [this.#lastPlace, this.#lastOffset, reader.offset] = [place, start, start];
+    [this.#lastIndex, this.#lastOffset, reader.offset] = [index, start, start];
     return new Row(this.#state, rows, reader);
   }
 
@@ -147,9 +147,9 @@ export class RowPage implements PageRows<Job, PackedJob> {
   }
 
   #flip(number: JobNumber): void {
-    const place = number % jobsPerPage;
-    const word = Math.floor(place / bitsPerWord);
-    this.#bits[word] = (this.#bits[word] ?? 0) ^ (1 << place);
+    const index = number % jobsPerPage;
+    const word = Math.floor(index / bitsPerWord);
+    this.#bits[word] = (this.#bits[word] ?? 0) ^ (1 << index);
   }
 }
 

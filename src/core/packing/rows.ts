@@ -442,9 +442,9 @@ export class Row implements PackedJob {
     return this.#atNumber(numberNames.indexOf(name)).zigzag();
   }
 
-  #atNumber(place: number): ByteReader {
+  #atNumber(index: number): ByteReader {
     const reader = new ByteReader(this.#rows, this.#restAt);
-    reader.skip(place);
+    reader.skip(index);
     return reader;
   }
 }

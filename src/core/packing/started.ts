@@ -16,8 +16,8 @@ export function countStarted({ packing: { started } }: State, job: ScannedJob, s
   const phase = phaseOf(job);
   if (!phase || !hasStarted(job)) return;
   const counts = started.get(job.kind) ?? Array.from({ length: 2 * jobPhases.length }, () => 0);
-  const place = placeOf(phase, isChild(job));
-  counts[place] = (counts[place] ?? 0) + sign;
+  const index = indexOf(phase, isChild(job));
+  counts[index] = (counts[index] ?? 0) + sign;
   if (counts.some(Boolean)) started.set(job.kind, counts);
   else started.delete(job.kind);
 }
@@ -28,9 +28,9 @@ export function startedRows(
   phase: JobPhase,
   areChildren: boolean,
 ): number {
-  return state.packing.started.get(kind)?.[placeOf(phase, areChildren)] ?? 0;
+  return state.packing.started.get(kind)?.[indexOf(phase, areChildren)] ?? 0;
 }
 
-function placeOf(phase: JobPhase, areChildren: boolean): number {
+function indexOf(phase: JobPhase, areChildren: boolean): number {
   return jobPhases.indexOf(phase) + (areChildren ? jobPhases.length : 0);
 }

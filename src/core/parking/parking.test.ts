@@ -65,7 +65,7 @@ describe("a parked job", () => {
     expect([shop.recorded, shop.where(job)]).toEqual([["over charge"], "parked"]);
   });
 
-  test("keeps its ordered key, and frees a plain key and its place in the queue", () => {
+  test("keeps its ordered key, and frees a plain key and its position in the queue", () => {
     const shop = new ParkingCluster(assertState);
     shop.worker("w1", { cpu: 8_000 });
     const plain = { concurrency: { key: "plain", limit: 1 } };

@@ -8,7 +8,7 @@ import { taskState } from "../../protocol/model.ts";
 import { versionFloor } from "../apps/fallback.ts";
 import { rankOn } from "../apps/ranks.ts";
 import { stateOf } from "../columns.ts";
-import { placesOf } from "../hosted/places.ts";
+import { permitsOf } from "../hosted/permits.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { addTimer } from "../timers.ts";
@@ -111,7 +111,7 @@ function candidatesFor(state: State, job: Job, time: number): Candidates {
   for (const worker of job.spec.code.kind === "app" ? state.workers.values() : []) {
     if (worker.state !== "active" && worker.state !== "suspect") continue;
     if (!couldEverRun(state, job, worker)) continue;
-    if (worker.hosted && placesOf(worker.hosted, job).limit === 0) continue;
+    if (worker.hosted && permitsOf(worker.hosted, job).limit === 0) continue;
     const code = codeIdOf(worker);
     const startTime = Math.max(startTimeOf(state, worker), byCode.get(code)?.startTime ?? 0);
     byCode.set(code, { code, rank: rankOn(state, worker), startTime });

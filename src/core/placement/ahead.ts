@@ -4,7 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { fitCount } from "../accounting.ts";
 import { keyOfClass } from "../classes.ts";
-import { competeOn } from "../hosted/places.ts";
+import { competeOn } from "../hosted/permits.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import { needsWhatSleepersKeep } from "../flows/sleep.ts";
@@ -57,14 +57,14 @@ function sleeps({ flow }: Job): boolean {
   return flow !== null && (flow.hasSlept || flow.asleepOn.size > 0);
 }
 
-/** The same for attempts that may wait for long, which must not hold a key or miss an open place. */
+/** The same for attempts that may wait for long, which must not hold a key or miss an open permit. */
 export function mayAssignAhead(state: State, job: Job): boolean {
   return job.spec.concurrency === null && !isShared(job) && mayWait(state, job);
 }
 
 /** Whether a short attempt runs on the worker whose end makes room for the job. A wait behind long ones is pointless. */
 export function hasShortBefore(state: State, job: Job, worker: Worker): boolean {
-  if (worker.hosted) return hasShortInPlaces(state, job, worker);
+  if (worker.hosted) return hasShortOnPermits(state, job, worker);
   if (hasShortAmong(state, job, worker, worker.alone)) return true;
   return worker.sharing.size > 0 && hasShortAmong(state, job, worker, worker.active.keys());
 }
@@ -80,7 +80,7 @@ function hasShortAmong(state: State, job: Job, worker: Worker, active: Iterable<
   return false;
 }
 
-function hasShortInPlaces(state: State, job: Job, worker: Worker): boolean {
+function hasShortOnPermits(state: State, job: Job, worker: Worker): boolean {
   for (const number of worker.active.keys()) {
     const other = present(state.jobs.get(number), "job of an active attempt");
     if (isShort(other) && competeOn(worker, job, other)) return true;

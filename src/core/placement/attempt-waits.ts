@@ -2,7 +2,7 @@
 
 import type { AttemptName } from "../flows/flow.ts";
 
-/** An attempt that is waiting for jobs, and so may lend its place. */
+/** An attempt that is waiting for jobs, and so may lend its permit. */
 export interface Lender extends AttemptName {
   /** By job number. Some of the jobs may have ended. */
   readonly awaited: ReadonlyMap<number, unknown>;

@@ -5,7 +5,7 @@ import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { appWorker, enqueue } from "../apps/apps.fixture.ts";
 import { HostedCluster, hostedInfo, shop } from "../hosted/hosted.fixture.ts";
 import { mayLinger } from "../steps/lingering.ts";
-import { isRoomAwaited, wantedPlaces } from "./awaited-room.ts";
+import { isRoomAwaited, wantedPermits } from "./awaited-room.ts";
 
 /** One job of `send` runs on a worker with two places for mail, and one for the default queue. */
 function running(given: GivenOptions = {}) {
@@ -19,7 +19,7 @@ function running(given: GivenOptions = {}) {
     isAwaited() {
       const own = cluster.workerOf(worker);
       const isAwaited = isRoomAwaited(state, job, own);
-      expect(isRoomAwaited(state, job, own, wantedPlaces(state, own))).toBe(isAwaited);
+      expect(isRoomAwaited(state, job, own, wantedPermits(state, own))).toBe(isAwaited);
       return isAwaited;
     },
     lingers(ms = 10, type: "sleep" | "wait" = "sleep", records = 1) {

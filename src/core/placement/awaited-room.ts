@@ -1,10 +1,10 @@
 // Says whether any task is waiting for the room that an attempt occupies. If none is, the attempt's outcome need not be
 // committed immediately (L12), and a short wait need not end the attempt (Q5).
 //
-// The answer errs toward yes. It is no for a backlog that waits for a rate, a pause, another key or other places, because
+// The answer errs toward yes. It is no for a backlog that waits for a rate, a pause, another key or other permits, because
 // the end of this attempt would not start any of it.
 
-import { placesOf } from "../hosted/places.ts";
+import { permitsOf } from "../hosted/permits.ts";
 import { frontOf } from "../job-line.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -12,7 +12,7 @@ import { mayBeQueued } from "./borrow.ts";
 import { couldEverRun, queueRoom } from "./filters.ts";
 import { isHoldAwaited } from "../call-limits/step-waits.ts";
 
-/** With `wanted` from `wantedPlaces`, the answer needs no scan of the queues. */
+/** With `wanted` from `wantedPermits`, the answer needs no scan of the queues. */
 export function isRoomAwaited(
   state: State,
   job: Job,
@@ -22,21 +22,21 @@ export function isRoomAwaited(
   if (mayBeQueued(worker, job) || isKeyAwaited(state, job) || isLimitAwaited(state, job))
     return true;
   if (isHoldAwaited(state, job)) return true;
-  // A suspect and a borrower also block tasks that need other places (H7, F15).
+  // A suspect and a borrower also block tasks that need other permits (H7, F15).
   const blocksAll = job.suspects !== undefined || (worker.loans?.size ?? 0) > 0;
-  const own = placesOn(worker, job);
+  const own = permitsOn(worker, job);
   if (wanted) return blocksAll ? wanted.size > 0 : wanted.has(own);
   for (const other of nextJobs(state))
-    if ((blocksAll || placesOn(worker, other) === own) && couldEverRun(state, other, worker))
+    if ((blocksAll || permitsOn(worker, other) === own) && couldEverRun(state, other, worker))
       return true;
   return false;
 }
 
-/** The worker's places that any task is waiting for. */
-export function wantedPlaces(state: State, worker: Worker): Set<string> {
+/** The worker's permits that any task is waiting for. */
+export function wantedPermits(state: State, worker: Worker): Set<string> {
   const wanted = new Set<string>();
   for (const job of nextJobs(state))
-    if (couldEverRun(state, job, worker)) wanted.add(placesOn(worker, job));
+    if (couldEverRun(state, job, worker)) wanted.add(permitsOn(worker, job));
   return wanted;
 }
 
@@ -54,11 +54,11 @@ function isLimitAwaited(state: State, job: Job): boolean {
   return false;
 }
 
-function placesOn({ hosted }: Worker, job: Job): string {
-  return hosted ? placesOf(hosted, job).key : "";
+function permitsOn({ hosted }: Worker, job: Job): string {
+  return hosted ? permitsOf(hosted, job).key : "";
 }
 
-/** The jobs that lack only a place. */
+/** The jobs that lack only a permit. */
 function* nextJobs(state: State): Generator<Job> {
   for (const [queue, classes] of state.classesOf) {
     if (queueRoom(queue) === 0) continue;

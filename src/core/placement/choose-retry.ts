@@ -5,7 +5,7 @@ import type { Job, TaskClass } from "../state.ts";
 import { chooseWorker, mayTake, shapeOf, type Choice, type PlacementCapacity } from "./choose.ts";
 import { eligibleForRetry } from "./filters.ts";
 
-/** In order: a free worker that the task does not avoid, a free one that it has waited out, and a place ahead. */
+/** In order: a free worker that the task does not avoid, a free one that it has waited out, and a permit ahead. */
 export function chooseForRetry(
   room: PlacementCapacity,
   job: Job,

@@ -12,9 +12,9 @@ import { servicesQueue } from "../../protocol/model/services.ts";
 import { fitCount, freeSlots, roomNow, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
-import { freePlaces, placesOf } from "../hosted/places.ts";
+import { freePermits, permitsOf } from "../hosted/permits.ts";
 import { probationLeft, waitsAsSuspect } from "../hosted/suspects.ts";
-import { freesRoomSoon, isShared, openPlaces, perSlotOf } from "../sharing.ts";
+import { freesRoomSoon, isShared, openPermits, perSlotOf } from "../sharing.ts";
 import type { HostedUse, Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import {
@@ -268,7 +268,7 @@ export function hasRoom(worker: Worker, job: Job): boolean {
   return roomNow(worker, job, 1) > 0;
 }
 
-/** The best worker with free capacity: by preferred labels, an open shared place, emptiness, then lowest number. */
+/** The best worker with free capacity: by preferred labels, an open shared permit, emptiness, then lowest number. */
 function chooseFree(
   room: PlacementCapacity,
   shape: Shape,
@@ -277,7 +277,7 @@ function chooseFree(
   avoided: readonly number[],
   stuck: readonly TaskClass[],
 ): Worker | undefined {
-  // Leave a shared slot's open places empty if a blocked class needs its resources. Otherwise a steady stream of
+  // Leave a shared slot's open permits empty if a blocked class needs its resources. Otherwise a steady stream of
   // tasks would keep the slot alive forever and starve that class.
   const yields = (worker: Worker) =>
     isShared(job) && freeSlots(worker, job, 1) === 0 && givesWay(room.state, job, worker, stuck);
@@ -345,18 +345,18 @@ export function preferredCount(job: Job, worker: Worker): number {
 }
 
 /**
- * Scores a worker apart from its labels. An open place in a shared slot uses no additional resources, so its 5,000
+ * Scores a worker apart from its labels. An open permit in a shared slot uses no additional resources, so its 5,000
  * points outweigh any emptiness (at most 1,001), but not a preferred label (10,000).
  */
 function appeal(job: Job, worker: Worker): number {
-  return emptiness(job, worker) + (openPlaces(worker, job) > 0 ? 5_000 : 0);
+  return emptiness(job, worker) + (openPermits(worker, job) > 0 ? 5_000 : 0);
 }
 
-/** A score from 1 to 1001: one plus the free thousandths of the job's scarcest amount, or of its places. */
+/** A score from 1 to 1001: one plus the free thousandths of the job's scarcest amount, or of its permits. */
 export function emptiness(job: Job, worker: Worker): number {
   if (worker.hosted) {
-    const limit = Math.max(1, placesOf(worker.hosted, job).limit);
-    return Math.floor((freePlaces(worker.hosted, job) * 1000) / limit) + 1;
+    const limit = Math.max(1, permitsOf(worker.hosted, job).limit);
+    return Math.floor((freePermits(worker.hosted, job) * 1000) / limit) + 1;
   }
   let least = 1000;
   for (const [name] of job.amounts) {
@@ -422,7 +422,7 @@ export function roomAhead(
 ): number {
   if (hasRoom(worker, job) || !freesRoomSoon(worker, job)) return 0;
   if (worker.ahead.length >= limits.aheadRunsMax) return 0;
-  if (worker.hosted) return roomAheadOfPlaces(room, worker, worker.hosted, job, window);
+  if (worker.hosted) return roomAheadOfPermits(room, worker, worker.hosted, job, window);
   const slots = slotCount(worker, job.amounts, 1_000_000);
   const countMax = Math.max(slots * (limits.aheadPerSlotMax - 1), limits.aheadPerWorker);
   const isSmall = goesByKind(job);
@@ -439,7 +439,7 @@ export function roomAhead(
 }
 
 /** The same on a hosted worker, where each limit has a window of its own (S15). */
-function roomAheadOfPlaces(
+function roomAheadOfPermits(
   room: PlacementCapacity,
   worker: Worker,
   hosted: HostedUse,
@@ -448,10 +448,10 @@ function roomAheadOfPlaces(
 ): number {
   // A loss counts against attempts that are ahead too, so only a task's first loss may find it there (H7).
   if (job.suspects || job.data !== null || !hasShortBefore(room.state, job, worker)) return 0;
-  const { key, limit } = placesOf(hosted, job);
+  const { key, limit } = permitsOf(hosted, job);
   const byTime = (window.perSlot * limits.hostedAheadMs) / limits.aheadMs / perSlotOf(job);
-  const perPlace = Math.min(Math.floor(byTime), limits.hostedAheadPerPlaceMax);
-  const whole = Math.min(limit * perPlace, window.perWorker, smallWindow(worker, room.time));
+  const perPermit = Math.min(Math.floor(byTime), limits.hostedAheadPerPlaceMax);
+  const whole = Math.min(limit * perPermit, window.perWorker, smallWindow(worker, room.time));
   return refill(worker.aheadIn.get(key) ?? 0, whole);
 }
 

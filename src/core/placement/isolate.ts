@@ -4,7 +4,7 @@
 // - Suspects go first, so a worker that has just restarted is still empty for them.
 // - If no worker is empty, one at a time is closed until it is. A steady stream of tasks would never leave one empty.
 // - A suspect waits only for `isolationMs`, and closes its worker only for as long. Some tasks run for days.
-// - Replicas and sleeping attempts stay on a closed worker, and an attempt may still lend its place there (F15).
+// - Replicas and sleeping attempts stay on a closed worker, and an attempt may still lend its permit there (F15).
 
 import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";

@@ -13,7 +13,7 @@ import { processesOn } from "../slot-limit.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { AttemptWaits, Lender } from "./attempt-waits.ts";
 
-/** The number of loans between the attempt and the one that owns its place. */
+/** The number of loans between the attempt and the one that owns its permit. */
 export function depthOf({ loans }: Worker, attempt: AttemptName): number {
   let depth = 0;
   for (let link = attempt; depth < limits.childDepthMax; depth++) {

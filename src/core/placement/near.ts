@@ -218,7 +218,7 @@ function mostAmong(local: LocalBytes, workers: Pick<ReadonlySet<number>, "has">)
 /** Tasks that return blobs go out in short runs, so that every worker is near some first tasks of a paired job. */
 const makersPerRun = 2;
 
-/** How many tasks go along with the pair's, because their data is in the same places. */
+/** How many tasks go along with the pair's, because their data is in the same locations. */
 function runFrom({ room, nearness }: Head, { job, task }: Task, most: number): number {
   const makesBlobs = job.data?.lastBlob !== "" && !isTiny(job);
   const ready = readyRun(job.tasks, task, makesBlobs ? Math.min(most, makersPerRun) : most);

@@ -230,7 +230,7 @@ function takenBy(helper: Worker, job: Job, backlog: number): number {
 }
 
 function couldHelp({ state, time }: Turn, job: Job, busy: Worker, helper: Worker): boolean {
-  // An open place may be left empty for a class that waits (S9).
+  // An open permit may be left empty for a class that waits (S9).
   const room = state.classes.size > 0 ? freeSlots(helper, job, 1) : fitCount(helper, job, 1);
   if (room === 0) return false;
   const own = classFor(state, job);

@@ -6,8 +6,8 @@ import type { JobSettings, TaskClass, Worker } from "../state.ts";
 
 type QueueAndPriority = Pick<JobSettings, "queue" | "priority">;
 
-export function isTaken(takes: Takes | undefined, place: QueueAndPriority): boolean {
-  return takes === undefined || notTakenText(takes, place) === undefined;
+export function isTaken(takes: Takes | undefined, target: QueueAndPriority): boolean {
+  return takes === undefined || notTakenText(takes, target) === undefined;
 }
 
 /** Says why a worker does not take the job, or returns undefined if it does. */

@@ -116,7 +116,7 @@ describe("a retry", () => {
     expect(job.ended).toBe("failed");
   });
 
-  it("does not wait for a worker that is cordoned, lacks the task or has no places", () => {
+  it("does not wait for a worker that is cordoned, lacks the task or has no permits", () => {
     const cluster = new RetryCluster();
     const [only, worker] = [cluster.host(), cluster.host()];
     cluster.ask({ kind: "drain", worker, deadlineMs: 0, exit: false, undo: false });
@@ -155,7 +155,7 @@ describe("a retry", () => {
     expect(cluster.all([map, later])).toBe("aaar");
   });
 
-  it("keeps its place among the jobs of its concurrency key", () => {
+  it("keeps its position among the jobs of its concurrency key", () => {
     const cluster = new RetryCluster();
     cluster.join("w", { cpu: 4_000 });
     const submit = (key: string) =>

@@ -2,7 +2,11 @@
 // the job's columns say where a replica runs. This file has the rest.
 
 import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
-import type { ReplicaPlace, ServedFunction, ServiceRoute } from "../../protocol/model/services.ts";
+import type {
+  ReplicaEndpoint,
+  ServedFunction,
+  ServiceRoute,
+} from "../../protocol/model/services.ts";
 
 export interface Service {
   record: ServiceRecord;
@@ -69,7 +73,7 @@ export interface ReplicaRecord {
   /** The cluster time and the batch at which the attempt first became ready. Both are -1 if it never did. */
   readonly readyTime: number;
   readonly readyIndex: number;
-  readonly place: ReplicaPlace | null;
+  readonly place: ReplicaEndpoint | null;
   /** How often the task has ended by itself in a row, and the last reason in words. */
   readonly ends: number;
   readonly lastEnd: string;

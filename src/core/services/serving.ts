@@ -1,7 +1,7 @@
 // Records what workers and gateways say about replicas. Whatever is about an attempt that no longer runs is
 // ignored, and what is already known makes no entry. So both may be said late, and twice.
 
-import type { ReplicaPlace, ServedFunction } from "../../protocol/model/services.ts";
+import type { ReplicaEndpoint, ServedFunction } from "../../protocol/model/services.ts";
 import { changeReplica, failNext, runningRecord, serviceOf } from "./service-record.ts";
 import { setRecord, withVersion } from "./service-record.ts";
 import type { Answer } from "../refusal.ts";
@@ -25,7 +25,7 @@ export interface ServingReplica extends ReplicaAttempt {
   readonly isBusy?: boolean;
   /** An address beyond loopback on which it listens. */
   readonly exposed?: string | undefined;
-  readonly place: ReplicaPlace;
+  readonly place: ReplicaEndpoint;
   readonly functions: readonly ServedFunction[];
 }
 
@@ -56,7 +56,7 @@ export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRe
     if (isBusy) proveAgain(turn, service, job);
     // A replica that recovers before its replacement is ready may stay.
     const to = said === "sick" && before?.state === "replacing" ? "replacing" : said;
-    if (before?.state === to && isSamePlace(before.place, place)) continue;
+    if (before?.state === to && isSameEndpoint(before.place, place)) continue;
     const { local, via, pin } = place;
     changeReplica(turn, { job: number, task, attempt, state: to, place: { local, via, pin } });
   }
@@ -87,7 +87,7 @@ function learnFunctions(
   return text === undefined;
 }
 
-function isSamePlace(a: ReplicaPlace | null, b: ReplicaPlace): boolean {
+function isSameEndpoint(a: ReplicaEndpoint | null, b: ReplicaEndpoint): boolean {
   return a?.local === b.local && a.via === b.via && a.pin === b.pin;
 }
 

@@ -1,4 +1,4 @@
-// Spreads the replicas of a version over zones, hosts and workers (V10). Starting fills the emptiest place, and
+// Spreads the replicas of a version over zones, hosts and workers (V10). Starting fills the emptiest failure domain, and
 // stopping takes from the fullest.
 
 import { fitCount } from "../accounting.ts";
@@ -16,12 +16,13 @@ export class Spread {
   }
 
   add(worker: Worker | undefined, count: number): void {
-    for (const key of placesOf(worker)) this.#counts.set(key, (this.#counts.get(key) ?? 0) + count);
+    for (const key of domainsOf(worker))
+      this.#counts.set(key, (this.#counts.get(key) ?? 0) + count);
   }
 
   /** The replicas in the worker's zone, on its host, and on the worker itself. */
   around(worker: Worker | undefined): number[] {
-    return placesOf(worker).map((key) => this.#counts.get(key) ?? 0);
+    return domainsOf(worker).map((key) => this.#counts.get(key) ?? 0);
   }
 
   emptiest(job: Job, workers: readonly Worker[]): Worker | undefined {
@@ -32,7 +33,7 @@ export class Spread {
     ]);
   }
 
-  /** The replica with the lowest rank. Among equals it is the one in the fullest place, with the highest number. */
+  /** The replica with the lowest rank. Among equals it is the one in the fullest failure domain, with the highest number. */
   fullest(replicas: readonly Replica[], rank: (replica: Replica) => number): Replica | undefined {
     return least(replicas, (replica) => [
       rank(replica),
@@ -42,7 +43,7 @@ export class Spread {
   }
 }
 
-function placesOf(worker: Worker | undefined): string[] {
+function domainsOf(worker: Worker | undefined): string[] {
   return worker ? [`z${zoneOf(worker)}`, `h${worker.info.hostname}`, `w${worker.number}`] : [];
 }
 

@@ -28,7 +28,7 @@ export function keyOwnersOf(state: State, job: Job): Job[] {
   return ordered.filter((one) => !one.spec.undoOf || one === ordered.at(-1));
 }
 
-/** The name of the line in which the job has a place of its own. */
+/** The name of the line in which the job has a position of its own. */
 export function lineNameOf(state: State, job: Job): string | number | undefined {
   const key = orderedKeyOf(job.spec);
   if (key === undefined) return undefined;

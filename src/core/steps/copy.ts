@@ -12,7 +12,7 @@ import {
 
 /** The records of one task of a part. */
 export interface StepsCopy {
-  /** The task's place in its part. */
+  /** The task's position in its part. */
   readonly at: number;
   readonly records: readonly StepRecord[];
   /** The stored payloads that the values name. */
@@ -21,7 +21,7 @@ export interface StepsCopy {
 
 /**
  * Keeps all that the function has continued past. A child belongs to the old job, so a finished invoke becomes a
- * step at the place of its child's end, which decides races. One without a value only names its child (Q14).
+ * step at the position of its child's end, which decides races. One without a value only names its child (Q14).
  */
 export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   const outcomes = outcomesIn(all);
@@ -77,7 +77,7 @@ export function knownSubmitsIn(all: readonly StepRecord[]): string[] {
 
 /**
  * An unfinished invoke may be all that the retry inherits, so it must keep the rank that pins the retry (U11). It also keeps
- * the place in the history at which it was first made, or a renamed invoke would get a second child.
+ * the position in the history at which it was first made, or a renamed invoke would get a second child.
  */
 function invokedRecord(record: StepRecord, began = record, first = began): StepRecord {
   const invoked = { type: "invoked", name: record.name, value: record.value } as const;
@@ -85,9 +85,9 @@ function invokedRecord(record: StepRecord, began = record, first = began): StepR
   const versionRank = began.call?.versionRank;
   const inputs = record.call?.inputs ?? began.call?.inputs;
   if (!versionRank && !inputs && !code) return invoked;
-  const place = { ...(cause !== undefined && { cause }), ...(isConcurrent && { isConcurrent }) };
+  const position = { ...(cause !== undefined && { cause }), ...(isConcurrent && { isConcurrent }) };
   const facts = { ...(versionRank && { versionRank }), ...(inputs && { inputs }) };
-  return { ...invoked, call: { code, after, ...place, ...facts } };
+  return { ...invoked, call: { code, after, ...position, ...facts } };
 }
 
 /** A replay never waits for a record without `call`, and the new run may not reach this one. */

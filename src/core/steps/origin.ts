@@ -23,7 +23,7 @@ export function endOfRun({ runs = [] }: Origin, task: number): number {
 
 /**
  * The origin of a retry of these tasks, which must ascend. The steps in `renew` get new keys, and so do all steps of
- * the tasks in `undone`, whose numbers move beyond those that any task has had. `places` are the tasks' numbers in
+ * the tasks in `undone`, whose numbers move beyond those that any task has had. `positions` are the tasks' numbers in
  * the retry, if it does not count them from 0.
  */
 export function originOfRetry(
@@ -31,12 +31,12 @@ export function originOfRetry(
   tasks: Iterable<number>,
   renew: readonly string[] = [],
   undone?: ReadonlySet<number>,
-  places?: Uint32Array,
+  positions?: Uint32Array,
 ): Origin {
   const runs: [task: number, offset: number][] = [];
   let index = 0;
   for (const task of tasks) {
-    const next = places?.[index] ?? index;
+    const next = positions?.[index] ?? index;
     const shift = undone?.has(task) ? limits.tasksPerJobMax : 0;
     const offset = taskOrigin(job, task).task + shift - next;
     if (offset !== (runs.at(-1)?.[1] ?? 0)) runs.push([next, offset]);

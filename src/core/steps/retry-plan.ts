@@ -8,8 +8,8 @@ import { rewind, type Rewind } from "./rewind.ts";
 export type RetryMode =
   /** `invoked` is like `resume`, for a child that its parent's retry has reached. */
   | { readonly kind: "resume" | "invoked" }
-  /** Like `invoked`, for a run that has all tasks of a submitted child. `places` are the retried ones' numbers in it. */
-  | { readonly kind: "submitted"; readonly places: Uint32Array }
+  /** Like `invoked`, for a run that has all tasks of a submitted child. `positions` are the retried ones' numbers in it. */
+  | { readonly kind: "submitted"; readonly positions: Uint32Array }
   | { readonly kind: "fromStart"; readonly keepsKeys?: boolean }
   | ({ readonly kind: "from" } & Rewind);
 

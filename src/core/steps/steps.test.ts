@@ -98,7 +98,7 @@ describe("recording", () => {
 });
 
 describe("a suspended task", () => {
-  test("frees its place and its key, is not charged, and does not fill its queue", () => {
+  test("frees its permit and its key, is not charged, and does not fill its queue", () => {
     const { cluster, job, worker } = suspended(key);
     expect([cluster.letters(job), jobStateOf(job), cluster.used(worker)]).toEqual([
       "b",

@@ -3,8 +3,8 @@
 
 import type { PayloadHash } from "../../protocol/ids.ts";
 
-export const places = ["database", "bucket"] as const;
-export type StoreLocation = (typeof places)[number];
+export const storeLocations = ["database", "bucket"] as const;
+export type StoreLocation = (typeof storeLocations)[number];
 
 export interface StoredObject {
   readonly place: StoreLocation;
@@ -19,7 +19,7 @@ export interface StoreList {
   readonly objects: Map<PayloadHash, StoredObject>;
   /** Key → the cluster time at which it was discarded, oldest first. No key returns from here. */
   readonly trash: Readonly<Record<StoreLocation, Map<string, number>>>;
-  /** The size of the objects in each place. */
+  /** The size of the objects in each location. */
   readonly bytes: Record<StoreLocation, number>;
   /** The sum of the hashes of all objects and of the trash, so that no digest walks through them. */
   sum: number;

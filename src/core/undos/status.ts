@@ -20,7 +20,7 @@ export function hasUndo(state: State, job: ScannedJob): boolean {
 export function mayChildHaveUndo({ kinds, definitions, removedUndos }: State): boolean {
   for (const { spec, phases } of kinds.byNumber.values()) {
     const { task } = spec;
-    if (!phases.some((jobs, place) => jobs > 0 && place >= jobPhases.length)) continue;
+    if (!phases.some((jobs, index) => jobs > 0 && index >= jobPhases.length)) continue;
     if (spec.undo || definitions.get(task)?.task.undo) return true;
     if (definitions.has(undoName(task)) || removedUndos.has(task)) return true;
   }

@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { CommandCode } from "../../protocol/model.ts";
 import { commandWords, type Word } from "./command-words.ts";
 import { contentHash, fileStats, hostId, stampOf } from "./file-state.ts";
-import { looksLikeScript, pathOf, type Place, scriptOnPath } from "./word-paths.ts";
+import { looksLikeScript, pathOf, type ExecContext, scriptOnPath } from "./word-paths.ts";
 
 /** Every task would read a common log again. */
 const logBytesMax = 256 * 2 ** 10;
@@ -28,16 +28,16 @@ type Command = Pick<CommandCode, "argv" | "fill" | "env" | "cwd">;
 export function namedPaths(code: Command, { searchesPath = true } = {}) {
   const wordsOf = commandWords(code);
   const programs = new Map<string, string | undefined>();
-  const programOf = ({ text, isCommon }: Word, place: Place) =>
+  const programOf = ({ text, isCommon }: Word, context: ExecContext) =>
     isCommon && searchesPath
-      ? programs.getOrInsertComputed(text, () => scriptOnPath(text, place))
+      ? programs.getOrInsertComputed(text, () => scriptOnPath(text, context))
       : undefined;
-  return (input: string, env: Place["env"]): Candidate[] => {
-    const place = { cwd: code.cwd, env };
+  return (input: string, env: ExecContext["env"]): Candidate[] => {
+    const context = { cwd: code.cwd, env };
     const found = new Map<string, Candidate>();
     for (const word of wordsOf(input)) {
       const { text: name, after } = word;
-      const [path, program] = [pathOf(name, place), programOf(word, place)];
+      const [path, program] = [pathOf(name, context), programOf(word, context)];
       if (program !== undefined)
         found.set(program, {
           name,
@@ -67,7 +67,7 @@ export function isScript({ path, isShared, isOutput }: Candidate): boolean {
   return isShared && !isOutput && looksLikeScript(path);
 }
 
-export type FileRecorder = (input: string, env: Place["env"]) => () => NamedFiles | undefined;
+export type FileRecorder = (input: string, env: ExecContext["env"]) => () => NamedFiles | undefined;
 
 /** Call the result before each task starts, and what that returns once the task has succeeded. */
 export function fileRecorder(code: Command): FileRecorder {

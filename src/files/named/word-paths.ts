@@ -3,7 +3,7 @@
 import { delimiter, isAbsolute, join, resolve } from "node:path";
 import { firstBytes, statsOf } from "./file-state.ts";
 
-export interface Place {
+export interface ExecContext {
   /** Without it, the command runs in a new directory, which has only the files that were sent. */
   readonly cwd?: string | undefined;
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -14,7 +14,7 @@ const systemPath = /^\/(?:dev|proc|sys|(?:usr\/)?s?bin)(?:\/|$)/;
 /** These name the attempt's own files. */
 const ownVariable = /^(?:SKEIN_\w+|TMPDIR|TE?MP)$/;
 
-export function pathOf(word: string, { cwd, env }: Place): string | undefined {
+export function pathOf(word: string, { cwd, env }: ExecContext): string | undefined {
   let isKnown = true;
   const expanded = word
     .replace(/^~(?=\/|$)/, "$HOME")
@@ -28,11 +28,11 @@ export function pathOf(word: string, { cwd, env }: Place): string | undefined {
 }
 
 /** Returns the program that PATH has for this word, if that is a script outside the system's directories. */
-export function scriptOnPath(word: string, place: Place): string | undefined {
+export function scriptOnPath(word: string, context: ExecContext): string | undefined {
   if (!/^\w[\w.+-]*$/.test(word)) return undefined;
-  for (const entry of place.env["PATH"]?.split(delimiter) ?? []) {
+  for (const entry of context.env["PATH"]?.split(delimiter) ?? []) {
     const named = join(entry, word);
-    const path = systemPath.test(named) ? named : pathOf(named, place);
+    const path = systemPath.test(named) ? named : pathOf(named, context);
     const stats = path === undefined ? undefined : statsOf(path);
     if (path === undefined || !stats?.isFile() || (stats.mode & 0o111n) === 0n) continue;
     return !systemPath.test(path) && firstBytes(path, 2) === "#!" ? path : undefined;

@@ -7,7 +7,7 @@ import type { Version } from "./call.ts";
 export const testKey = "the-key-for-calls";
 
 export interface ServiceShape extends Partial<Omit<TableService, "replicas">> {
-  /** A text is the replica's `local`. Its task is its place in the list, unless the replica names one. */
+  /** A text is the replica's `local`. Its task is its position in the list, unless the replica names one. */
   readonly replicas: readonly (string | Partial<TableReplica>)[];
   readonly version?: Partial<Version>;
 }
@@ -29,9 +29,9 @@ export function serviceOf({ replicas, version, ...rest }: ServiceShape): TableSe
     name: "web",
     routes: [{ host: "", path: "/" }],
     versions: [versionOf(version)],
-    replicas: replicas.map((one, place) => {
+    replicas: replicas.map((one, position) => {
       const given = typeof one === "string" ? { local: one } : one;
-      const { task = place } = given;
+      const { task = position } = given;
       const id = `${given.version ?? 1}.${task}.1`;
       return { id, task, version: 1, state: "ready", worker: `w${task}`, local: "", ...given };
     }),

@@ -9,7 +9,7 @@ import { isAbsent, methods, opPut, opRange, txn, txnAnswer } from "./messages.ts
 
 /** Whether no key is stored under the prefix. */
 export async function isPrefixEmpty(client: EtcdClient): Promise<boolean> {
-  const [key, end] = new JournalKeys(client.place.prefix).all;
+  const [key, end] = new JournalKeys(client.config.prefix).all;
   const look = txn({ success: [opRange({ key, end, keysOnly: true, limit: 1 })] });
   const { ranges } = txnAnswer(await client.call(methods.txn, look, { linear: "read" }));
   return ranges.every(({ values }) => values.length === 0);
@@ -20,7 +20,7 @@ export async function isPrefixEmpty(client: EtcdClient): Promise<boolean> {
  * journal has grown since. Returns false if the prefix holds anything else.
  */
 export async function beginEtcdJournal(client: EtcdClient, first: StoredBatch): Promise<boolean> {
-  const keys = new JournalKeys(client.place.prefix);
+  const keys = new JournalKeys(client.config.prefix);
   const begin = txn({
     compare: [isAbsent(...keys.all)],
     success: [

@@ -25,10 +25,10 @@ import { dialMembers, foreignCluster, hiddenLeader, noLeader, type DialResult } 
 import { EtcdRefusal } from "./errors.ts";
 import { credentials, headerOf, methods, opPut, range, statusAnswer } from "./messages.ts";
 import { tokenAnswer, txn, valueIs, type Header, type Status } from "./messages.ts";
-import type { EtcdPlace } from "./url.ts";
+import type { EtcdConfig } from "./url.ts";
 
 export interface EtcdClientOptions {
-  readonly logins: Logins<EtcdPlace>;
+  readonly logins: Logins<EtcdConfig>;
   readonly clock: Clock;
   readonly callMs?: number;
 }
@@ -54,12 +54,12 @@ const staleReadsMax = 5;
 const staleReadMs = 50;
 
 export class EtcdClient {
-  readonly logins: Logins<EtcdPlace>;
+  readonly logins: Logins<EtcdConfig>;
   /** Set while etcd refuses the user or the password. */
   loginRefusal: EtcdRefusal | undefined;
   /** Certificates and passwords are accepted at different times. */
-  readonly #tls: Rotation<EtcdPlace["tls"]>;
-  readonly #user: Rotation<Login<EtcdPlace>>;
+  readonly #tls: Rotation<EtcdConfig["tls"]>;
+  readonly #user: Rotation<Login<EtcdConfig>>;
   readonly #clock: Clock;
   readonly #callMs: number;
   #connection: EtcdConnection | undefined;
@@ -78,15 +78,15 @@ export class EtcdClient {
 
   constructor({ logins, clock, callMs = callMsDefault }: EtcdClientOptions) {
     this.logins = logins;
-    this.#tls = new Rotation(logins.first.place.tls);
+    this.#tls = new Rotation(logins.first.config.tls);
     this.#user = new Rotation(logins.first);
     this.#clock = clock;
     this.#callMs = callMs;
   }
 
-  get place(): EtcdPlace {
+  get config(): EtcdConfig {
     const tls = this.#tls.accepted;
-    return { ...this.logins.first.place, ...(tls && { tls }) };
+    return { ...this.logins.first.config, ...(tls && { tls }) };
   }
 
   get clusterId(): string {
@@ -204,7 +204,7 @@ export class EtcdClient {
     connection: EtcdConnection,
     { seen, end }: { seen: number; end: number },
   ): Promise<boolean> {
-    const key = `${this.place.prefix}journal`;
+    const key = `${this.config.prefix}journal`;
     // The condition never holds, so nothing is written, but a possible write passes through the log.
     const message = txn({ compare: [valueIs(key, "<", "")], success: [opPut(key, "")] });
     try {
@@ -221,7 +221,7 @@ export class EtcdClient {
 
   async #tokenFor(connection: EtcdConnection, end: number): Promise<string | undefined> {
     if (this.#login) return this.#login.token;
-    const logIn = (login: Login<EtcdPlace>) => this.#logIn(connection, login.place, end);
+    const logIn = (login: Login<EtcdConfig>) => this.#logIn(connection, login.config, end);
     try {
       this.#login = { token: await this.#user.use(this.logins.read(), logIn, isForbidden) };
     } catch (error) {
@@ -233,7 +233,7 @@ export class EtcdClient {
     return this.#login.token;
   }
 
-  async #logIn(connection: EtcdConnection, { user }: EtcdPlace, end: number) {
+  async #logIn(connection: EtcdConnection, { user }: EtcdConfig, end: number) {
     if (!user) return undefined;
     const message = credentials(user.name, user.password);
     const limitMs = this.#left(end);
@@ -257,7 +257,7 @@ export class EtcdClient {
       return statusAnswer(await this.#askLoggedIn(connection, ask));
     } catch (error) {
       if (!(error instanceof EtcdRefusal)) throw error;
-      const message = range({ key: `${this.place.prefix}journal`, keysOnly: true });
+      const message = range({ key: `${this.config.prefix}journal`, keysOnly: true });
       const header = headerOf(await this.#ask(connection, { method: methods.range, message, end }));
       return { ...hiddenStatus, header };
     }
@@ -299,11 +299,11 @@ export class EtcdClient {
   }
 
   #dialMembers(all: boolean): Promise<DialResult> {
-    const { endpoints } = this.place;
+    const { endpoints } = this.config;
     const [clock, clusterId] = [this.#clock, this.#clusterId];
     const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
     return this.#tls.use(
-      this.logins.read().place.tls,
+      this.logins.read().config.tls,
       (tls) => dialMembers({ endpoints, tls, clock, clusterId, all, ask }),
       // A refused certificate may look like any other broken connection.
       (error) => !(error instanceof JournalHalt),

@@ -23,7 +23,7 @@ export async function endEtcdJournal(
   first: EncodedBatch,
   master: string,
 ): Promise<boolean> {
-  const keys = new JournalKeys(client.place.prefix);
+  const keys = new JournalKeys(client.config.prefix);
   const end = txn({
     compare: [...keys.fence(first), valueIs(keys.journal, "=", encodeId(first.journalId))],
     success: [opPut(keys.journal, `skein moved 1 ${master} ${first.index} ${first.hash}`)],
@@ -33,7 +33,7 @@ export async function endEtcdJournal(
 
 /** Returns "open" if the journal takes batches, and undefined if the prefix has none. */
 export async function endOfEtcdJournal(client: EtcdClient): Promise<EtcdEnd | "open" | undefined> {
-  const look = txn({ success: [opRange({ key: new JournalKeys(client.place.prefix).journal })] });
+  const look = txn({ success: [opRange({ key: new JournalKeys(client.config.prefix).journal })] });
   const { ranges } = txnAnswer(await client.call(methods.txn, look, { linear: "read" }));
   const mark = ranges[0]?.values[0]?.value;
   return mark && (decodeEnd(mark) ?? "open");

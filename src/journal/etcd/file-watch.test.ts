@@ -41,7 +41,7 @@ it("names a member that has missed two polls, until it answers again", async () 
   const status = { errors: [], bytes: 1, leader: "1" } as unknown as Status; // It reads no more.
   let answering = ["a"];
   const statusOfAll = async () => answering.map((endpoint) => ({ endpoint, status }));
-  const client = { place: { endpoints: ["a", "b"] }, statusOfAll } as unknown as EtcdClient;
+  const client = { config: { endpoints: ["a", "b"] }, statusOfAll } as unknown as EtcdClient;
   const clock = new HandClock();
   const watch = new FileWatch(client, clock);
   const silent = async () => {

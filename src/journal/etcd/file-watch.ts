@@ -52,7 +52,7 @@ export class FileWatch {
     this.#lookedAt = now;
     try {
       const all = await this.#client.statusOfAll();
-      const { endpoints } = this.#client.place;
+      const { endpoints } = this.#client.config;
       const missed = endpoints.filter((one) => !all.some((found) => found.endpoint === one));
       this.silent = missed.filter((one) => this.#missed.includes(one));
       this.#missed = missed;
@@ -88,7 +88,7 @@ export class FileWatch {
     quota: number,
   ): Promise<MemberFile> {
     if (status.leader !== hiddenLeader) return { endpoint, share: status.bytes / quota };
-    const metrics = await readMetrics(endpoint, this.#client.place).catch(() => undefined);
+    const metrics = await readMetrics(endpoint, this.#client.config).catch(() => undefined);
     return { endpoint, share: (metrics?.bytes ?? 0) / quota };
   }
 }

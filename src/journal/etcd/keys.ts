@@ -54,9 +54,9 @@ export class JournalKeys {
 
   /** The comparisons that must hold for this batch to be appended. */
   fence({ index, term, previousHash }: EncodedBatch): Compare[] {
-    const place = Buffer.concat([u64(index - 1), Buffer.from(previousHash, "hex")]);
-    const above = Buffer.concat([place, u64(term + 1)]);
-    return [valueIs(this.head, ">", place), valueIs(this.head, "<", above)];
+    const position = Buffer.concat([u64(index - 1), Buffer.from(previousHash, "hex")]);
+    const above = Buffer.concat([position, u64(term + 1)]);
+    return [valueIs(this.head, ">", position), valueIs(this.head, "<", above)];
   }
 }
 

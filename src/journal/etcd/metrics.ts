@@ -5,7 +5,7 @@ import { get as httpGet } from "node:http";
 import { get as httpsGet } from "node:https";
 import { asError } from "../../lib/as-error.ts";
 import { EngineUnavailable } from "../unavailable.ts";
-import type { EtcdPlace } from "./url.ts";
+import type { EtcdConfig } from "./url.ts";
 
 export interface EtcdMetrics {
   readonly quota: number | undefined;
@@ -23,9 +23,9 @@ const pageBytesMax = 4 * 1024 * 1024;
  */
 export async function readMetrics(
   endpoint: string,
-  place: EtcdPlace,
+  config: EtcdConfig,
 ): Promise<EtcdMetrics | undefined> {
-  const page = await fetchPage(`${endpoint}/metrics`, place).catch((cause: unknown) => {
+  const page = await fetchPage(`${endpoint}/metrics`, config).catch((cause: unknown) => {
     if (!isAway(cause)) return undefined;
     const why = asError(cause).message;
     throw new EngineUnavailable(`failed to read ${endpoint}/metrics: ${why}`, { cause });
@@ -54,7 +54,7 @@ function isAway(error: unknown): boolean {
   return code === "ECONNREFUSED" || code === "ABORT_ERR" || error.name === "TimeoutError";
 }
 
-function fetchPage(url: string, { tls }: EtcdPlace): Promise<string> {
+function fetchPage(url: string, { tls }: EtcdConfig): Promise<string> {
   return new Promise((resolve, reject) => {
     const get = tls ? httpsGet : httpGet;
     const signal = AbortSignal.timeout(metricsMs);

@@ -41,19 +41,19 @@ describe("the version of etcd", () => {
 });
 
 describe("a refusal of etcd when a journal is opened", () => {
-  const place = { endpoints: [], prefix: "/skein/", user: { name: "me", password: "secret" } };
+  const config = { endpoints: [], prefix: "/skein/", user: { name: "me", password: "secret" } };
   const token = new EtcdRefusal(16, "etcdserver: invalid auth token");
 
   it("passes by itself where a member has not heard of our token yet", () => {
-    expect(refusedAtOpening(token, place)).toBeInstanceOf(EngineUnavailable);
+    expect(refusedAtOpening(token, config)).toBeInstanceOf(EngineUnavailable);
   });
 
   it("wants a person where a login is missing, a right, or space", () => {
-    const { user: _, ...nobody } = place;
+    const { user: _, ...nobody } = config;
     expect(refusedAtOpening(token, nobody).message).toContain("Put a user and password");
     const denied = new EtcdRefusal(7, "etcdserver: permission denied");
-    expect(refusedAtOpening(denied, place).message).toContain('user "me"');
+    expect(refusedAtOpening(denied, config).message).toContain('user "me"');
     const full = new EtcdRefusal(8, "etcdserver: mvcc: database space exceeded");
-    expect(refusedAtOpening(full, place).message).toContain("its quota is exhausted");
+    expect(refusedAtOpening(full, config).message).toContain("its quota is exhausted");
   });
 });

@@ -10,7 +10,7 @@ import { hiddenLeader, type DialResult, type Failure } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { membersAnswer, methods, opPut, range, txn, valueIs } from "./messages.ts";
 import { readMetrics } from "./metrics.ts";
-import type { EtcdPlace } from "./url.ts";
+import type { EtcdConfig } from "./url.ts";
 
 /** The preflight's findings, for the log. */
 export interface EtcdSettings {
@@ -41,7 +41,7 @@ export async function survey(client: EtcdClient, requestBytes: number): Promise<
   const told = dialled.answered.map(({ status }) => status.version).filter((one) => one !== "");
   const versions = [...new Set(told)].sort(older);
   for (const version of versions) checkEtcdVersion(version);
-  await client.call(methods.range, range({ key: `${client.place.prefix}journal` }), {
+  await client.call(methods.range, range({ key: `${client.config.prefix}journal` }), {
     linear: "read",
   });
   await checkRequestSize(client, requestBytes);
@@ -170,7 +170,7 @@ function isNetworkFailure(error: Error): boolean {
 }
 
 /** Classifies a refusal at startup as temporary, or as a halt that an operator must fix. */
-export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPlace): Error {
+export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdConfig): Error {
   // We have just logged in, and this member has not seen the token yet.
   if (refusal.kind === "token" && user) {
     return new EngineUnavailable(`etcd does not recognize the auth token yet: ${refusal.message}`, {
@@ -195,7 +195,7 @@ export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPla
 
 /** Sends a transaction of this size whose condition never holds, so it writes nothing. */
 async function checkRequestSize(client: EtcdClient, bytes: number): Promise<void> {
-  const key = `${client.place.prefix}journal`;
+  const key = `${client.config.prefix}journal`;
   const never = valueIs(key, "<", "");
   const ask = txn({ compare: [never], success: [opPut(key, Buffer.alloc(bytes))] });
   try {
@@ -204,7 +204,7 @@ async function checkRequestSize(client: EtcdClient, bytes: number): Promise<void
     if (!(error instanceof EtcdRefusal)) throw error;
     if (error.kind === "no_space") return; // A full etcd can still be opened, and `usage` reports it.
     throw new JournalHalt("preflight", {
-      what: `etcd does not accept a request of ${bytes} bytes under ${client.place.prefix}`,
+      what: `etcd does not accept a request of ${bytes} bytes under ${client.config.prefix}`,
       why: error.message,
       todo:
         error.kind === "too_large"
@@ -228,7 +228,7 @@ async function countMembers(client: EtcdClient): Promise<number> {
 async function findQuota(client: EtcdClient, { status, connection }: DialResult) {
   if (status.quota > 0) return status.quota;
   const isHidden = status.leader === hiddenLeader;
-  const metrics = await readMetrics(connection.endpoint, client.place).catch((error: unknown) => {
+  const metrics = await readMetrics(connection.endpoint, client.config).catch((error: unknown) => {
     if (isHidden) throw error;
     return undefined;
   });
@@ -248,6 +248,6 @@ function numbersOf(version: string): number[] {
 
 function older(one: string, other: string): number {
   const [left, right] = [numbersOf(one), numbersOf(other)];
-  const at = left.findIndex((part, place) => part !== right[place]);
+  const at = left.findIndex((part, index) => part !== right[index]);
   return at === -1 ? 0 : (left[at] ?? 0) - (right[at] ?? 0);
 }

@@ -38,7 +38,7 @@ export class EtcdStore {
 
   constructor(client: EtcdClient, journalId: string) {
     this.#client = client;
-    this.#keys = new JournalKeys(client.place.prefix);
+    this.#keys = new JournalKeys(client.config.prefix);
     this.#journalId = journalId;
   }
 

@@ -97,13 +97,13 @@ describe("any etcd URL", () => {
     const piece = fc.constantFrom("s3cret", "12", "/", "?", "#", "@", ":", ",", "&", "=");
     const password = fc.array(piece, { minLength: 1, maxLength: 5 }).map((all) => all.join(""));
     const property = fc.property(password, (given) => {
-      let place;
+      let config;
       try {
-        place = parseEtcdUrl(`root:${given}@a:2379/skein`, false);
+        config = parseEtcdUrl(`root:${given}@a:2379/skein`, false);
       } catch (error) {
         return error instanceof JournalHalt && !error.message.includes("s3cret");
       }
-      return place.user?.password === given && place.endpoints.join() === "http://a:2379";
+      return config.user?.password === given && config.endpoints.join() === "http://a:2379";
     });
     await fc.assert(property, { numRuns: 1_000 });
   });

@@ -11,7 +11,7 @@ import { readSavedText } from "../../lib/files/saved-text.ts";
 import { JournalHalt } from "../halt.ts";
 import { Logins, type UrlSource } from "../logins.ts";
 
-export interface EtcdPlace {
+export interface EtcdConfig {
   /** Like "http://host:2379". */
   readonly endpoints: readonly string[];
   /** The prefix of all keys of this journal. It ends with "/". */
@@ -23,21 +23,21 @@ export interface EtcdPlace {
 const files = ["ca", "cert", "key"] as const;
 const example = 'Use a URL like "etcd://a:2379,b:2379,c:2379/skein"';
 
-export function etcdLogins(url: string, source?: UrlSource): Logins<EtcdPlace> {
+export function etcdLogins(url: string, source?: UrlSource): Logins<EtcdConfig> {
   const parse = (text: string) =>
     parseEtcdUrl(text.replace(/^etcds?:\/\//, ""), text.startsWith("etcds:"));
   return new Logins({ url, source, parse, changeOf });
 }
 
 /** Members come and go, so one common endpoint is enough. A running master keeps the endpoints that it began with. */
-function changeOf(first: EtcdPlace, next: EtcdPlace): string | undefined {
+function changeOf(first: EtcdConfig, next: EtcdConfig): string | undefined {
   const isSame = first.endpoints.some((endpoint) => next.endpoints.includes(endpoint));
   if (!isSame || first.prefix !== next.prefix) return "names another etcd cluster or prefix";
   return first.tls?.ca && !next.tls?.ca ? "has other security settings" : undefined;
 }
 
 /** `rest` is what follows "etcd://" or "etcds://". Never quoted in an error: it may hold a password. */
-export function parseEtcdUrl(rest: string, secure: boolean): EtcdPlace {
+export function parseEtcdUrl(rest: string, secure: boolean): EtcdConfig {
   const found = /^(?:([^/?#]*)@)?([^/?#@]*)(\/[^?#]*)?(?:\?([^#]*))?$/.exec(rest);
   if (!found) throw wrong("it is not an etcd URL");
   const [, login, hosts = "", path = "", query = ""] = found;

@@ -17,14 +17,14 @@ import { backoffAdvice, LoginBackoff } from "./login-backoff.ts";
 import { dialPrimary } from "./primary.ts";
 import { send, type Request } from "./send.ts";
 import { schemaNamed, sql, type Sql } from "./sql.ts";
-import type { PostgresPlace } from "./url.ts";
+import type { PostgresConfig } from "./url.ts";
 
 const callMs = 5_000;
 const bulkCallMs = 30_000;
 const warningCharsMax = 300;
 const ifServerWarns = "Skein's writes still succeed. See the server's log for details.";
 
-export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
+export function connect(logins: Logins<PostgresConfig>, clock: Clock): Database {
   const server = new Server(logins, clock);
   const appends = new Connection(server, clock, callMs);
   const reads = new Connection(server, clock, callMs);
@@ -33,7 +33,7 @@ export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
   const lock = sql`select ${durably}, pg_advisory_xact_lock(${randomInt(2 ** 47)})`;
   return {
     schema: server.schema,
-    schemaName: logins.first.place.schema,
+    schemaName: logins.first.config.schema,
     address: server.address,
     get security() {
       return reads.security;
@@ -94,17 +94,17 @@ class Server {
   readonly address: string;
   readonly schema: Sql;
   connects = 0;
-  readonly #logins: Logins<PostgresPlace>;
+  readonly #logins: Logins<PostgresConfig>;
   readonly #clock: Clock;
   readonly #backoff: LoginBackoff;
-  #accepted: Login<PostgresPlace>;
+  #accepted: Login<PostgresConfig>;
   /** New credentials that the server did not accept yet. They are tried last, so that they do not fail every login. */
-  #premature: Login<PostgresPlace> | undefined;
+  #premature: Login<PostgresConfig> | undefined;
   #warned: { readonly warning: EngineWarning; readonly at: number } | undefined;
 
-  constructor(logins: Logins<PostgresPlace>, clock: Clock) {
-    this.address = logins.first.place.address;
-    this.schema = schemaNamed(logins.first.place.schema);
+  constructor(logins: Logins<PostgresConfig>, clock: Clock) {
+    this.address = logins.first.config.address;
+    this.schema = schemaNamed(logins.first.config.schema);
     this.#logins = logins;
     this.#clock = clock;
     this.#accepted = logins.first;
@@ -118,7 +118,7 @@ class Server {
       const rotation = new Rotation(isPremature ? fresh : this.#accepted);
       const dialed = await rotation.use(
         isPremature ? this.#accepted : fresh,
-        ({ place }) => dialPrimary(place, { signal, onRefusal }, this.#clock),
+        ({ config }) => dialPrimary(config, { signal, onRefusal }, this.#clock),
         // A server may reset the connection before its alert about a certificate arrives.
         () => !signal.aborted,
       );

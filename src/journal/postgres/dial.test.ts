@@ -40,9 +40,9 @@ test.for([
     await using server = createServer(serve);
     await once(server.listen(0, "127.0.0.1"), "listening");
     const { port } = server.address() as AddressInfo;
-    const place = parsePostgresUrl(`postgres://ana:hunter2@127.0.0.1:${port}/app`, {});
+    const config = parsePostgresUrl(`postgres://ana:hunter2@127.0.0.1:${port}/app`, {});
     const options = { signal: new AbortController().signal, onRefusal: () => counts.counted++ };
-    const dials = place.endpoints.map((endpoint) => dial({ ...place, ...endpoint }, options));
+    const dials = config.endpoints.map((endpoint) => dial({ ...config, ...endpoint }, options));
     await expect(Promise.all(dials)).rejects.toMatchObject({ code });
     expect(counts).toEqual({ sent: 2, counted: expected });
   },

@@ -5,7 +5,7 @@ import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import type { Client, CustomTypesConfig } from "pg";
 import type { Security } from "./database.ts";
 import { DatabaseFailure, failureKindOf } from "./errors.ts";
-import type { AuthMethod, Endpoint, PostgresPlace } from "./url.ts";
+import type { AuthMethod, Endpoint, PostgresConfig } from "./url.ts";
 
 export interface Dialed {
   readonly client: Client;
@@ -26,9 +26,9 @@ interface AttemptOptions extends Pick<DialOptions, "signal"> {
   readonly onRefusal: (hasSentPassword: boolean) => void;
 }
 
-type Target = PostgresPlace & Endpoint;
+type Target = PostgresConfig & Endpoint;
 
-export async function dial(place: Target, { signal, onRefusal }: DialOptions): Promise<Dialed> {
+export async function dial(config: Target, { signal, onRefusal }: DialOptions): Promise<Dialed> {
   const sentPasswords: boolean[] = [];
   const options: AttemptOptions = {
     signal,
@@ -36,27 +36,27 @@ export async function dial(place: Target, { signal, onRefusal }: DialOptions): P
       if (sentPasswords.push(hasSentPassword) === 1 || sentPasswords.every(Boolean)) onRefusal();
     },
   };
-  const mode = (place.hostAddress ?? place.host).startsWith("/") ? "disable" : place.sslMode;
+  const mode = (config.hostAddress ?? config.host).startsWith("/") ? "disable" : config.sslMode;
   const hasTls = mode !== "disable" && mode !== "allow";
   try {
-    return await attempt(place, hasTls, options);
+    return await attempt(config, hasTls, options);
   } catch (error) {
-    const { kind, code } = new DatabaseFailure(place.address, error);
+    const { kind, code } = new DatabaseFailure(config.address, error);
     const mayChange = mode === "allow" || mode === "prefer";
     // A wrong password is not sent again without TLS.
     if (!mayChange || kind !== "refused" || code === "28P01" || code === "3D000") throw error;
-    return attempt(place, !hasTls, options).catch((second: unknown) => {
+    return attempt(config, !hasTls, options).catch((second: unknown) => {
       // The server's own refusal says more than its lack of TLS, or than its demand for it.
-      const next = new DatabaseFailure(place.address, second).code;
+      const next = new DatabaseFailure(config.address, second).code;
       throw code !== "" && (next === "" || (hasTls && next === "28000")) ? error : second;
     });
   }
 }
 
-async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: AttemptOptions) {
+async function attempt(config: Target, hasTls: boolean, { signal, onRefusal }: AttemptOptions) {
   const { default: pg } = await import("pg");
   signal.throwIfAborted();
-  const { hostAddress: host = place.host, port, user, database, options, bindsChannel } = place;
+  const { hostAddress: host = config.host, port, user, database, options, bindsChannel } = config;
   const { INT8, NUMERIC } = pg.types.builtins;
   const types: CustomTypesConfig = {
     getTypeParser: (id): unknown =>
@@ -67,18 +67,18 @@ async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: At
   let method: AuthMethod = "none";
   const checkLogin = (isBound: boolean): void => {
     if (bindsChannel && !isBound) throw unmet("the server does not support channel binding");
-    if (place.authMethods.includes(method)) return;
+    if (config.authMethods.includes(method)) return;
     throw unmet(`the server uses the authentication method "${method}", which the URL forbids`);
   };
   const password = (): string => {
     checkLogin(binding.isOffered);
-    return place.password;
+    return config.password;
   };
   const login = { host, port, user, database, password, enableChannelBinding: bindsChannel };
-  const session = { options, types, application_name: place.applicationName };
+  const session = { options, types, application_name: config.applicationName };
   // Gateways drop a connection that is silent for minutes, as a standby's for appends is.
   const probes = { keepAlive: true, keepAliveInitialDelayMillis: 30_000 };
-  const client = new pg.Client({ ...login, ...session, ...probes, ssl: hasTls && tlsOf(place) });
+  const client = new pg.Client({ ...login, ...session, ...probes, ssl: hasTls && tlsOf(config) });
   client.connection.on("authenticationSASL", ({ mechanisms }: { mechanisms: string[] }) => {
     [method, binding.isBegun] = ["scram-sha-256", true];
     binding.isOffered = hasTls && mechanisms.includes("SCRAM-SHA-256-PLUS");
@@ -94,7 +94,7 @@ async function attempt(place: Target, hasTls: boolean, { signal, onRefusal }: At
     // A server that skips the end of the exchange has not proved that it knows the password.
     if (binding.isBegun && !binding.isDone) method = "none";
     checkLogin(binding.isDone);
-    return { client, security: securityOf(place, hasTls) };
+    return { client, security: securityOf(config, hasTls) };
   } catch (error) {
     destroy();
     if (error instanceof pg.DatabaseError && failureKindOf(error) === "refused")
@@ -116,8 +116,8 @@ function tlsOf({ host, hostAddress, sslMode, tls }: Target): ConnectionOptions {
   return { ...tls, ...named, ...anyName, rejectUnauthorized: sslMode.startsWith("verify") };
 }
 
-function securityOf(place: Target, hasTls: boolean): Security {
-  const { hostAddress: host = place.host, sslMode, bindsChannel } = place;
+function securityOf(config: Target, hasTls: boolean): Security {
+  const { hostAddress: host = config.host, sslMode, bindsChannel } = config;
   if (hasTls && (bindsChannel || sslMode.startsWith("verify"))) return "verified";
   if (/^(\/.*|localhost|127\.[\d.]+|::1)$/.test(host)) return "local";
   return hasTls ? "unverified" : "plain";

@@ -120,7 +120,7 @@ export interface RefusedGroup {
   readonly options: string;
   /** The JSON of their inputs, with only the field that their task takes its key from. */
   readonly input: string;
-  readonly firstPlace: number;
+  readonly firstPosition: number;
   /** The row that is retried last. */
   readonly lastRow: string;
 }
@@ -277,7 +277,7 @@ export class OutboxTable {
     return this.#database.bulk<RefusedGroup>(sql`
       select task, concat('{', substring(options::text from ${concurrencyPattern}), '}') as options,
         ${keyedInput} as input,
-        min(place) as "firstPlace", (array_agg(row_id::text order by retry desc))[1] as "lastRow"
+        min(place) as "firstPosition", (array_agg(row_id::text order by retry desc))[1] as "lastRow"
       from ${this.#table} ${withKeyField(keyFields)}
       where isfinite(retry) and place < ${place}
         and row_id not in (select unnest(array[${except}])::uuid) group by 1, 2, 3`);

@@ -6,20 +6,20 @@
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { dial, type Dialed, type DialOptions } from "./dial.ts";
 import { failureKindOf } from "./errors.ts";
-import type { Endpoint, PostgresPlace } from "./url.ts";
+import type { Endpoint, PostgresConfig } from "./url.ts";
 
 const headStartMs = 1_000;
 
 export function dialPrimary(
-  place: PostgresPlace,
+  config: PostgresConfig,
   options: DialOptions,
   clock: Clock,
 ): Promise<Dialed> {
-  const [only, ...others] = place.endpoints;
-  if (only && others.length === 0) return dial({ ...place, ...only }, options);
+  const [only, ...others] = config.endpoints;
+  if (only && others.length === 0) return dial({ ...config, ...only }, options);
   return new Promise((resolve, reject) => {
     options.signal.throwIfAborted();
-    const untried = [...place.endpoints];
+    const untried = [...config.endpoints];
     const attempts = new Set<AbortController>();
     const errors: Error[] = [];
     let cancelTimer: CancelTimer | undefined;
@@ -36,7 +36,7 @@ export function dialPrimary(
       const attempt = new AbortController();
       attempts.add(attempt);
       cancelTimer = clock.after(headStartMs, tryNext);
-      dialWritable({ ...place, ...endpoint }, { ...options, signal: attempt.signal }).then(
+      dialWritable({ ...config, ...endpoint }, { ...options, signal: attempt.signal }).then(
         (dialed) => {
           winner ??= attempt;
           resolve(dialed);
@@ -45,7 +45,7 @@ export function dialPrimary(
         (error: Error) => {
           attempt.abort();
           const isRefusal = failureKindOf(error) === "refused";
-          if (errors.push(error) < place.endpoints.length && !isRefusal) return tryNext();
+          if (errors.push(error) < config.endpoints.length && !isRefusal) return tryNext();
           // A replica is expected among the hosts, so the failure of another host says more.
           const outage = errors.find((one) => failureKindOf(one) === "away");
           reject(isRefusal ? error : (outage ?? error));
@@ -62,8 +62,8 @@ export function dialPrimary(
   });
 }
 
-async function dialWritable(place: PostgresPlace & Endpoint, options: DialOptions) {
-  const dialed = await dial(place, options);
+async function dialWritable(config: PostgresConfig & Endpoint, options: DialOptions) {
+  const dialed = await dial(config, options);
   const select = "select where not current_setting('transaction_read_only')::bool";
   if ((await dialed.client.query(select)).rows.length > 0) return dialed;
   throw Object.assign(new Error("no host accepts writes"), { code: "25006" });

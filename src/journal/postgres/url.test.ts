@@ -50,8 +50,8 @@ test.for<[string, object]>([
     "postgres://ana@/app?host=/cloudsql/a:b:c&password=a+b",
     { host: "/cloudsql/a:b:c", password: "a+b" },
   ],
-])("%j is understood", ([url, place]) => {
-  expect(withFirstEndpoint(url)).toMatchObject(place);
+])("%j is understood", ([url, config]) => {
+  expect(withFirstEndpoint(url)).toMatchObject(config);
 });
 
 test.for([
@@ -100,7 +100,7 @@ test("PGSSLROOTCERT is read only if PGSSLMODE asks for a check, and no other roo
     parsePostgresUrl(base, { ...env, PGSSLMODE: "require" }),
     parsePostgresUrl(base, { ...env, PGSSLROOTCERT: "system" }),
   ];
-  for (const place of unused) expect(place.tls.ca).toBeUndefined();
+  for (const config of unused) expect(config.tls.ca).toBeUndefined();
 });
 
 test.for<[string, RegExp]>([
@@ -170,8 +170,8 @@ test("any escaped password is read exactly, and no damaged URL shows its passwor
 });
 
 function withFirstEndpoint(url: string) {
-  const place = parsePostgresUrl(url, {});
-  return { ...place, ...place.endpoints[0] };
+  const config = parsePostgresUrl(url, {});
+  return { ...config, ...config.endpoints[0] };
 }
 
 function outcomeOf(url: string): string {

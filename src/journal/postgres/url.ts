@@ -25,7 +25,7 @@ export interface Endpoint {
   readonly port: number;
 }
 
-export interface PostgresPlace {
+export interface PostgresConfig {
   /** For messages, and for the record of a move. */
   readonly address: string;
   /** At least one. Of several, the one that accepts writes is used. */
@@ -69,7 +69,7 @@ const ofLibpq: readonly (readonly [name: RegExp, harmless: RegExp])[] = [
 const form =
   "Use the form postgres://user:password@host:5432/database. In a password or a parameter, encode @ as %40, ? as %3F and & as %26";
 
-export function parsePostgresUrl(url: string, env: Environment = process.env): PostgresPlace {
+export function parsePostgresUrl(url: string, env: Environment = process.env): PostgresConfig {
   const address = shownUrl(url);
   const parts = postgresUrlParts(url);
   if (!parts) throw unusable(address, "the URL is malformed", form);
@@ -103,13 +103,13 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
 }
 
 /** Describes what has changed apart from the credentials. Without a name, the database is the user's own. */
-export function changeOfPlace(first: PostgresPlace, next: PostgresPlace): string | undefined {
-  const differs = (part: (place: PostgresPlace) => unknown[]) =>
+export function changeOfConfig(first: PostgresConfig, next: PostgresConfig): string | undefined {
+  const differs = (part: (config: PostgresConfig) => unknown[]) =>
     part(first).join("\n") !== part(next).join("\n");
-  const addressesOf = ({ endpoints }: PostgresPlace) => endpoints.map((one) => one.hostAddress);
+  const addressesOf = ({ endpoints }: PostgresConfig) => endpoints.map((one) => one.hostAddress);
   if (differs((one) => [one.address, addressesOf(one), one.database ?? one.user, one.schema]))
     return "names another database or schema";
-  const protectionOf = ({ sslMode, bindsChannel, authMethods: methods, tls }: PostgresPlace) => [
+  const protectionOf = ({ sslMode, bindsChannel, authMethods: methods, tls }: PostgresConfig) => [
     ...[sslMode, bindsChannel, methods, tls.minVersion],
     ...[tls.ca, tls.crl].map(Boolean),
   ];
@@ -218,7 +218,7 @@ function protection(given: Given, env: Environment) {
     const todo = "Put the PEM text in SKEIN_JOURNAL_CA, or its path in SKEIN_JOURNAL_CA_FILE";
     throw unusable(address, "the root certificate is not in PEM format", todo);
   }
-  let sslMode: PostgresPlace["sslMode"] = named === "no-verify" ? "require" : named;
+  let sslMode: PostgresConfig["sslMode"] = named === "no-verify" ? "require" : named;
   // A given root certificate must be used, so the connection never falls back to plain text.
   if (ca !== undefined && /allow|prefer|require/.test(named)) sslMode = "verify-ca";
   const isStrict = choice(given, "sslaccept", ["strict", "accept_invalid_certs"]) === "strict";

@@ -12,7 +12,7 @@ const versionMin = [3, 51, 3] as const;
 
 export function checkSqliteVersion(version: string): void {
   const parts = version.split(".").map(Number);
-  const at = versionMin.findIndex((least, place) => (parts[place] ?? 0) !== least);
+  const at = versionMin.findIndex((least, index) => (parts[index] ?? 0) !== least);
   if (at === -1 || (parts[at] ?? 0) > (versionMin[at] ?? 0)) return;
   throw new JournalHalt("preflight", {
     what: `SQLite ${version} is too old for a journal`,
@@ -22,7 +22,7 @@ export function checkSqliteVersion(version: string): void {
 }
 
 /** Creates the folder if it is missing. Throws if the location is unsafe or unusable. */
-export function checkPlace(path: string, fileSystemType?: number): FileSystem {
+export function checkLocation(path: string, fileSystemType?: number): FileSystem {
   const folder = dirname(resolve(path));
   makeFolder(folder);
   const found = fileSystemType === undefined ? fileSystemOf(folder) : byNumber(fileSystemType);

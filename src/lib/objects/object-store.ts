@@ -6,9 +6,9 @@
 // Every call has a bounded duration, and none is retried. A call that fails rejects with `StoreUnavailable`.
 
 /** Where an object is kept. A cluster may have both, either or neither. */
-export type StorePlace = "database" | "bucket";
+export type StoreLocation = "database" | "bucket";
 
-export type ObjectStores = { readonly [Place in StorePlace]?: ObjectStore | undefined };
+export type ObjectStores = { readonly [Location in StoreLocation]?: ObjectStore | undefined };
 
 export interface ObjectStore {
   /** Names the store in messages and in the journal. It contains no credentials. */

@@ -2,7 +2,7 @@
 // No error quotes the URL, because somebody may have put a key into it.
 
 export interface BucketUrl {
-  /** Names the place of the objects. Two spellings of one URL have the same address. */
+  /** Names the location of the objects. Two spellings of one URL have the same address. */
   readonly address: string;
   /** The HTTP address of the bucket, without a slash at the end. */
   readonly base: string;

@@ -22,7 +22,7 @@ export interface Invocation {
   readonly windowsVerbatimArguments?: boolean;
 }
 
-interface Place {
+interface ExecContext {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
 }
@@ -34,9 +34,13 @@ const batchLineCharsMax = 8_191;
 const echoArgs = ["-p", "process.argv.slice(1).join(' ')", "--"];
 
 /** Throws with the codes of `spawn`. */
-export function invocationOf(program: string, args: readonly string[], place: Place): Invocation {
+export function invocationOf(
+  program: string,
+  args: readonly string[],
+  context: ExecContext,
+): Invocation {
   if (!isWindows) return { file: program, args };
-  const file = findProgram(program, place);
+  const file = findProgram(program, context);
   if (file === undefined) {
     if (program === "echo") return { file: process.execPath, args: [...echoArgs, ...args] };
     throw failure("ENOENT", `spawn ${program} ENOENT`);
@@ -56,7 +60,7 @@ export function invocationOf(program: string, args: readonly string[], place: Pl
   return { file: shell, args: line, windowsVerbatimArguments: true };
 }
 
-function findProgram(program: string, { cwd, env }: Place): string | undefined {
+function findProgram(program: string, { cwd, env }: ExecContext): string | undefined {
   const listIn = (name: string) =>
     variableIn(env, name)?.replaceAll('"', "").split(";").filter(Boolean);
   const folders = /[\\/:]/.test(program) ? ["."] : (listIn("PATH") ?? []);

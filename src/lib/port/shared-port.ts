@@ -151,8 +151,8 @@ function contextOf({ key, certificate }: KeyPair) {
 function redirect({ headers, url = "", socket }: IncomingMessage, response: ServerResponse): void {
   const local = (socket.localAddress ?? "").replace(/^::ffff:/, "");
   const { host = "" } = headers;
-  const place = /^[\w.:[\]-]+$/.test(host) ? host : `${inUrl(local)}:${socket.localPort}`;
-  const location = `https://${place}${/^\/[!-~]*$/.test(url) ? url : "/"}`;
+  const authority = /^[\w.:[\]-]+$/.test(host) ? host : `${inUrl(local)}:${socket.localPort}`;
+  const location = `https://${authority}${/^\/[!-~]*$/.test(url) ? url : "/"}`;
   response.writeHead(307, { location, connection: "close", "content-type": "text/plain" });
-  response.end(`Plain HTTP is served on loopback only. Use https://${place}\n`);
+  response.end(`Plain HTTP is served on loopback only. Use https://${authority}\n`);
 }

@@ -65,9 +65,9 @@ const keepAliveMs = 15_000;
 /** Connects on this machine. `local` is "127.0.0.1:PORT" or the path of a Unix socket. */
 export function dialLocal(local: string, signal?: AbortSignal): Promise<Socket> {
   const colon = local.lastIndexOf(":");
-  const place = { host: local.slice(0, colon), port: Number(local.slice(colon + 1)) };
-  const socket = connect(local.startsWith("/") ? { path: local } : place);
-  return whenConnected(socket, "connect", { ...place, name: local, signal });
+  const endpoint = { host: local.slice(0, colon), port: Number(local.slice(colon + 1)) };
+  const socket = connect(local.startsWith("/") ? { path: local } : endpoint);
+  return whenConnected(socket, "connect", { ...endpoint, name: local, signal });
 }
 
 /**

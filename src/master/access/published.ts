@@ -10,7 +10,7 @@ import { DatabaseFailure } from "../../journal/postgres/errors.ts";
 import { findOwner } from "../../journal/postgres/layout.ts";
 import { readAddresses } from "../../journal/postgres/memos.ts";
 import { selectToken, tokenHashOf } from "../../journal/postgres/secrets.ts";
-import { changeOfPlace, parsePostgresUrl } from "../../journal/postgres/url.ts";
+import { changeOfConfig, parsePostgresUrl } from "../../journal/postgres/url.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { Derivation } from "./derivation.ts";
@@ -42,7 +42,7 @@ export async function readPublished(source: Source): Promise<Published> {
   const parse = (text: string) => parsePostgresUrl(text, env);
   try {
     await using database = connect(
-      new Logins({ url, parse, changeOf: changeOfPlace }),
+      new Logins({ url, parse, changeOf: changeOfConfig }),
       systemClock,
     );
     return await readFrom(database, source);
@@ -67,17 +67,17 @@ export async function readPublished(source: Source): Promise<Published> {
 
 async function readFrom(database: Database, { givenToken }: Source): Promise<Published> {
   const { address, schemaName } = database;
-  const place = `schema ${schemaName} at ${address}`;
+  const location = `schema ${schemaName} at ${address}`;
   const secrets = (await findOwner(database)) && (await selectToken(database));
   if (!secrets) {
-    throw new SkeinError("unreachable", `No master has ever started on ${place}.`, {
+    throw new SkeinError("unreachable", `No master has ever started on ${location}.`, {
       hint: "Run `skein master --database` as a service, with the same URL in DATABASE_URL.",
     });
   }
-  const token = secrets.token ?? checkGiven(givenToken?.(), secrets.tokenHash, place);
+  const token = secrets.token ?? checkGiven(givenToken?.(), secrets.tokenHash, location);
   const found = await readAddresses(database);
   if (!found) {
-    throw new SkeinError("unreachable", `No master has published its address in ${place}.`, {
+    throw new SkeinError("unreachable", `No master has published its address in ${location}.`, {
       hint: "A master that is starting publishes it once it leads. If this persists, check the master's log, and that it runs Skein 0.11.0 or later.",
     });
   }
@@ -88,9 +88,9 @@ async function readFrom(database: Database, { givenToken }: Source): Promise<Pub
   return { address, databaseId, masters, isPublic, pin, derivation: new Derivation(token) };
 }
 
-function checkGiven(token: string | undefined, tokenHash: string, place: string): string {
+function checkGiven(token: string | undefined, tokenHash: string, location: string): string {
   if (token && tokenHashOf(token) === tokenHash) return token;
-  const absent = `The cluster's token is not in ${place}, because its masters get SKEIN_TOKEN from their environment, as after \`skein secrets\`.`;
+  const absent = `The cluster's token is not in ${location}, because its masters get SKEIN_TOKEN from their environment, as after \`skein secrets\`.`;
   throw new SkeinError("invalid", token ? `${absent} This SKEIN_TOKEN is not theirs.` : absent, {
     hint: "For a command, set SKEIN_TOKEN to the masters' value. In an application, use `url` and an app's `token` instead of `database`.",
   });

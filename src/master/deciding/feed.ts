@@ -21,7 +21,7 @@ export interface FedBatch {
 }
 
 /**
- * Archives a batch. The position of an effect is its batch's index and its own place in it. Returns the batch's
+ * Archives a batch. The position of an effect is its batch's index and its own position in it. Returns the batch's
  * measures, which the leader's metrics also count.
  */
 export function feedArchive(

@@ -1,5 +1,5 @@
 // Remembers which jobs each running attempt is waiting for, apart from its children. Placement lends the attempt's
-// place to them (F15). This file also refuses the wait that closes a cycle through an ordered key or an undo (F14).
+// permit to them (F15). This file also refuses the wait that closes a cycle through an ordered key or an undo (F14).
 //
 // - The waits are only in this master's memory. Their clients repeat them, so a new leader soon learns them again.
 // - A wait ends with its attempt or its job, or when its client withdraws it.

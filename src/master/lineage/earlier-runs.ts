@@ -1,4 +1,4 @@
-// Finds a task in the earlier runs of its job. A retry renumbers its tasks, so they are compared by their *place*, which
+// Finds a task in the earlier runs of its job. A retry renumbers its tasks, so they are compared by their *position*, which
 // is the number that they have in the first run.
 
 import type { Archive } from "../storage/archive/archive.ts";
@@ -37,24 +37,24 @@ export class EarlierRuns {
 
   /** The same task in the originals that had it, newest first. */
   async tasksBefore(own: number): Promise<TaskOfRun[]> {
-    const place = await this.#placeOf(0, own);
+    const position = await this.#positionOf(0, own);
     const found: TaskOfRun[] = [];
     for (const [index, job] of this.line.entries()) {
-      const task = index === 0 ? undefined : await this.#taskAt(index, place);
+      const task = index === 0 ? undefined : await this.#taskAt(index, position);
       if (task !== undefined) found.push({ job, task });
     }
     return found;
   }
 
-  async #placeOf(index: number, task: number): Promise<number> {
+  async #positionOf(index: number, task: number): Promise<number> {
     if (!this.#isRenumbered(index)) return task;
-    return this.#placeOf(index + 1, (await this.#retriedTasks(index + 1))?.[task] ?? task);
+    return this.#positionOf(index + 1, (await this.#retriedTasks(index + 1))?.[task] ?? task);
   }
 
-  /** Returns undefined if an earlier run has completed that place. */
-  async #taskAt(index: number, place: number): Promise<number | undefined> {
-    if (!this.#isRenumbered(index)) return place;
-    const before = await this.#taskAt(index + 1, place);
+  /** Returns undefined if an earlier run has completed that position. */
+  async #taskAt(index: number, position: number): Promise<number | undefined> {
+    if (!this.#isRenumbered(index)) return position;
+    const before = await this.#taskAt(index + 1, position);
     const retried = await this.#retriedTasks(index + 1);
     return before === undefined || !retried ? before : indexIn(retried, before);
   }

@@ -75,7 +75,7 @@ export class PastClient {
     }
   }
 
-  /** Waits in line. A question that leaves the line frees its place at once. */
+  /** Waits in line. A question that leaves the line frees its permit at once. */
   #turn(signal: AbortSignal | undefined): Promise<void> {
     if (this.#line.size + 1 >= pastLimits.pastQuestionsMax) throw lineIsFull();
     return new Promise((resolve, reject) => {

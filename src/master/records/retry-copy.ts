@@ -72,8 +72,8 @@ function fitsBatch({ journal, loop, blobs }: Master, copy: Copy): boolean {
   if (Buffer.byteLength(JSON.stringify(stored)) <= journal.batchBytesMax) return true;
   const level = loop.peek(({ featureLevel }) => featureLevel);
   if (level < compressionLevel) return false;
-  const place = { job: 0, task: 0, attempt: 0, request: 0 };
-  const { bytes } = encodeAtLevel([{ kind: "stepsAdded", v: 4, ...place, ...stored }], level);
+  const origin = { job: 0, task: 0, attempt: 0, request: 0 };
+  const { bytes } = encodeAtLevel([{ kind: "stepsAdded", v: 4, ...origin, ...stored }], level);
   // The batch also has the job and its input.
   return bytes.length + limits.partBytesMax <= journal.batchBytesMax;
 }

@@ -103,10 +103,10 @@ export async function checkAfterUndos(
   const request = { mode: { kind: isUndone ? "invoked" : "resume" }, isBulk: true } as const;
   const { refusal, isOwed, risks } = judgeRetry(master, source, lineage, request);
   if (refusal && !isOwed) throw toError(refusal);
-  const places = await failedTasks(master.archive, source.number);
+  const positions = await failedTasks(master.archive, source.number);
   try {
     // Only this mode can be planned before the undos have succeeded.
-    const plan = await planRetry(master, source, places, { kind: "submitted", places });
+    const plan = await planRetry(master, source, positions, { kind: "submitted", positions });
     risks.unshift(...risksOfPlan(plan));
     risks.push(...(await checkChildren(master, plan, lineage, { areUndosOwed: true })));
   } catch (error) {

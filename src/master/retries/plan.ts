@@ -98,11 +98,11 @@ export async function planRetry(
   }
   const invokes = children.filter((record) => !isOfSubmit(record));
   const { risks } = repeats;
-  const places = mode.kind === "submitted" ? mode.places : undefined;
+  const positions = mode.kind === "submitted" ? mode.positions : undefined;
   return {
     source,
     tasks,
-    origin: keepsKeys ? originOfRetry(source, tasks, renew, undone, places) : undefined,
+    origin: keepsKeys ? originOfRetry(source, tasks, renew, undone, positions) : undefined,
     invokes,
     submits: children.filter(isOfSubmit),
     firstRun: firstRunOf(source),

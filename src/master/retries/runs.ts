@@ -25,12 +25,12 @@ export async function planChild(
   kind: "invoked" | "submitted" = "invoked",
 ): Promise<RetryPlan> {
   if (last.ended === null) throw new StillStopping(last.id);
-  const places = await failedTasks(master.archive, last.number);
+  const positions = await failedTasks(master.archive, last.number);
   const plan = await planRetry(
     master,
     last,
-    places,
-    kind === "invoked" ? { kind } : { kind, places },
+    positions,
+    kind === "invoked" ? { kind } : { kind, positions },
   );
   if (plan.repeats.length === 0) return plan;
   const said = (field: keyof Risk) => plan.repeats.map((risk) => risk[field]).join(" ");

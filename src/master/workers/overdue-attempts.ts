@@ -17,7 +17,7 @@ export interface Overdue extends Omit<OverdueAttempt, "job"> {
   readonly worker: Worker;
 }
 
-/** Frees the places of new overdue attempts, and abandons those that the state has replaced, as after a worker's loss. */
+/** Frees the permits of new overdue attempts, and abandons those that the state has replaced, as after a worker's loss. */
 export function takeOverdue(
   { loop }: SessionsPorts,
   number: number,

@@ -16,7 +16,7 @@ import type {
   WorkerPort,
   WorkerServing,
 } from "../../protocol/messages.ts";
-import type { ReplicaPlace } from "../../protocol/model/services.ts";
+import type { ReplicaEndpoint } from "../../protocol/model/services.ts";
 import { replicaId } from "../../protocol/services/calls.ts";
 import { busyUntil } from "./busy-replicas.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
@@ -33,7 +33,7 @@ type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe" | "workAt"> & 
   readonly loop: Pick<SessionsPorts["loop"], "peek" | "request">;
 };
 
-type ReplicaRoute = Omit<ReplicaPlace, "local">;
+type ReplicaRoute = Omit<ReplicaEndpoint, "local">;
 const noWay: ReplicaRoute = { via: "", pin: "" };
 
 /** What one registration of a worker has said. */

@@ -4,7 +4,7 @@ import { typeOf } from "../../values/inspect.ts";
 import { distance, nearest } from "../../text/format.ts";
 import { isLiteral, type AnyNames, type AnyShape } from "./signature.ts";
 
-export interface Place {
+export interface CallSite {
   readonly signature: readonly AnyShape[];
   /** The index of the argument. */
   readonly at: number;
@@ -42,16 +42,16 @@ const alternatives: readonly (readonly [options: RegExp, advice: string])[] = [
   ],
 ];
 
-export function adviceFor(name: string, known: AnyNames, place: Place): string {
+export function adviceFor(name: string, known: AnyNames, site: CallSite): string {
   const meant = Object.keys(synonyms).filter((option) => synonyms[option]?.includes(name));
-  const ask = (option?: string) => option && `Did you mean ${place.path}${option}?`;
+  const ask = (option?: string) => option && `Did you mean ${site.path}${option}?`;
   return (
     ask(meant.find((option) => hasOption(known, option))) ??
-    moveAdvice(name, place) ??
+    moveAdvice(name, site) ??
     alternatives.find(([options]) => options.test(name))?.[1] ??
     ask(misspelled(name, offered(known))) ??
-    meant.flatMap((option) => moveAdvice(option.replace(/.*\./, ""), place) ?? [])[0] ??
-    listAdvice(known, place.path)
+    meant.flatMap((option) => moveAdvice(option.replace(/.*\./, ""), site) ?? [])[0] ??
+    listAdvice(known, site.path)
   );
 }
 
@@ -97,16 +97,16 @@ export function adviceForValue(value: unknown, shape: AnyNames | "record" | "lis
 }
 
 /** For an argument that is surplus, or that has options in place of a scalar. */
-export function adviceForArgument(value: unknown, place: Place): string {
+export function adviceForArgument(value: unknown, site: CallSite): string {
   if (Object(value).kind === "topic") return "This is a topic, so pass it to publish().";
   const isSignal = typeOf(value) === "AbortSignal";
   const options = isLiteral(value) ? Object.keys(value) : isSignal ? ["signal"] : [];
-  const moves = options.slice(0, 5).flatMap((name) => moveAdvice(name, place) ?? []);
-  return moves.join(" ") || (place.signature[place.at] ? "Pass the value itself." : "Remove it.");
+  const moves = options.slice(0, 5).flatMap((name) => moveAdvice(name, site) ?? []);
+  return moves.join(" ") || (site.signature[site.at] ? "Pass the value itself." : "Remove it.");
 }
 
 /** Finds another place in the same call that has this option, and prefers the least nested one. */
-function moveAdvice(name: string, { signature }: Place): string | undefined {
+function moveAdvice(name: string, { signature }: CallSite): string | undefined {
   const open = signature.map((shape, at) => ({
     shape,
     path: "",

@@ -17,8 +17,8 @@ interface Change {
 export function changeByJson(body: object, option: string): string | undefined {
   const change = changeIn(body, 0);
   if (!change?.what) return undefined;
-  const place = (option + change.path).replace(/^\./, "").slice(0, 100);
-  return `${place || "its argument"} is ${change.what}`;
+  const location = (option + change.path).replace(/^\./, "").slice(0, 100);
+  return `${location || "its argument"} is ${change.what}`;
 }
 
 function changeIn(value: unknown, depth: number): Change | undefined {

@@ -5,7 +5,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { typeOf } from "../../values/inspect.ts";
-import { adviceFor, adviceForArgument, adviceForValue, ordinal, type Place } from "./advice.ts";
+import { adviceFor, adviceForArgument, adviceForValue, ordinal, type CallSite } from "./advice.ts";
 import { changeByJson } from "./changed-values.ts";
 import { askTask, type Judge } from "./invalid-call.ts";
 import { allowsScalar, copiedNames, isLiteral, names } from "./signature.ts";
@@ -44,7 +44,7 @@ function isCallback(given: ArrayLike<unknown>): boolean {
   return (all instanceof Set || all instanceof Map) && all.has(key);
 }
 
-interface Walk extends Place {
+interface Walk extends CallSite {
   readonly call: string;
 }
 
@@ -82,9 +82,9 @@ function isMismatch(value: unknown, shape: AnyShape): shape is Container {
   return !isLiteral(value) && typeOf(value) !== "Object";
 }
 
-function mismatch(value: unknown, shape: Container, place: string, walk: Walk): SkeinError {
+function mismatch(value: unknown, shape: Container, where: string, walk: Walk): SkeinError {
   const object = typeof value === "object" ? "a plain object" : "an object";
-  const message = `In ${walk.call}(), ${place} must be ${shape === "list" ? "an array" : object}.`;
+  const message = `In ${walk.call}(), ${where} must be ${shape === "list" ? "an array" : object}.`;
   return new SkeinError("invalid", message, { hint: adviceForValue(value, shape) });
 }
 
@@ -140,9 +140,9 @@ export function isContext(given: object): boolean {
   return ("log" in given && "worker" in given) || ("url" in given && "headers" in given);
 }
 
-function unknownOption(name: string, known: AnyNames, place: Place, where = ""): SkeinError {
-  const message = `Unknown option ${place.path}${name.slice(0, 64)}${where}.`;
-  return new SkeinError("invalid", message, { hint: adviceFor(name, known, place) });
+function unknownOption(name: string, known: AnyNames, site: CallSite, where = ""): SkeinError {
+  const message = `Unknown option ${site.path}${name.slice(0, 64)}${where}.`;
+  return new SkeinError("invalid", message, { hint: adviceFor(name, known, site) });
 }
 
 /**

@@ -31,8 +31,8 @@ export async function startNode({ has, silentMs = 60_000, ...options }: NodeOpti
   const client = new PeerClient({ silentMs });
   const tools = { store: disk.store, client, traffic: options.traffic ?? new Traffic() };
   const grantOf = (text: string) => checkGrant(key, text, leaderNow);
-  const place = { name: id, host: "127.0.0.1", port: 0 };
-  const server = await serveBlobs({ ...tools, ...place, grantOf, ...options });
+  const endpoint = { name: id, host: "127.0.0.1", port: 0 };
+  const server = await serveBlobs({ ...tools, ...endpoint, grantOf, ...options });
   const die = async () => {
     client[Symbol.dispose]();
     await server[Symbol.asyncDispose]();

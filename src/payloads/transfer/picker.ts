@@ -34,8 +34,8 @@ interface Source {
   restsUntil: number;
 }
 
-/** Each peer that has a chunk moves it back by this many places in the order of requests. */
-const placesPerHolder = 8;
+/** Each peer that has a chunk moves it back by this many positions in the order of requests. */
+const positionsPerHolder = 8;
 const backoff = { firstMs: 100, maxMs: 5_000 };
 /** How many chunks a complete peer may choose from. It exceeds what is on its way in a large swarm. */
 const choicesMax = 512;
@@ -134,10 +134,10 @@ export class Picker {
     let best: number | undefined;
     let lowest = Infinity;
     for (const chunk of chunks) {
-      const place = chunk + placesPerHolder * this.#holdersOf(chunk);
-      if (place >= lowest || coming.has(chunk)) continue;
+      const position = chunk + positionsPerHolder * this.#holdersOf(chunk);
+      if (position >= lowest || coming.has(chunk)) continue;
       best = chunk;
-      lowest = place;
+      lowest = position;
     }
     return best === undefined ? [] : [best];
   }
@@ -155,10 +155,10 @@ export class Picker {
     }
     if ([...source.asks].some((ask) => ask.chunks.length > 1)) return [];
     // Complete peers do not know what the others have sent, so each chooses from its own share.
-    const place = complete.filter((one) => one.id < source.id).length;
-    const shares = Math.max(complete.length, place + 1);
+    const position = complete.filter((one) => one.id < source.id).length;
+    const shares = Math.max(complete.length, position + 1);
     const isNew = (chunk: number) => this.#holdersOf(chunk) === 0 && isFree(chunk);
-    const share = this.#first(choicesMax, (chunk) => chunk % shares === place && isNew(chunk));
+    const share = this.#first(choicesMax, (chunk) => chunk % shares === position && isNew(chunk));
     return share.length > 0 ? share : this.#rarest(this.#missing, coming);
   }
 

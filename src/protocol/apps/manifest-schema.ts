@@ -39,14 +39,14 @@ export const manifestTaskSchema = jobSpecSchema
     sharesTopic: z.literal(true).optional(),
   });
 
-const placeLimits = z
+const concurrencyLimits = z
   .record(name, z.int().min(0).max(limits.placesMax))
   .refine(
     (all) => Object.keys(all).length <= limits.placeLimitsMax,
     `at most ${limits.placeLimitsMax} limits`,
   );
 
-export const hostedSchema = z.strictObject({ queues: placeLimits, tasks: placeLimits });
+export const hostedSchema = z.strictObject({ queues: concurrencyLimits, tasks: concurrencyLimits });
 
 export const manifestSchema = z.strictObject({
   app: appLabel,

@@ -1,6 +1,6 @@
 // How the tasks of an app share slots although their `perSlot` differs (H1). The leader and the worker must agree.
 //
-// Each value has its own places, and the value that needs the most slots decides how much cpu they reserve together.
+// Each value has its own permits, and the value that needs the most slots decides how much cpu they reserve together.
 // Memory is reserved for each value, because a task with a memory limit keeps its own processes.
 
 import type { JobSpec } from "../model.ts";
@@ -28,25 +28,25 @@ export function countAwake(shared: SharedSlots, perSlot: number, change: number)
   if (count === 0) awake.delete(perSlot);
   else awake.set(perSlot, count);
   shared.slots = 0;
-  for (const [places, attempts] of awake)
-    shared.slots = Math.max(shared.slots, Math.ceil(attempts / places));
+  for (const [permits, attempts] of awake)
+    shared.slots = Math.max(shared.slots, Math.ceil(attempts / permits));
 }
 
 /** How many times the attempts reserve their need of this amount. */
 export function timesReserved(shared: SharedSlots | undefined, amount: string): number {
   if (!shared || amount !== "memory") return shared?.slots ?? 0;
   let times = 0;
-  for (const [places, attempts] of shared.awake) times += Math.ceil(attempts / places);
+  for (const [permits, attempts] of shared.awake) times += Math.ceil(attempts / permits);
   return times;
 }
 
-/** The places for one `perSlot` that are free in the reserved slots. */
-export function placesInSlots(shared: SharedSlots | undefined, perSlot: number): number {
+/** The permits for one `perSlot` that are free in the reserved slots. */
+export function permitsInSlots(shared: SharedSlots | undefined, perSlot: number): number {
   return shared ? shared.slots * perSlot - (shared.awake.get(perSlot) ?? 0) : 0;
 }
 
-/** The places for one `perSlot` in its own processes, and in those for which memory is free. */
-export function placesInMemory(
+/** The permits for one `perSlot` in its own processes, and in those for which memory is free. */
+export function permitsInMemory(
   shared: SharedSlots | undefined,
   perSlot: number,
   memory: { readonly needed: number; readonly free: number },

@@ -20,7 +20,7 @@ export const flowLimits = {
    */
   childDepthMax: 16,
   /**
-   * Maximum number of similar tasks that wait for their children on one worker, or in one place of a hosted worker.
+   * Maximum number of similar tasks that wait for their children on one worker, or per permit of a hosted worker.
    * Tasks are similar if they have the same name, queue, priority and needs. Each keeps its process, so the limit is
    * lower once they take a quarter of the worker's memory, or a sixth of the processes that it can open.
    * @reached The worker starts no more such tasks until one has finished. Other tasks are unaffected.
@@ -159,13 +159,13 @@ export const flowLimits = {
   /**
    * How long an attempt keeps its process after an `invoke`, or after one of several waits completes. The child may
    * finish quickly, and after a race the function may continue without the other waits. An attempt also stays for a
-   * sleep that is shorter than this, as long as no other job waits for its place or key.
+   * sleep that is shorter than this, as long as no other job waits for its permit or key.
    * @reached The task is suspended.
    */
   stepLingerMs: 5_000,
   /**
    * The number of step records from which an attempt also stays for an event. A step has one record, and a wait has two.
-   * @reached A `ctx.waitFor` suspends the task only after `stepLingerMs`, or when another job waits for its place or key.
+   * @reached A `ctx.waitFor` suspends the task only after `stepLingerMs`, or when another job waits for its permit or key.
    */
   stepLingerRecordsMin: 64,
   /**

@@ -80,12 +80,12 @@ export const placementLimits = {
    */
   aheadMs: 100,
   /**
-   * Maximum work sent ahead per place of a hosted worker, in measured run time. It keeps the place busy during a commit.
+   * Maximum work sent ahead per permit of a hosted worker, in measured run time. It keeps the permit busy during a commit.
    * @reached Further jobs wait in their queue. Longer jobs always do.
    */
   hostedAheadMs: 10,
   /**
-   * Maximum number of attempts sent ahead per place of a hosted worker.
+   * Maximum number of attempts sent ahead per permit of a hosted worker.
    * @reached Further jobs wait in their queue.
    */
   hostedAheadPerPlaceMax: 64,
@@ -164,7 +164,7 @@ export const placementLimits = {
    */
   limitLingerMs: 2_000,
   /**
-   * The number of steps that may wait for one limit in their processes although other jobs need their places.
+   * The number of steps that may wait for one limit in their processes although other jobs need their permits.
    * @reached They are suspended.
    */
   limitLingerersMax: 32,

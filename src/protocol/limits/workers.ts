@@ -266,13 +266,13 @@ export const workerLimits = {
   hostedBlockMs: 300_000,
   /**
    * How long an aborted attempt may keep running on a hosted worker, which cannot kill it.
-   * @reached It is overdue: it frees its place and is reported as a stall, but keeps its key until it stops or is abandoned.
+   * @reached It is overdue: it frees its permit and is reported as a stall, but keeps its key until it stops or is abandoned.
    * @user
    */
   hostedOverdueMs: 30_000,
   /**
    * Maximum number of overdue attempts that a hosted worker reports.
-   * @reached Further ones keep their places.
+   * @reached Further ones keep their permits.
    */
   hostedOverdueMax: 1_000,
 

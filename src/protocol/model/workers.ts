@@ -25,7 +25,7 @@ export interface Takes {
   readonly priorityMax?: number | undefined;
 }
 
-/** How many attempts a hosted worker runs concurrently, by queue and by task (see apps/places.ts). */
+/** How many attempts a hosted worker runs concurrently, by queue and by task (see apps/permits.ts). */
 export interface Hosted {
   readonly queues: Readonly<Record<string, number>>;
   readonly tasks: Readonly<Record<string, number>>;

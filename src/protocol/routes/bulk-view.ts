@@ -50,9 +50,9 @@ export const bulkSchema = lazyObject(() => ({
       undos: z.array(owedUndoSchema).optional(),
       /** For a retry: the job is an undo. */
       isUndo: z.literal(true).optional(),
-      /** For a retry: the job's number, which is its place in the order of the retries. */
+      /** For a retry: the job's number, which is its position in the order of the retries. */
       number: z.int().optional(),
-      /** For a retry: the ordered key in whose line the retry takes a place. Absent if the job was superseded. */
+      /** For a retry: the ordered key in whose line the retry takes a position. Absent if the job was superseded. */
       heldKey: z.string().optional(),
       /** For a retry: it is skipped because it is a child of this job. */
       parent: z.string().optional(),

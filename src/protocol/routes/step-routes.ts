@@ -140,7 +140,7 @@ export const stepRoutes = {
       records: z.array(recordSchema),
       /** A child may need what the attempt holds, so the attempt should suspend at once. */
       holdsUp: z.boolean(),
-      /** A wait may end soon and nothing waits for the attempt's place or key, so it need not suspend. */
+      /** A wait may end soon and nothing waits for the attempt's permit or key, so it need not suspend. */
       mayLinger: z.literal(true).optional(),
       /** Only in a read of a long log. Records that were read under the same `logId` are still its first ones. */
       logId: z.string().optional(),

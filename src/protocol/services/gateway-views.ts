@@ -63,7 +63,7 @@ const tableReplicaSchema = lazyObject(() => ({
   state: z.enum(["ready", "sick", "silent"]),
   /** An id in `workers`. */
   worker: z.string(),
-  /** See `ReplicaPlace`. */
+  /** See `ReplicaEndpoint`. */
   local: z.string(),
 }));
 
@@ -93,7 +93,7 @@ const tableWorkerSchema = lazyObject(() => ({
   id: z.string(),
   /** A gateway with the same, non-empty value dials `local` itself. */
   network: z.string(),
-  /** See `ReplicaPlace`. */
+  /** See `ReplicaEndpoint`. */
   via: z.string(),
   pin: z.string(),
   /** What this gateway shows at `via`. It ends with the worker's process. */

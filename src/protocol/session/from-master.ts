@@ -136,7 +136,7 @@ export const runExtras = z.object({
   batch: batch.exactOptional(),
   /** Set if the tasks have died with a shared slot. They share only with other such tasks, this many in a slot. */
   suspectPerSlot: positive.exactOptional(),
-  /** Set if the one attempt borrows the place of an attempt that waits for it. It starts even if it does not fit. */
+  /** Set if the one attempt borrows the permit of an attempt that waits for it. It starts even if it does not fit. */
   borrows: flag,
   /** Set if the job has steps or a parent from a newer version of the app than the worker's. It names that version. */
   fallbackFrom: text.exactOptional(),

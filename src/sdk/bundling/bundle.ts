@@ -28,7 +28,7 @@ import { differencesIn, nearestConfig } from "./differences.ts";
 import { externals, settingsOf, withVersions } from "./externals.ts";
 import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
 import { bundleTarget, checkInstalled, packageRoot } from "./package-root.ts";
-import { filesLayer, metaMark, withOwnPlaces } from "./project-files.ts";
+import { filesLayer, metaMark, withOwnPaths } from "./project-files.ts";
 import { warnOnce } from "../warn-once.ts";
 import { moduleOf, type Task } from "../task.ts";
 
@@ -175,7 +175,7 @@ async function build(
   const { warnings, required } = differencesIn(unmarked, project, settings);
   for (const warning of warnings) warnOnce(warning);
   const { code, modules } =
-    files.length > 0 ? withOwnPlaces(text, built.metafile.inputs) : { code: text, modules: [] };
+    files.length > 0 ? withOwnPaths(text, built.metafile.inputs) : { code: text, modules: [] };
   // A mention counts too, because `require(driver)` is no import that esbuild sees.
   const names = [...new Set([...install, ...importers.keys()])];
   const isUsed = names.some((name) => text.includes(`"${name}"`) || text.includes(`"${name}/`));

@@ -19,7 +19,7 @@ const helper = `function skeinMetaOf(path) {
 const neverSent = [".git", ".npmrc", ".skein", "node_modules"];
 
 /** Also returns the modules that ask where they are. `inputs` has the paths of all modules as its keys. */
-export function withOwnPlaces(marked: string, inputs: object): { code: string; modules: string[] } {
+export function withOwnPaths(marked: string, inputs: object): { code: string; modules: string[] } {
   const modules = new Set<string>();
   let own: string | undefined;
   // esbuild starts each module with a comment that holds its path. A template may have such a line too.

@@ -52,9 +52,9 @@ export function cutLock(
       if (path !== undefined || (!isOptional && entry.dependencies?.[name])) check(name, path);
       if (path === undefined) continue;
       (isOptional ? optionalDependencies : dependencies)[name] = exactly(name, lock[path] ?? {});
-      const place = placeFor(origins, at, name, path);
-      if (!(place in origins)) queue.push(place);
-      origins[place] = path;
+      const location = locationFor(origins, at, name, path);
+      if (!(location in origins)) queue.push(location);
+      origins[location] = path;
     }
     const kept = Object.entries(entry).filter(([key]) => at && !/^(dev|peer|optional)/.test(key));
     packages[at] = { ...Object.fromEntries(kept), dependencies, optionalDependencies };
@@ -73,7 +73,7 @@ export function exactly(alias: string, { name = alias, version = "" }: Manifest)
 }
 
 /** A package stays inside the one that had it, so that those which shared a copy still do. */
-function placeFor(origins: Labels, at: string, name: string, path: string): string {
+function locationFor(origins: Labels, at: string, name: string, path: string): string {
   const inside = (folder: string) => posix.join(folder, "node_modules", name);
   const seen = pathIn(origins, at, name);
   if (seen !== undefined && origins[seen] === path) return seen;

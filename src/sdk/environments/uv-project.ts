@@ -30,7 +30,7 @@ interface LockedPackage {
   /** Such as "registry", "editable" or "virtual". */
   readonly kind: string;
   /** A URL, or a path relative to the lockfile. */
-  readonly place: string;
+  readonly location: string;
   readonly text: string;
 }
 
@@ -47,10 +47,10 @@ export function uvProjectLayer(given: string): LayerPlan {
   const folder = `sent${"/project".repeat(depth)}`;
   const manifest = readText(join(root, "pyproject.toml"), path);
   const settings = settingsIn(root);
-  const own = packages.find(({ place }) => place === ".");
+  const own = packages.find(({ location }) => location === ".");
   const environment = virtualEnvironment(
     folder,
-    member ? [join(root, member.place), root] : [root],
+    member ? [join(root, member.location), root] : [root],
   );
   const files: PlannedFile[] = [
     { name: `${folder}/uv.lock`, source: lock },
@@ -64,8 +64,10 @@ export function uvProjectLayer(given: string): LayerPlan {
     ...(settings === undefined ? [] : [{ name: `${folder}/uv.toml`, source: settings }]),
     ...(own?.kind === "editable" ? [{ name: `${folder}/project.pth`, source: projectPaths }] : []),
   ];
-  const remote = packages.filter(({ kind, place }) => kind === "registry" && place.includes("://"));
-  const indexes = [...new Set(remote.map(({ place }) => place))];
+  const remote = packages.filter(
+    ({ kind, location }) => kind === "registry" && location.includes("://"),
+  );
+  const indexes = [...new Set(remote.map(({ location }) => location))];
   // The project's own settings say more about an index, for example that it serves only one package.
   const unnamed = indexes.filter((url) => !`${manifest}${settings ?? ""}`.includes(url));
   const areHashed = remote.length > 0 && remote.every(({ text }) => text.includes('hash = "'));
@@ -88,7 +90,7 @@ function lockFor(given: string): string {
   for (let folder = project; folder !== dirname(folder); folder = dirname(folder)) {
     const path = join(dirname(folder), "uv.lock");
     const members = existsSync(path) ? membersIn(readText(path)) : [];
-    if (members.some(({ place }) => resolve(dirname(path), place) === project)) return path;
+    if (members.some(({ location }) => resolve(dirname(path), location) === project)) return path;
   }
   checkExists(given);
   throw invalid(
@@ -101,9 +103,9 @@ function lockFor(given: string): string {
 function memberFor(given: string, path: string, lock: string): LockedPackage | undefined {
   const namesRootLock = basename(given) === "uv.lock" && resolve(given) === resolve(path);
   const at = withSlashes(relative(dirname(path), namesRootLock ? "." : dirname(given)));
-  const around = membersIn(lock).filter(({ place }) => `${at}/`.startsWith(`${place}/`));
-  const [member] = around.sort((a, b) => b.place.length - a.place.length);
-  const root = packagesIn(lock).find(({ place }) => place === ".");
+  const around = membersIn(lock).filter(({ location }) => `${at}/`.startsWith(`${location}/`));
+  const [member] = around.sort((a, b) => b.location.length - a.location.length);
+  const root = packagesIn(lock).find(({ location }) => location === ".");
   return namesRootLock && dependenciesOf(root).includes(`"${member?.name}"`) ? undefined : member;
 }
 
@@ -128,8 +130,8 @@ function selection(
 function packagesIn(lock: string): LockedPackage[] {
   return lock.split(/^\[\[package\]\]$/m).flatMap((text) => {
     const [, name = ""] = /^name = "([^"]+)"/m.exec(text) ?? [];
-    const [, kind, place] = /^source = \{ (\w+) = "([^"]+)"/m.exec(text) ?? [];
-    return kind === undefined || place === undefined ? [] : { name, kind, place, text };
+    const [, kind, location] = /^source = \{ (\w+) = "([^"]+)"/m.exec(text) ?? [];
+    return kind === undefined || location === undefined ? [] : { name, kind, location, text };
   });
 }
 
@@ -137,14 +139,16 @@ function packagesIn(lock: string): LockedPackage[] {
 function membersIn(lock: string): LockedPackage[] {
   const [, listed = ""] = /^members = \[([^\]]*)\]/m.exec(lock) ?? [];
   return packagesIn(lock).filter(
-    ({ name, place }) => place !== "." && listed.includes(`"${name}"`),
+    ({ name, location }) => location !== "." && listed.includes(`"${name}"`),
   );
 }
 
 /** The local files and folders to send, without those that lie inside another. */
 function localsOf(packages: readonly LockedPackage[], path: string): string[] {
-  const places = new Set(packages.map(({ place }) => place));
-  const all = [...places].filter((place) => place !== "." && !/^[\w+]+:\/\//.test(place));
+  const locations = new Set(packages.map(({ location }) => location));
+  const all = [...locations].filter(
+    (location) => location !== "." && !/^[\w+]+:\/\//.test(location),
+  );
   const locals = all.filter((local) => !all.some((outer) => local.startsWith(`${outer}/`)));
   for (const local of locals) {
     if (isAbsolute(local)) {

@@ -22,14 +22,14 @@ fi
 `;
 
 /**
- * The script takes `folder`, a path in the layer, as its first argument, and continues there. The first of `places`
+ * The script takes `folder`, a path in the layer, as its first argument, and continues there. The first of `dirs`
  * that has a .python-version decides.
  */
 export function virtualEnvironment(
   folder: string,
-  places: readonly string[],
+  dirs: readonly string[],
 ): { script: string; files: PlannedFile[] } {
-  const file = places.map((place) => join(place, ".python-version")).find(existsSync);
+  const file = dirs.map((dir) => join(dir, ".python-version")).find(existsSync);
   if (file === undefined) return { script: enter + create, files: [] };
   const source = readText(file);
   const [, request] = /^\s*([^\s#]+)/m.exec(source) ?? [];

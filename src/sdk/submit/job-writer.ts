@@ -127,8 +127,8 @@ export class JobWriter {
     this.#opening ??= this.#open(jobs, opensJob ? part : undefined);
     this.#checkKnown(jobs);
     const before = this.#last;
-    const place = { number: this.#parts++, first: this.#tasks, before };
-    const sent = opensJob ? this.#opening.then(() => {}) : this.#send(part, place);
+    const position = { number: this.#parts++, first: this.#tasks, before };
+    const sent = opensJob ? this.#opening.then(() => {}) : this.#send(part, position);
     this.#tasks += part.tasks;
     this.#last = sent.catch((error: unknown) => this.#failed.abort(error));
     this.#inFlight.push(this.#last);
@@ -282,11 +282,11 @@ export class JobWriter {
     this.#failed.abort(new SkeinError("job_closed", message));
   }
 
-  async #send(part: InputPart, place: PartPosition): Promise<void> {
+  async #send(part: InputPart, position: PartPosition): Promise<void> {
     const job = await this.#opening;
     if (!job) return;
     try {
-      await this.#put(job, part, place);
+      await this.#put(job, part, position);
     } catch (error) {
       throw await this.#explained(job, error);
     }

@@ -1,4 +1,4 @@
-// Sends the submits of one ordered key one after another. A job gets its place in the key's line when it reaches the
+// Sends the submits of one ordered key one after another. A job gets its position in the key's line when it reaches the
 // leader, so a small input would otherwise overtake one that must be uploaded first.
 
 import { unlessAborted } from "../../lib/abort.ts";

@@ -19,7 +19,7 @@ export async function areSameFiles(
   if (known.length !== own.length) return false;
   for (const [i, file] of own.entries()) {
     const other = known[i];
-    if (!other || placeOf(other) !== placeOf(file)) return false;
+    if (!other || locationOf(other) !== locationOf(file)) return false;
     if (other.hash === file.hash) continue;
     if (file.encoding !== "tar") return false;
     const [a, b] = await Promise.all([other, file].map((one) => contentsOf(client, one, options)));
@@ -28,7 +28,7 @@ export async function areSameFiles(
   return true;
 }
 
-function placeOf({ name, encoding, executable, shared }: CommandFile): string {
+function locationOf({ name, encoding, executable, shared }: CommandFile): string {
   return JSON.stringify([name, encoding, executable, shared]);
 }
 

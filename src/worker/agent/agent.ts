@@ -414,9 +414,9 @@ export class Agent {
   }
 
   /** Changes the limits of a hosted worker. The leader learns of them from the next registration. */
-  setPlaces(hosted: Hosted): void {
+  setConcurrency(hosted: Hosted): void {
     this.#info = { ...this.#info, hosted };
-    this.#attempts.setPlaces(hosted);
+    this.#attempts.setConcurrency(hosted);
     this.#turnSoon();
   }
 

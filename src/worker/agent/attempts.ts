@@ -35,7 +35,7 @@ import { SlotLanes, type LanesOptions } from "./lanes.ts";
 import type { WorkerDrain } from "./worker-drain.ts";
 import { ResourceLender } from "./lending.ts";
 import { OrderQueue } from "./orders.ts";
-import { asHosted } from "./places.ts";
+import { asHosted } from "./permits.ts";
 import type { ProgressHints } from "./progress.ts";
 import { WorkerReplicas } from "./replicas.ts";
 import { ReportDelay } from "./report-delay.ts";
@@ -193,7 +193,7 @@ export class WorkerAttempts {
     this.#shared.addBatch(batch, [first, ...others], borrows);
   }
 
-  /** Starts an attempt in the place of one that waits for it, past the queue and whether it fits or not (F15). */
+  /** Starts an attempt with the permit of one that waits for it, past the queue and whether it fits or not (F15). */
   #borrow(job: WorkerJob, range: StartRange, isNew: (task: number) => boolean): void {
     // The leader has counted the earlier attempts first, so this one must not take their room.
     this.dispatch();
@@ -213,7 +213,7 @@ export class WorkerAttempts {
 
   /**
    * Whether attempts are still queued that a new attempt for a shared slot could overtake. The queue is dispatched
-   * first, because an earlier attempt may start a shared slot that has free places.
+   * first, because an earlier attempt may start a shared slot that has free permits.
    */
   #mayPass(): boolean {
     if (this.#orders.size === 0 || this.#o.outbox.full) return false;
@@ -256,8 +256,8 @@ export class WorkerAttempts {
     if (this.lending.clearQueue(this.#o.reports.returned)) this.#o.onChange();
   }
 
-  setPlaces(limits: Hosted): void {
-    this.#shared.places?.setLimits(limits);
+  setConcurrency(limits: Hosted): void {
+    this.#shared.permits?.setLimits(limits);
   }
 
   // ── 3. end: finished, cancelled, or returned ───────────────────────────────────────────

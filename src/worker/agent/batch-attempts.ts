@@ -1,4 +1,4 @@
-// The attempts of one input batch on a worker. Only the head is booked, takes a place and is given to a slot. The others
+// The attempts of one input batch on a worker. Only the head is booked, takes a permit and is given to a slot. The others
 // travel with it, and all are reported together, so the leader seldom learns of only some outcomes (R10).
 //
 // A cancel never takes an input out of its batch, because a restart must pass the same ones to the function.

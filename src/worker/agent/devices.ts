@@ -61,8 +61,10 @@ export class DevicePool {
   }
 
   #choose({ needs }: WorkerJob, { task, round }: FirstAttempt, stopIdle: StopIdle) {
-    const places = round?.workers;
-    const ranks = places?.flatMap((place, rank) => (place === places[task] ? rank : [])) ?? [task];
+    const workers = round?.workers;
+    const ranks = workers?.flatMap((worker, rank) => (worker === workers[task] ? rank : [])) ?? [
+      task,
+    ];
     const shares = new Map<number, Device[]>(ranks.map((rank) => [rank, []]));
     for (const [kind, amount] of needs) {
       if (!this.#all.some((one) => one.kind === kind)) continue;

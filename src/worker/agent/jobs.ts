@@ -150,6 +150,6 @@ function slotKeyOf(job: JobDescriptor): string {
   const command = code.kind === "command" && code.pieces ? `command of ${id}` : "command";
   const runs = code.kind === "command" ? command : `${code.kind} ${moduleOf(code)}`;
   const key = `${cache ? "cached " : ""}${runs} ${JSON.stringify(amounts)}${environment?.layers.at(-1)?.hash ?? ""}`;
-  // Children never share with their parents, which may fill all places while they wait (H1).
+  // Children never share with their parents, which may fill all permits while they wait (H1).
   return perSlot === undefined ? key : `${key} ${perSlot} at ${depth}`;
 }

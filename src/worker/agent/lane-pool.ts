@@ -48,7 +48,7 @@ const appBytesGuess = 256 * 2 ** 20;
 export class LanePool {
   /** The slots that are booked for shared attempts. Their lanes are in the pool only while they are idle. */
   sharedSlots = 0;
-  /** The attempts that run in the place of one that waits for them. */
+  /** The attempts that run with the permit of one that waits for them. */
   readonly borrowers = new Set<string>();
   readonly #o: LanePoolOptions;
   readonly #lanes = new Map<number, Lane>();

@@ -3,8 +3,8 @@
 
 import {
   countAwake,
-  placesInMemory,
-  placesInSlots,
+  permitsInMemory,
+  permitsInSlots,
   type SharedSlots,
   timesReserved,
 } from "../../protocol/compute/mixing.ts";
@@ -30,20 +30,20 @@ export class ShareBookings {
     this.#o = options;
   }
 
-  /** The places that are free in the booked slots. */
-  openPlaces({ shareKey, descriptor: { perSlot = 1, needs } }: WorkerJob): number {
+  /** The permits that are free in the booked slots. */
+  openPermits({ shareKey, descriptor: { perSlot = 1, needs } }: WorkerJob): number {
     const { room, pool } = this.#o;
     if (pool.isOverbooked) return 0;
     const booking = this.#bookings.get(shareKey);
     const free = room.capacityOf("memory") - (room.used.get("memory") ?? 0);
     const memory = { needed: needs.amounts["memory"] ?? 0, free };
-    return Math.min(placesInSlots(booking, perSlot), placesInMemory(booking, perSlot, memory));
+    return Math.min(permitsInSlots(booking, perSlot), permitsInMemory(booking, perSlot, memory));
   }
 
-  /** How many attempts like the job's can start now: the open places, or else those of one more slot. */
-  places(job: WorkerJob): number {
+  /** How many attempts like the job's can start now: the open permits, or else those of one more slot. */
+  permits(job: WorkerJob): number {
     const { room, pool } = this.#o;
-    const open = this.openPlaces(job);
+    const open = this.openPermits(job);
     if (open > 0) return open;
     return room.fits(job.needs) && pool.hasFreeSlot ? (job.descriptor.perSlot ?? 1) : 0;
   }

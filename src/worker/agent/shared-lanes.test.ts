@@ -65,7 +65,7 @@ describe("attempts with perSlot", () => {
     expect([world.jobs, world.cpu]).toEqual([["1", "1112"], 2_000]);
   });
 
-  test("take an open place although an ordinary attempt waits before them", () => {
+  test("take an open permit although an ordinary attempt waits before them", () => {
     const world = new Sharing();
     world.send(shared(1), 2);
     world.send(jobOf(2), 1);
@@ -138,7 +138,7 @@ describe("the tasks of an app", () => {
   const code = { kind: "app", app: "shop" } as const;
   const app = { manifest: { app: "shop", version: "v1", tasks: [] }, offers: () => true };
 
-  test("share one process although their perSlot differs, and each value has its own places", () => {
+  test("share one process although their perSlot differs, and each value has its own permits", () => {
     const world = new Sharing({ app });
     world.send(shared(1, { code, perSlot: 2 }), 3);
     world.send(shared(2, { code, perSlot: 3 }), 4);
@@ -223,10 +223,10 @@ describe("suspects", () => {
   });
 });
 
-describe("an attempt that borrows a place", () => {
+describe("an attempt that borrows a permit", () => {
   const borrows = { borrows: true };
 
-  test("opens a shared slot whose other places stay empty", () => {
+  test("opens a shared slot whose other permits stay empty", () => {
     const world = new Sharing({ amounts: { cpu: 1_000 } });
     world.send(shared(1), 4);
     world.send(shared(2), 1);

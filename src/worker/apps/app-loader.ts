@@ -9,8 +9,8 @@ import { pathToFileURL } from "node:url";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import { type AppLaunch, hashOfNames } from "../slots/common/app-launch.ts";
-import { appFailed, type AppPlace, placeOf, type WorkerApp } from "./app-options.ts";
-import { describeApp, type SlotPlace } from "./describe.ts";
+import { appFailed, type AppPaths, pathsOf, type WorkerApp } from "./app-options.ts";
+import { describeApp, type SlotSettings } from "./describe.ts";
 import { envFileReader } from "./env-files.ts";
 import { listOwnFiles, type OwnFiles } from "./own-files.ts";
 
@@ -37,15 +37,15 @@ const strippingHint =
   "Node only strips types, so TypeScript such as an enum or a path alias needs tsx (npm install tsx).";
 
 export class AppLoader {
-  readonly #place: AppPlace;
-  readonly #slots: SlotPlace;
+  readonly #paths: AppPaths;
+  readonly #slots: SlotSettings;
   readonly #stopsEsbuild: boolean;
   readonly #app: WorkerApp;
   /** The hash of the code for which the given version stands. */
   #firstHash: string | undefined;
 
-  constructor(app: WorkerApp, slots: SlotPlace & { readonly ownsProcess?: boolean }) {
-    this.#place = placeOf(app);
+  constructor(app: WorkerApp, slots: SlotSettings & { readonly ownsProcess?: boolean }) {
+    this.#paths = pathsOf(app);
     this.#slots = slots;
     this.#stopsEsbuild = slots.ownsProcess === true;
     this.#app = app;
@@ -54,15 +54,15 @@ export class AppLoader {
   /** Never rejects. */
   async load(signal?: AbortSignal): Promise<LoadedApp | FailedApp> {
     for (let tries = 1; ; tries++) {
-      const files = await listOwnFiles(this.#place, { stopsEsbuild: this.#stopsEsbuild });
+      const files = await listOwnFiles(this.#paths, { stopsEsbuild: this.#stopsEsbuild });
       const found = await this.#read(files, signal).catch((cause: unknown): FailedApp => {
-        const text = `${this.#place.file} could not be loaded: ${String(cause)}`;
+        const text = `${this.#paths.file} could not be loaded: ${String(cause)}`;
         const error = cause instanceof SkeinError ? cause : appFailed(text, loadHint, cause);
         return { kind: "failed", error, files };
       });
       if (files.areSame() && files.writes === 0) return found;
       if (tries < triesMax && !signal?.aborted) continue;
-      const message = `${this.#place.file} or its imports changed during every attempt to load it.`;
+      const message = `${this.#paths.file} or its imports changed during every attempt to load it.`;
       const hint =
         "Wait for the build to finish. The module must not write a file that it imports.";
       return { kind: "failed", error: appFailed(message, hint), files };
@@ -78,7 +78,7 @@ export class AppLoader {
   }
 
   async #read(files: OwnFiles, signal: AbortSignal | undefined): Promise<LoadedApp> {
-    const { file, dir, envFiles } = this.#place;
+    const { file, dir, envFiles } = this.#paths;
     const missing = [file, ...envFiles].find((path) => !existsSync(path));
     if (missing !== undefined) {
       throw appFailed(`File not found: ${missing}.`, "Correct the path, or build the app first.");
@@ -88,7 +88,7 @@ export class AppLoader {
     const tsx = files.hasTypeScript
       ? (findTsx(files.entry) ?? findTsx(join(dir, "package.json")))
       : undefined;
-    const launch = { dir, nodeFlags: nodeFlags(this.#place, tsx), variables, order };
+    const launch = { dir, nodeFlags: nodeFlags(this.#paths, tsx), variables, order };
     const [described, { manifestOf, checkSize }] = await Promise.all([
       describeApp(launch, this.#slots, signal),
       // A worker without an app needs no schemas.
@@ -146,7 +146,7 @@ function hashOf(files: OwnFiles, { app, tasks }: Omit<Manifest, "version">): str
   return createHash("sha256").update(text).digest("hex").slice(0, versionChars);
 }
 
-function nodeFlags({ imports }: AppPlace, tsx: string | undefined): string[] {
+function nodeFlags({ imports }: AppPaths, tsx: string | undefined): string[] {
   // tsx comes first, so that the user's imports may be TypeScript too.
   const loaders = tsx === undefined ? [] : [pathToFileURL(tsx).href];
   return [...loaders, ...imports].map((module) => `--import=${module}`);

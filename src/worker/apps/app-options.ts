@@ -30,7 +30,7 @@ export interface WorkerApp {
 }
 
 /** The same with absolute paths and defaults. */
-export interface AppPlace {
+export interface AppPaths {
   readonly file: string;
   readonly dir: string;
   readonly imports: readonly string[];
@@ -53,7 +53,7 @@ export function checkApp({ version, dir }: WorkerApp): void {
   });
 }
 
-export function placeOf({ file, dir = ".", imports = [], envFiles = [] }: WorkerApp): AppPlace {
+export function pathsOf({ file, dir = ".", imports = [], envFiles = [] }: WorkerApp): AppPaths {
   const absolute = envFiles.map((path) => resolve(path));
   return { file: resolve(file), dir: resolve(dir), imports, envFiles: absolute };
 }

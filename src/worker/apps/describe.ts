@@ -19,7 +19,7 @@ import { killStraysGently } from "../slots/common/process-tree.ts";
 import { RealPipes } from "../slots/common/real-pipes.ts";
 import type { FromSlot, SlotDescribed } from "../slots/common/wire.ts";
 
-export interface SlotPlace {
+export interface SlotSettings {
   readonly dataDir: string;
   readonly sandbox?: SandboxOptions | undefined;
   readonly devices?: Devices | undefined;
@@ -35,16 +35,16 @@ const outputBytes = 2_000;
 /** The slot's process is gone when this resolves. The signal kills it. */
 export async function describeApp(
   app: AppLaunch,
-  { sandbox, log, ...place }: SlotPlace,
+  { sandbox, log, ...settings }: SlotSettings,
   signal?: AbortSignal,
 ): Promise<Description> {
   const cookie = randomBytes(8).toString("hex");
-  const dataDir = realpathSync(place.dataDir);
+  const dataDir = realpathSync(settings.dataDir);
   const folder = makeSlotFolder(dataDir, 0, cookie);
   const pipes = new RealPipes();
   try {
     const box = sandbox && sandboxCommand(sandbox, dataDir, folder, app.dir);
-    const env = deviceVariables(place.devices);
+    const env = deviceVariables(settings.devices);
     return await run({ folder, cookie, heapMiB: undefined, pipes, sandbox: box, app, env }, signal);
   } finally {
     pipes.close();

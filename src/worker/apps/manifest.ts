@@ -27,13 +27,15 @@ import { unprefixedKeysFault } from "./unprefixed-keys.ts";
 /** @throws SkeinError `app_failed` */
 export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
   checkTasks(file, exports);
-  const { name, perSlot } = inPlace(`The defineApp call in ${file}`, () =>
+  const { name, perSlot } = withContext(`The defineApp call in ${file}`, () =>
     settingsOf(exports.apps),
   );
   const app = name ?? defaultName(file);
   const tasks = exports.tasks
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    .map((task) => inPlace(`The task ${task.name} in ${file}`, () => taskOf(task, app, perSlot)));
+    .map((task) =>
+      withContext(`The task ${task.name} in ${file}`, () => taskOf(task, app, perSlot)),
+    );
   const fault = unprefixedKeysFault(exports.tasks);
   if (fault) throw appFailed(fault.message, fault.hint);
   return { app, tasks };
@@ -139,20 +141,20 @@ function packageName(folder: string): string | undefined {
   const [file] = nearestFiles(folder, ["package.json"]);
   if (file === undefined) return undefined;
   const read = (): unknown => JSON.parse(readFileSync(file, "utf8").replace(/^\uFEFF/, ""))?.name;
-  const name = inPlace(file, read);
+  const name = withContext(file, read);
   if (typeof name === "string") return name;
   // A build may leave a package.json that only sets "type".
   const above = dirname(dirname(file));
   return above === dirname(file) ? undefined : packageName(above);
 }
 
-function inPlace<T>(place: string, read: () => T): T {
+function withContext<T>(context: string, read: () => T): T {
   try {
     return read();
   } catch (error) {
     const hint = error instanceof SkeinError ? error.hint : "Correct it.";
     const why = error instanceof Error ? error.message : String(error);
-    throw appFailed(`${place} is not valid. ${why}`, hint, error);
+    throw appFailed(`${context} is not valid. ${why}`, hint, error);
   }
 }
 

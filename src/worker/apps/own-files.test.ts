@@ -1,7 +1,7 @@
 import { renameSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { readProc, treeOf } from "../slots/common/process-tree.ts";
-import { placeOf } from "./app-options.ts";
+import { pathsOf } from "./app-options.ts";
 import { listOwnFiles, OwnFiles } from "./own-files.ts";
 import { Project } from "./project.fixture.ts";
 
@@ -27,7 +27,7 @@ function shop(): Project {
 
 function list(project: Project, file = "app/jobs.ts") {
   const more = { imports: ["./trace.mjs"], envFiles: [project.path("app/.env")] };
-  return listOwnFiles(placeOf({ file: project.path(file), dir: project.path("app"), ...more }));
+  return listOwnFiles(pathsOf({ file: project.path(file), dir: project.path("app"), ...more }));
 }
 
 test("two copies of a project in different places have one digest", async () => {
@@ -88,7 +88,7 @@ test.skipIf(process.platform !== "linux")(
       treeOf(process.pid).filter((pid) => readProc(`${pid}/cmdline`).includes("--service="));
     const project = new Project({ "good.js": "", "bad.js": "const = 1" });
     const listOne = (name: string, stopsEsbuild: boolean) =>
-      listOwnFiles(placeOf({ file: project.path(name) }), { stopsEsbuild });
+      listOwnFiles(pathsOf({ file: project.path(name) }), { stopsEsbuild });
     // An earlier test file of this process may have left its own copy of esbuild running.
     await listOne("good.js", true);
     const earlier = all();

@@ -10,7 +10,7 @@ import { dirname, isAbsolute, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { BuildFailure, Plugin } from "esbuild";
 import { withSlashes } from "../../lib/platform/paths.ts";
-import type { AppPlace } from "./app-options.ts";
+import type { AppPaths } from "./app-options.ts";
 
 const lockfiles = [
   ...["package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml"],
@@ -95,7 +95,7 @@ export class OwnFiles {
  * process, which is quick to start again, but also ends any other build of this process.
  */
 export async function listOwnFiles(
-  { file, dir, imports, envFiles }: AppPlace,
+  { file, dir, imports, envFiles }: AppPaths,
   { stopsEsbuild = false } = {},
 ): Promise<OwnFiles> {
   const files = new OwnFiles(file);

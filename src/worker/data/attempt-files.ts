@@ -27,14 +27,14 @@ import type { BlobReader } from "./blob-reader.ts";
 import type { Blobs } from "./blobs.ts";
 import type { AttemptsView, EarlyFetches } from "./early-fetches.ts";
 import type { BlobRef } from "./ports.ts";
-import type { ResultPlaces } from "./result-places.ts";
+import type { ResultRouter } from "./result-router.ts";
 
 export interface FileServices {
   readonly putsDir: string;
   readonly blobs: Blobs;
   readonly reader: BlobReader;
   readonly inputs: InputResolver;
-  readonly results: ResultPlaces;
+  readonly results: ResultRouter;
   readonly uploads: Results;
   readonly early: EarlyFetches;
   readonly downloads: SmallDownloads;

@@ -25,7 +25,7 @@ import type { Fetched } from "./fetches.ts";
 import type { BlobRef, Slice } from "./ports.ts";
 import { type DiskSpace, roomOf } from "./room.ts";
 import type { DataCalls, DataFailure, DataNotice, HandoffRequest } from "./thread-wire.ts";
-import type { ListenPlace, Opened, ThreadSettings } from "./thread-wire.ts";
+import type { ListenAddress, Opened, ThreadSettings } from "./thread-wire.ts";
 
 const readingMs = 1_000;
 /** A blob that tasks read all the time is hashed again after this many times the duration of its check. */
@@ -139,17 +139,17 @@ function measure(): DiskSpace {
 
 // ── the port ─────────────────────────────────────────────────────────────────────────────
 
-async function listen(place: ListenPlace): Promise<ReturnType<DataCalls["listen"]>> {
+async function listen(endpoint: ListenAddress): Promise<ReturnType<DataCalls["listen"]>> {
   await offered?.[Symbol.asyncDispose]();
   offered = undefined;
-  const { port, pin } = (offered = await serve(place));
+  const { port, pin } = (offered = await serve(endpoint));
   return { port, ...(pin !== undefined && { pin }) };
 }
 
-function serve(place: ListenPlace): Promise<BlobServer> {
+function serve(endpoint: ListenAddress): Promise<BlobServer> {
   const grantOf = (text: string) => checkGrant(grants.key, text, Date.now() + grants.wallAhead);
   const { name } = settings;
-  return serveBlobs({ ...place, name, store, traffic, log, grantOf, upload, upgrades });
+  return serveBlobs({ ...endpoint, name, store, traffic, log, grantOf, upload, upgrades });
 }
 
 const upload: NonNullable<Parameters<typeof serveBlobs>[0]["upload"]> = async (body, expected) => {

@@ -25,7 +25,7 @@ export interface Opened {
   readonly disk: DiskSpace;
 }
 
-export interface ListenPlace {
+export interface ListenAddress {
   readonly host: string | undefined;
   readonly port: number;
   readonly nextFree: boolean;
@@ -44,7 +44,7 @@ export interface HandoffRequest {
 export interface DataCalls {
   open(settings: ThreadSettings): Opened;
   /** Opens the port that peers are told, in place of an earlier one. */
-  listen(place: ListenPlace): { readonly port: number; readonly pin?: string };
+  listen(endpoint: ListenAddress): { readonly port: number; readonly pin?: string };
   /** Gives the store to this cluster. The blobs that were set aside for it are announced as stored. */
   workFor(journalId: string): void;
   /** Sets the key that signs grants, and the masters' time. */

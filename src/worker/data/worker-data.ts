@@ -20,7 +20,7 @@ import { Blobs } from "./blobs.ts";
 import { DataPort, type PortOptions } from "./data-port.ts";
 import { type AttemptsView, EarlyFetches } from "./early-fetches.ts";
 import type { BlobPorts } from "./ports.ts";
-import { ResultPlaces } from "./result-places.ts";
+import { ResultRouter } from "./result-router.ts";
 import type { Opened } from "./thread-wire.ts";
 import { DataThread, type ThreadListener } from "./thread.ts";
 
@@ -84,7 +84,7 @@ export class WorkerData {
   readonly blobs: Blobs;
   readonly port: DataPort;
   readonly reader: BlobReader;
-  readonly results: ResultPlaces;
+  readonly results: ResultRouter;
   readonly inputs: InputResolver;
   readonly passes = new PassSigner(
     async () => (this.#tunnelUrl ??= await this.#thread.calls.call("tunnel")),
@@ -107,7 +107,7 @@ export class WorkerData {
     const blobs = (this.blobs = new Blobs({ ...opened, bytesMax }, this.#ports(token, around)));
     thread.listener = { blobs, onReading, onDeath };
     const reader = (this.reader = new BlobReader(blobs, thread));
-    this.results = new ResultPlaces({ blobs, thread, uploads, inherited, log, signal });
+    this.results = new ResultRouter({ blobs, thread, uploads, inherited, log, signal });
     const inputs = (this.inputs = new InputResolver(http, log, reader));
     const early = new EarlyFetches({ clock, blobs, inputs, attempts });
     signal.addEventListener("abort", () => early.stop());

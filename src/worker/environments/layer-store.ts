@@ -120,7 +120,7 @@ function readRecord(folder: string): StoredLayer[] {
   try {
     // Only `commit` writes this file.
     const layer = JSON.parse(readFileSync(`${folder}.ready`, "utf8")) as StoredLayer;
-    // After a move or a copy of the worker's folder, the layer's scripts would still lead to the old place.
+    // After a move or a copy of the worker's folder, the layer's scripts would still lead to the old location.
     if (layer.folder !== folder || !existsSync(folder)) return [];
     return [{ ...layer, usedAt: statSync(`${folder}.ready`).mtimeMs }];
   } catch {

@@ -20,18 +20,18 @@ const switched = `HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupg
 
 export class Forwarder {
   readonly #connectionsMax: number;
-  /** `ReplicaPlace.local`, by `replicaId`. */
-  readonly #places = new Map<string, string>();
+  /** `ReplicaEndpoint.local`, by `replicaId`. */
+  readonly #endpoints = new Map<string, string>();
   readonly #sockets = new Set<Socket>();
 
   constructor(connectionsMax: number = limits.forwardedConnectionsMax) {
     this.#connectionsMax = connectionsMax;
   }
 
-  /** Without a place, the replica has ended. Its connections end with its process. */
+  /** Without an endpoint, the replica has ended. Its connections end with its process. */
   set(id: string, local: string | undefined): void {
-    if (local === undefined) this.#places.delete(id);
-    else this.#places.set(id, local);
+    if (local === undefined) this.#endpoints.delete(id);
+    else this.#endpoints.set(id, local);
   }
 
   /** Takes over the socket of a request with `Upgrade`. */
@@ -59,7 +59,7 @@ export class Forwarder {
       throw new SkeinError("forbidden", "The grant does not allow this.", { hint });
     }
     const id = url.startsWith(forwardPath) ? url.slice(forwardPath.length) : "";
-    const local = this.#places.get(id);
+    const local = this.#endpoints.get(id);
     if (local === undefined) {
       throw new SkeinError("not_found", "No such replica is running on this worker.", { hint });
     }

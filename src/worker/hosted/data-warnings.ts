@@ -1,4 +1,4 @@
-// Tells an application that its jobs are in a place that will not last, or not where its environment says.
+// Tells an application that its jobs are in a location that will not last, or not where its environment says.
 // It takes Node's modules from `getBuiltinModule` for the same reason as launcher.ts.
 
 import { volatileName } from "../../lib/files/file-systems.ts";

@@ -33,7 +33,7 @@ async function begin(protocol = protocolVersion, source: ClusterSource = "url") 
     labels: {},
     access: { masters: [master.url], token: "secret" },
     source,
-    offer: { manifest, places: { queues: {}, tasks: {} } },
+    offer: { manifest, permits: { queues: {}, tasks: {} } },
     rows: new RowBuffer().shared,
   };
   const life = new HostedLife(start, { address: "", clock, post: (one) => posted.push(one) });

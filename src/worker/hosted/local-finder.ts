@@ -104,10 +104,10 @@ export class LocalFinder implements ClusterFinder {
       this.#isPending = outdated !== undefined;
       if (!last) this.#watch(this.#last.dataDir);
       if (this.#state) announce(this.#state);
-      const ofPlace = last
+      const aboutLocation = last
         ? []
         : [...dataWarnings(this.#last.dataDir), ...(this.#state?.warnings ?? [])];
-      this.#warn([outdated, ignored, ...ofPlace]);
+      this.#warn([outdated, ignored, ...aboutLocation]);
       const { origin } = new URL(url);
       // A new object would make the producer open new connections.
       if (this.#known?.masters[0] === origin && this.#known.token === token) return this.#known;

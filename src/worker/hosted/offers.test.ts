@@ -19,13 +19,13 @@ function register(offers: Offers) {
   const undone: string[] = [];
   const accepted = [];
   for (let offer; offers.hasTasks && (offer = offers.next());) {
-    const { manifest, places } = offer;
+    const { manifest, permits } = offer;
     const tasks = manifest.tasks.map(({ name }) => name);
-    if ([...tasks, ...Object.keys(places.queues)].some((name) => name.startsWith("bad"))) {
+    if ([...tasks, ...Object.keys(permits.queues)].some((name) => name.startsWith("bad"))) {
       undone.push(...offers.undo(refusal));
     } else {
       offers.accept();
-      accepted.push({ tasks, queues: places.queues });
+      accepted.push({ tasks, queues: permits.queues });
     }
   }
   return { undone, accepted };

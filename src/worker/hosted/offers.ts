@@ -194,7 +194,7 @@ export class Offers {
         version: this.#version ?? defaultVersion(withoutSchemas(tasks)),
         tasks,
       },
-      places: { queues: limitsOf("queue"), tasks: limitsOf("task") },
+      permits: { queues: limitsOf("queue"), tasks: limitsOf("task") },
     };
   }
 }

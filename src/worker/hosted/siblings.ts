@@ -91,5 +91,5 @@ export class Siblings {
 /** Two workers that both have a reload key are deliberate. */
 function areRivals(a: Entry, b: Entry): boolean {
   if (a.reloadKey !== undefined && b.reloadKey !== undefined) return false;
-  return a.app === b.app && a.cluster.some((place) => b.cluster.includes(place));
+  return a.app === b.app && a.cluster.some((location) => b.cluster.includes(location));
 }

@@ -10,7 +10,7 @@ import type { ToSlot } from "../slots/common/wire.ts";
 /** What the worker registers with. */
 export interface Offer {
   readonly manifest: Manifest;
-  readonly places: Hosted;
+  readonly permits: Hosted;
 }
 
 export interface ClusterAccess {

@@ -1,7 +1,7 @@
 // One attempt's log in the worker's memory. It turns output into records (protocol/log-record.ts), and holds
 // them until attempt-logs.ts has written them.
 
-import { type LogPlace, logStart } from "../../protocol/log-push.ts";
+import { type LogContext, logStart } from "../../protocol/log-push.ts";
 import { emittedHeadBytes, encodeLogEmitted, encodeLogRecord } from "../../protocol/log-record.ts";
 import { encodeLogTime, encodeLogUnmasked } from "../../protocol/log-record.ts";
 import type { LogEntry, LogOutput } from "../../protocol/log-record.ts";
@@ -23,7 +23,7 @@ export class AttemptLog {
    */
   short: string | undefined;
   /** The context at the end of `short`. */
-  place: LogPlace = logStart;
+  context: LogContext = logStart;
   /** Set once the log is no longer short. */
   file: OwnFile | undefined;
   /** The position up to which the log is on the disk. */

@@ -13,7 +13,7 @@ import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { JobId, TaskNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { cutRecords, type LogPlace, pieceFlags, placeFlags } from "../../protocol/log-push.ts";
+import { cutRecords, type LogContext, pieceFlags, contextFlags } from "../../protocol/log-push.ts";
 import { logStart } from "../../protocol/log-push.ts";
 import { encodeLogTime, type LogEntry, type LogRecord } from "../../protocol/log-record.ts";
 import { AttemptLog } from "./attempt-log.ts";
@@ -35,8 +35,8 @@ const logObjectBytes = 400;
 
 /** Receives the output of logs that have files of their own, after it is written. */
 export interface LogSink {
-  /** Complete records were written at position `from`. `place` is the context there, if that is known. */
-  written(address: AttemptAddress, from: number, bytes: Uint8Array, place: LogPlace): void;
+  /** Complete records were written at position `from`. `context` is the state of the log there, if that is known. */
+  written(address: AttemptAddress, from: number, bytes: Uint8Array, context: LogContext): void;
   /** The log is complete. */
   ended(address: AttemptAddress): void;
 }
@@ -270,7 +270,7 @@ export class AttemptLogs {
     for (const { log, bytes, after } of pieces) {
       if (isWritten) {
         log.short += bytes.toString("latin1");
-        log.place = after;
+        log.context = after;
         log.written += bytes.length;
         this.#shortBytes += bytes.length;
       }
@@ -296,10 +296,10 @@ export class AttemptLogs {
     if (await file.roll(this.#o.bytesMax)) bytes = Buffer.concat([encodeLogTime(pendingAt), bytes]);
     const all = short ? Buffer.concat([Buffer.from(short, "latin1"), bytes]) : bytes;
     await file.append(all, this.#o.append);
-    this.#sink?.written(log.address, log.written, bytes, log.place);
+    this.#sink?.written(log.address, log.written, bytes, log.context);
     this.#shortBytes -= short?.length ?? 0;
     log.short = undefined;
-    log.place = logStart;
+    log.context = logStart;
     log.written += bytes.length;
     return all.length;
   }
@@ -362,7 +362,7 @@ export class AttemptLogs {
 function nextPiece(log: AttemptLog) {
   const { job, task, attempt } = log.address;
   const bytes = log.take();
-  const { at, after } = cutRecords(bytes, bytes.length, log.place);
-  const flags = placeFlags(log.place) | (log.hasEnded ? pieceFlags.ends : 0);
+  const { at, after } = cutRecords(bytes, bytes.length, log.context);
+  const flags = contextFlags(log.context) | (log.hasEnded ? pieceFlags.ends : 0);
   return { flags, job, task, attempt, from: log.written, at, bytes, log, after };
 }

@@ -8,7 +8,7 @@ import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { limits } from "../../protocol/limits.ts";
-import type { LogPlace } from "../../protocol/log-push.ts";
+import type { LogContext } from "../../protocol/log-push.ts";
 import {
   cutRecords,
   encodePiece,
@@ -16,7 +16,7 @@ import {
   pieceBytes,
   pieceBytesMax,
   pieceFlags,
-  placeFlags,
+  contextFlags,
   recordBytesMax,
 } from "../../protocol/log-push.ts";
 import { logHeadBytes } from "../../protocol/log-record.ts";
@@ -30,7 +30,7 @@ interface Waiting {
   from: number;
   size: number;
   /** The parser state at position `from`. */
-  place: LogPlace;
+  context: LogContext;
   /** All bytes from `from` to `size`, or undefined if they must be read from disk. */
   chunks: Uint8Array[] | undefined;
   ended: boolean;
@@ -67,7 +67,7 @@ export class LogBacklog implements LogSink {
   readonly #o: LogBacklogOptions;
   readonly #waiting = new Map<string, Waiting>();
   /** The positions of open logs that are fully pushed. */
-  readonly #places = new Map<string, { readonly from: number; readonly place: LogPlace }>();
+  readonly #contexts = new Map<string, { readonly from: number; readonly context: LogContext }>();
   /** Jobs whose folders must be scanned for files written after the given wall time. */
   readonly #jobs = new Map<string, number>();
   #scan: { readonly job: string; readonly after: number; names: string[] } | undefined;
@@ -88,15 +88,15 @@ export class LogBacklog implements LogSink {
     return oldest?.since ?? this.#o.wall();
   }
 
-  written(address: AttemptAddress, from: number, bytes: Uint8Array, place: LogPlace): void {
+  written(address: AttemptAddress, from: number, bytes: Uint8Array, context: LogContext): void {
     const key = keyOf(address);
     let log = this.#waiting.get(key);
     if (!log) {
       if (this.#waiting.size >= limits.logShipAttemptsMax) return this.#leaveToDisk(address);
-      const known = this.#places.get(key);
-      this.#places.delete(key);
+      const known = this.#contexts.get(key);
+      this.#contexts.delete(key);
       // Earlier bytes are pushed from a segment, or a scan will find them.
-      log = this.#add(address, known?.from ?? from, known?.place ?? place, false);
+      log = this.#add(address, known?.from ?? from, known?.context ?? context, false);
       log.chunks = [];
     }
     log.size = from + bytes.length;
@@ -114,10 +114,10 @@ export class LogBacklog implements LogSink {
       log.ended = true;
       return;
     }
-    const known = this.#places.get(key);
+    const known = this.#contexts.get(key);
     if (!known) return;
-    this.#places.delete(key);
-    const last = this.#add(address, known.from, known.place, false);
+    this.#contexts.delete(key);
+    const last = this.#add(address, known.from, known.context, false);
     last.ended = true;
     last.chunks = [];
     this.#o.onWaiting();
@@ -147,7 +147,7 @@ export class LogBacklog implements LogSink {
         continue;
       }
       pieces.push(cut.piece);
-      done.push(() => this.#pushed(key, log, cut.to, cut.place, cut.ends));
+      done.push(() => this.#pushed(key, log, cut.to, cut.context, cut.ends));
       room -= cut.piece.length;
       hasAgain ||= log.again;
     }
@@ -157,13 +157,13 @@ export class LogBacklog implements LogSink {
 
   async #cut(log: Waiting, room: number) {
     const bytes = await this.#bytesOf(log, room);
-    const { length, at, after } = cutRecords(bytes, room, log.place);
+    const { length, at, after } = cutRecords(bytes, room, log.context);
     const to = log.from + length;
     // A torn record at the end of a closed log is unreadable, so the log ends before it.
     const ends = log.ended && (to >= log.size || length === 0);
     if (length === 0 && !ends) return undefined;
     const flags =
-      placeFlags(log.place) |
+      contextFlags(log.context) |
       (ends ? pieceFlags.ends : 0) |
       (log.again ? pieceFlags.again : 0) |
       (log.address.rolls ? pieceFlags.rolls : 0) |
@@ -173,7 +173,7 @@ export class LogBacklog implements LogSink {
       { ...address, flags, from, at, bytes: bytes.subarray(0, length) },
       crc32,
     );
-    return { piece, to, place: after, ends };
+    return { piece, to, context: after, ends };
   }
 
   async #bytesOf(log: Waiting, room: number): Promise<Uint8Array> {
@@ -204,11 +204,12 @@ export class LogBacklog implements LogSink {
   async #readRolling(log: Waiting, folder: string, room: number): Promise<Uint8Array> {
     const { offset = log.from, bytes = new Uint8Array(0) } =
       (await readParts(folder, log.from, room)) ?? {};
-    if (offset > log.from) Object.assign(log, { from: offset, place: logStart, isAfterGap: true });
+    if (offset > log.from)
+      Object.assign(log, { from: offset, context: logStart, isAfterGap: true });
     return bytes.subarray(0, Math.max(0, log.size - offset));
   }
 
-  #pushed(key: string, log: Waiting, to: number, place: LogPlace, ends: boolean): void {
+  #pushed(key: string, log: Waiting, to: number, context: LogContext, ends: boolean): void {
     if (log.chunks) {
       let bytes = to - log.from;
       while (bytes > 0) {
@@ -222,7 +223,7 @@ export class LogBacklog implements LogSink {
       }
     }
     log.from = to;
-    log.place = place;
+    log.context = context;
     log.isAfterGap = false;
     this.#waiting.delete(key);
     if (ends) return this.#drop(log);
@@ -232,9 +233,9 @@ export class LogBacklog implements LogSink {
   }
 
   /** Remembers the position of a fully pushed log that may still grow. */
-  #rest(key: string, { address, from, place }: Waiting): void {
+  #rest(key: string, { address, from, context }: Waiting): void {
     if (!this.#o.isOpen(address)) return;
-    this.#places.set(key, { from, place });
+    this.#contexts.set(key, { from, context });
   }
 
   #forget(key: string, log: Waiting): void {
@@ -252,9 +253,18 @@ export class LogBacklog implements LogSink {
     if (!this.#jobs.has(job)) this.#jobs.set(job, this.#o.wall() - slack);
   }
 
-  #add(address: AttemptAddress, from: number, place: LogPlace, again: boolean): Waiting {
+  #add(address: AttemptAddress, from: number, context: LogContext, again: boolean): Waiting {
     const since = this.#o.wall();
-    const log = { address, from, place, again, since, size: from, chunks: undefined, ended: false };
+    const log = {
+      address,
+      from,
+      context,
+      again,
+      since,
+      size: from,
+      chunks: undefined,
+      ended: false,
+    };
     this.#waiting.set(keyOf(address), log);
     return log;
   }
@@ -288,7 +298,7 @@ export class LogBacklog implements LogSink {
     const log = this.#add(address, 0, logStart, true);
     log.size = file.size;
     log.ended = !this.#o.isOpen(address);
-    this.#places.delete(keyOf(address));
+    this.#contexts.delete(keyOf(address));
   }
 }
 

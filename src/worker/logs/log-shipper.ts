@@ -20,7 +20,7 @@ import { limits } from "../../protocol/limits.ts";
 import { type PushBody, LogBacklog } from "./log-backlog.ts";
 import { type LogPush, pushCopies, pushRetry as retry } from "./log-push.ts";
 import type { AttemptLogs } from "./attempt-logs.ts";
-import type { SegmentPlace } from "./shared-segments.ts";
+import type { SegmentPosition } from "./shared-segments.ts";
 
 export interface LogShipperOptions {
   readonly dataDir: string;
@@ -55,7 +55,7 @@ export class LogShipper {
   /** The current body, until a master has stored it. */
   #body: Body | undefined;
   /** The segments are pushed up to here. */
-  #place: SegmentPlace = { segment: 0, offset: 0 };
+  #position: SegmentPosition = { segment: 0, offset: 0 };
   /** How often the segments have grown, and how many of those writes are pushed. */
   readonly #appends = { all: 0, pushed: 0 };
   /** All that was written to files before this wall time is pushed. */
@@ -91,7 +91,7 @@ export class LogShipper {
     const text = await readFile(this.#file, "utf8").catch(() => "");
     const [before = 0, segment = 0, offset = 0] = text.split(" ").map((word) => Number(word) || 0);
     this.#before = before;
-    this.#place = { segment, offset };
+    this.#position = { segment, offset };
     this.#foundShort();
     await this.#backlog.scanSince(before);
   }
@@ -187,12 +187,12 @@ export class LogShipper {
     const cut = await this.#backlog.next(limits.logPushBytesMax - shortRoomBytes);
     const room = limits.logPushBytesMax - (cut?.bytes.length ?? 0);
     const appends = this.#appends.all;
-    const short = await segments.piecesFrom(this.#place, room);
+    const short = await segments.piecesFrom(this.#position, room);
     const isApart = cut?.hasAgain && short.bytes.length > 0;
     const long = short.isAll && !isApart ? cut : undefined;
     const following = short.isAll && isApart ? { ...cut, isFull: true } : undefined;
     const done = () => {
-      this.#place = short.next;
+      this.#position = short.next;
       if (short.isAll) this.#appends.pushed = appends;
       long?.done();
     };
@@ -207,7 +207,7 @@ export class LogShipper {
     this.#notedAt = this.#o.clock.now();
     const before = this.#body ? 0 : this.#backlog.pushedBefore - slackMs;
     if (before > 0) this.#before = before;
-    const { segment, offset } = this.#place;
+    const { segment, offset } = this.#position;
     await writeWhole(this.#file, `${this.#before} ${segment} ${offset}\n`).catch(
       (error: unknown) => {
         this.#o.log.debug("failed to save the log push position", { error });

@@ -12,7 +12,7 @@ import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { cutRecords, encodePieces, pieceBytes, pieceBytesMax } from "../../protocol/log-push.ts";
-import { pieceFlags, placeFlags, type UnsealedPiece } from "../../protocol/log-push.ts";
+import { pieceFlags, contextFlags, type UnsealedPiece } from "../../protocol/log-push.ts";
 import type { LogEntry } from "../../protocol/log-record.ts";
 import { AttemptLog } from "./attempt-log.ts";
 import { type AttemptAddress, keyOf } from "./log-address.ts";
@@ -98,12 +98,12 @@ export class MemoryLogs {
     this.#unsealed.delete(log);
     let rest: Uint8Array = log.take();
     do {
-      const { length, at, after } = cutRecords(rest, pieceBytesMax, log.place);
+      const { length, at, after } = cutRecords(rest, pieceBytesMax, log.context);
       // A view would keep a much larger buffer alive.
       const bytes = new Uint8Array(rest.subarray(0, length));
       rest = rest.subarray(length);
       const ends = log.hasEnded && rest.length === 0 ? pieceFlags.ends : 0;
-      const flags = placeFlags(log.place) | ends;
+      const flags = contextFlags(log.context) | ends;
       this.#pieces.push({
         ...log.address,
         flags,
@@ -114,7 +114,7 @@ export class MemoryLogs {
       });
       this.#bytes += overheadBytes + length;
       log.written += length;
-      log.place = after;
+      log.context = after;
     } while (rest.length > 0);
     this.#dropOldest();
   }

@@ -8,7 +8,7 @@ import { decodePieces } from "../../protocol/log-push.ts";
 import { LogRecordReader } from "../../protocol/log-record.ts";
 import { AttemptLogs } from "./attempt-logs.ts";
 import { LogRetention } from "./log-retention.ts";
-import type { SegmentPlace } from "./shared-segments.ts";
+import type { SegmentPosition } from "./shared-segments.ts";
 
 let dataDir: string;
 let logs: AttemptLogs;
@@ -52,16 +52,16 @@ async function found(n: number): Promise<string | undefined> {
   return records && Buffer.concat(records.map((record) => record.bytes)).toString();
 }
 
-/** The numbers of the jobs that a shipper would push from this place on. */
-async function unpushed(place: SegmentPlace = { segment: 0, offset: 0 }) {
+/** The numbers of the jobs that a shipper would push from this position on. */
+async function unpushed(position: SegmentPosition = { segment: 0, offset: 0 }) {
   const jobs: number[] = [];
-  for (let next = place, isAll = false; !isAll;) {
+  for (let next = position, isAll = false; !isAll;) {
     const some = await logs.segments.piecesFrom(next, 30_000);
     jobs.push(...decodePieces(some.bytes, crc32).map(({ job }) => Number.parseInt(job, 16)));
     ({ next, isAll } = some);
-    place = next;
+    position = next;
   }
-  return { jobs, place };
+  return { jobs, position };
 }
 
 test("thousands of short logs share a few files, leave memory, and are found there", async () => {
@@ -89,12 +89,12 @@ test("a torn end costs only its own piece, and the next worker writes elsewhere"
 
 test("new output is kept and pushed after somebody has removed the folder", async () => {
   await run(0, 1);
-  const { place } = await unpushed();
+  const { position } = await unpushed();
   rmSync(join(dataDir, "logs"), { recursive: true });
   await run(1, 1);
-  await unpushed(place);
+  await unpushed(position);
   await run(2, 1);
-  expect([await found(2), (await unpushed(place)).jobs]).toEqual(["2\n", [2]]);
+  expect([await found(2), (await unpushed(position)).jobs]).toEqual(["2\n", [2]]);
 });
 
 test("a quiet worker begins a segment each day, so that its logs can expire", async () => {

@@ -37,14 +37,14 @@ export interface SegmentsOptions {
   readonly segmentBytes?: number | undefined;
 }
 
-export interface SegmentPlace {
+export interface SegmentPosition {
   readonly segment: number;
   readonly offset: number;
 }
 
 export interface FoundPieces {
   readonly bytes: Uint8Array;
-  readonly next: SegmentPlace;
+  readonly next: SegmentPosition;
   /** These are the last pieces of all that were written when the call began. */
   readonly isAll: boolean;
 }
@@ -159,9 +159,9 @@ export class SharedSegments {
   }
 
   /** Returns the next whole pieces of one segment. It passes over what is torn, damaged or removed. */
-  async piecesFrom(place: SegmentPlace, bytesMax: number): Promise<FoundPieces> {
-    const { segment, offset } = place;
-    const none = { bytes: new Uint8Array(0), next: place, isAll: true };
+  async piecesFrom(position: SegmentPosition, bytesMax: number): Promise<FoundPieces> {
+    const { segment, offset } = position;
+    const none = { bytes: new Uint8Array(0), next: position, isAll: true };
     const current = this.#current?.number === segment ? this.#current : undefined;
     const left = (current?.size ?? Infinity) - offset;
     if (left <= 0) return none;
@@ -174,7 +174,7 @@ export class SharedSegments {
     }
     if (current) current.isBroken = true;
     const later = (await this.#numbers()).find((number) => number > segment);
-    // A place that an earlier process saved is above all numbers if the clock has gone back since.
+    // A position that an earlier process saved is above all numbers if the clock has gone back since.
     const following = later ?? this.#current?.number ?? segment;
     if (following === segment) return none;
     if (fault !== undefined) {

@@ -1,7 +1,7 @@
 // Knows where each replica of this worker takes calls, from the moment it is ready until it has exited.
 
 export class ReplicaAddresses {
-  /** `ReplicaPlace.local` by `replicaId`. */
+  /** `ReplicaEndpoint.local` by `replicaId`. */
   readonly all = new Map<string, string>();
   /** Called before the leader hears of a replica. `local` is undefined when the replica has exited. */
   onChange: (id: string, local: string | undefined) => void = () => {};

@@ -77,7 +77,7 @@ export class AttemptStatus {
     this.halt(lacksRecords(error));
   }
 
-  /** Parks the job. The open calls reject, so that the function releases its connections and its places in limiters. */
+  /** Parks the job. The open calls reject, so that the function releases its connections and its permits in limiters. */
   refuse(error: SkeinError): void {
     if (!this.#failure && !this.#isOver) this.#refusal = error;
     this.fail(error);

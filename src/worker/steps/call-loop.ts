@@ -381,7 +381,7 @@ export class CallLoop {
     if (this.calls.remove(call)) call.resolve(verdict);
   }
 
-  /** Gives a call the value that a deploy has declared for it. It needs no record, as every replay finds it in this place. */
+  /** Gives a call the value that a deploy has declared for it. It needs no record, as every replay finds it in this position. */
   #skip(call: Call): boolean {
     const skipped = this.replay.skipOf(call);
     if (!skipped || !this.calls.remove(call)) return false;

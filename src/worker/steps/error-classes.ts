@@ -14,7 +14,7 @@ export type ErrorClass = abstract new (...parameters: never[]) => unknown;
 export interface ClassFacts {
   /** Its methods and getters. */
   readonly members?: readonly string[];
-  /** Its place among the known classes of its name. Beyond the last, it is none of them. */
+  /** Its position among the known classes of its name. Beyond the last, it is none of them. */
   readonly rank?: number;
   /** An `instanceof` does not present it, because it does not inherit from `Error` with `extends`. */
   isOpaque?: true;

@@ -116,23 +116,23 @@ export class Replay {
     const mayPass = this.#host.allowsForeignAwaits === true || !history.hasForeignAwaits;
     if (mayPass) history.pass(next, held.unexplained, false);
     if (isInOrder()) return proceed;
-    const isInPlace = this.#placesOf(history, history.due(next));
+    const isInPosition = this.#positionsOf(history, history.due(next));
     const action = end
       ? undefined
-      : (this.#insertion(history, held, isInPlace) ?? this.#delay(history, held));
+      : (this.#insertion(history, held, isInPosition) ?? this.#delay(history, held));
     if (action) return action;
     if (mayPass) history.pass(next, held.unexplained, true);
     if (isInOrder()) return proceed;
     // A later outcome may bring a proof. But it may also win a race that it had lost, so it must lead to no new call.
-    // An inserted call has no fixed place, and may come later after a rollback.
+    // An inserted call has no fixed position, and may come later after a rollback.
     const mayComeLater =
       next !== undefined && history.due(next).every(({ isInserted }) => isInserted);
     if (held.unexplained.length > 0 && !mayComeLater)
-      return this.#giveUp(history, held.unexplained, isInPlace, end);
+      return this.#giveUp(history, held.unexplained, isInPosition, end);
     if (next !== undefined || (!end && held.all.length === 0)) return proceed;
     // What is left is a wait that is awaited only later, or a step that other code has continued without.
     const call = end ? undefined : held.all.find((one) => this.#isAdded(one));
-    return call ? { kind: "insert", call } : this.#giveUp(history, held.all, isInPlace, end);
+    return call ? { kind: "insert", call } : this.#giveUp(history, held.all, isInPosition, end);
   }
 
   #held(history: History): Held {
@@ -146,15 +146,15 @@ export class Replay {
   }
 
   /** Returns whether a call follows the same outcome as one of these did, apart from inserted and removed calls. */
-  #placesOf(history: History, missing: readonly RecordedCall[]): (call: Call) => boolean {
-    const placeAfter = (key: string | undefined): string | undefined => {
+  #positionsOf(history: History, missing: readonly RecordedCall[]): (call: Call) => boolean {
+    const positionAfter = (key: string | undefined): string | undefined => {
       const recorded = key ? history.find(key) : undefined;
       if (!key || (this.#reached.has(key) && recorded && !recorded.isInserted)) return key;
-      return placeAfter(this.#reached.has(key) ? this.#reached.get(key) : recorded?.facts.cause);
+      return positionAfter(this.#reached.has(key) ? this.#reached.get(key) : recorded?.facts.cause);
     };
-    const places = new Set(missing.map(({ facts }) => placeAfter(facts.cause)));
+    const positions = new Set(missing.map(({ facts }) => positionAfter(facts.cause)));
     return ({ cause }) =>
-      places.has(placeAfter(cause)) || places.has(undefined) || cause === undefined;
+      positions.has(positionAfter(cause)) || positions.has(undefined) || cause === undefined;
   }
 
   /**
@@ -164,19 +164,19 @@ export class Replay {
   #insertion(
     history: History,
     { added }: Held,
-    isInPlace: (call: Call) => boolean,
+    isInPosition: (call: Call) => boolean,
   ): ReplayAction | undefined {
     const isBeside = (call: Call) =>
       [...this.#reached].some(
         ([key, cause]) => cause === call.cause && history.find(key)?.isInserted === false,
       );
-    const mayLead = (call: Call) => !isWait(call) || isInPlace(call) || !isBeside(call);
+    const mayLead = (call: Call) => !isWait(call) || isInPosition(call) || !isBeside(call);
     const begun = this.#calls.inserted.filter(mayLead);
     const ended = this.#calls.next(begun);
     if (ended) return { kind: "continue", next: { ...ended, isEarly: true } };
     if (!begun.every(isWait)) return awaitInserted;
     const steps = added.filter((call) => !isWait(call));
-    const step = steps.find(isInPlace) ?? steps[0];
+    const step = steps.find(isInPosition) ?? steps[0];
     if (step) return { kind: "insert", call: step };
     const call = added.find(mayLead);
     if (call) return { kind: "insert", call };
@@ -195,12 +195,12 @@ export class Replay {
   #giveUp(
     history: History,
     calls: readonly Call[],
-    isInPlace: (call: Call) => boolean,
+    isInPosition: (call: Call) => boolean,
     end: FunctionEnd | undefined,
   ): ReplayAction {
     if (end && "error" in end && this.#isTransient(end.error)) return { kind: "fail", ...end };
     // The next call of another branch has nothing to do with the change.
-    const culprits = calls.some(isInPlace) ? calls.filter(isInPlace) : calls;
+    const culprits = calls.some(isInPosition) ? calls.filter(isInPosition) : calls;
     const made = culprits.map(({ name }) => this.renames.currentName(name));
     const effect = history.predatesEffects ? made.find(patternOfEffect) : undefined;
     if (effect && !end) return { kind: "refuse", error: refusals.earlierEffect(effect) };

@@ -88,7 +88,7 @@ test("a short sleep ends in its attempt, whose timeouts then start again", async
   expect([run.isHalted, leader.restarts, requests.at(-1)?.mayLinger]).toEqual([false, 1, true]);
 });
 
-test("a short sleep is suspended as soon as its place is awaited, and handed over in a drain", async () => {
+test("a short sleep is suspended as soon as its permit is awaited, and handed over in a drain", async () => {
   const [awaited, drained] = [attempt(), attempt()];
   for (const { run, leader } of [awaited, drained]) {
     leader.mayLinger = true;

@@ -57,7 +57,7 @@ export class DataUser {
   #upload(hash: string): void {
     const data = this.#data;
     const { parts, process } = data.world.leader?.life ?? {};
-    const [place] = parts?.blobs?.placesFor(blobOf(hash).size) ?? [];
+    const [place] = parts?.blobs?.destinationsFor(blobOf(hash).size) ?? [];
     const worker = data.world.workers.find(({ node }) => node === place?.id);
     if (!worker || !data.isUp(worker) || worker.life?.data?.arrived(hash) !== true) return;
     process?.later(data.world.knobs.latencyMs, "uploaded", () =>

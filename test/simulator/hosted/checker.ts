@@ -8,7 +8,7 @@ import { isAsleep } from "../../../src/core/flows/families.ts";
 import { hostLosses } from "../../../src/core/hosted/suspects.ts";
 import { tasksOn } from "../../../src/core/on-worker.ts";
 import type { Job, Worker } from "../../../src/core/state.ts";
-import { placesFor } from "../../../src/protocol/apps/places.ts";
+import { permitsFor } from "../../../src/protocol/apps/permits.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons, taskState } from "../../../src/protocol/model.ts";
 import type { Hosted } from "../../../src/protocol/model/workers.ts";
@@ -119,10 +119,10 @@ export class HostedChecker {
       return void counts.sentAhead++;
     }
     const awake = this.#awakeOn(worker);
-    const { key, limit } = placesFor(hosted, job.spec);
-    const taken = awake.filter(({ spec }) => placesFor(hosted, spec).key === key).length;
+    const { key, limit } = permitsFor(hosted, job.spec);
+    const taken = awake.filter(({ spec }) => permitsFor(hosted, spec).key === key).length;
     world.check(taken <= limit, `S15: ${where} takes place ${taken} of ${limit} in ${key}`);
-    if (taken === limit) counts.fullPlaces++;
+    if (taken === limit) counts.fullPermits++;
     if (job.spec.hook !== undefined) counts.hookStarts++;
     const suspects = awake.filter(({ number }) => this.#isSuspect(number)).length;
     if (!this.#isSuspect(job.number)) return void (counts.besideSuspects += Math.sign(suspects));

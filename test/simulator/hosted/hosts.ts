@@ -20,7 +20,7 @@ export class SimHosts {
   readonly checker = new HostedChecker(this);
   /** How often each situation arose. A test fails if one never does. */
   readonly counts = {
-    ...{ fullPlaces: 0, lentPlaces: 0, changedLimits: 0, besideAppWorkers: 0, hookStarts: 0 },
+    ...{ fullPermits: 0, lentPermits: 0, changedLimits: 0, besideAppWorkers: 0, hookStarts: 0 },
     sentAhead: 0,
     ...{ suspectStarts: 0, besideSuspects: 0, clearedSuspects: 0, poisoned: 0, forgotten: 0 },
   };
@@ -79,7 +79,7 @@ export class SimHosts {
         const isClosed = [...Object.values(queues), ...Object.values(tasks)].includes(0);
         if (host.manifest !== this.#apps.installed.get(node)) life.leave(2_000);
         else if (this.world.calm ? isClosed : this.random.chance(0.15)) {
-          life.setPlaces(this.#drawLimits());
+          life.setConcurrency(this.#drawLimits());
         } else if (!this.world.calm && this.random.chance(0.03)) life.block(2_000);
       }
     });

@@ -5,7 +5,7 @@ import { one, type Mutant } from "../mutants.ts";
 export const hostedMutants: readonly Mutant[] = [
   one(
     "a hosted worker runs any number of suspects",
-    "src/core/hosted/places.ts",
+    "src/core/hosted/permits.ts",
     "runningSuspect(worker, hosted) ? 0 : 1",
     "1",
     8_000_031,
@@ -34,7 +34,7 @@ export const hostedMutants: readonly Mutant[] = [
   one(
     "a hosted worker's agent keeps its first limits",
     "src/worker/agent/agent.ts",
-    "    this.#attempts.setPlaces(hosted);\n",
+    "    this.#attempts.setConcurrency(hosted);\n",
     "",
     8_000_014,
   ),

@@ -1,7 +1,7 @@
 // One process of an application with a hosted worker. Its one shared slot is never killed, and each attempt in it runs
 // in an ordinary simulated slot of its own.
 
-import { placesFor } from "../../../src/protocol/apps/places.ts";
+import { permitsFor } from "../../../src/protocol/apps/permits.ts";
 import type { JobDescriptor } from "../../../src/protocol/messages.ts";
 import type { Manifest } from "../../../src/protocol/model/apps.ts";
 import type { Hosted } from "../../../src/protocol/model/workers.ts";
@@ -59,7 +59,7 @@ export class HostProcess implements AppOffer {
       drop: () => {},
       cancel: (given, code, graceMs) => open.get(given)?.cancel(given, code, graceMs),
       sleep: (given, on) => {
-        if (on) this.#hosts.counts.lentPlaces++;
+        if (on) this.#hosts.counts.lentPermits++;
         if (on) this.#awake.delete(given);
         else if (open.has(given)) this.#awake.add(given);
       },
@@ -99,7 +99,7 @@ export class HostProcess implements AppOffer {
 
   /** Only an attempt that wakes, or a lowered limit, may leave more attempts awake than there are places. */
   #checkPlaces(started: JobDescriptor): void {
-    const of = ({ task, queue }: JobDescriptor) => placesFor(this.limits, { task, queue });
+    const of = ({ task, queue }: JobDescriptor) => permitsFor(this.limits, { task, queue });
     const { key, limit } = of(started);
     const count = [...this.#awake].filter(({ job }) => of(job).key === key).length;
     this.#hosts.world.check(count <= limit, `S15: ${this.id} runs ${count} of ${limit} in ${key}`);

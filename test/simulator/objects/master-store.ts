@@ -2,7 +2,7 @@
 
 import type { StoreLocation } from "../../../src/core/store/list.ts";
 import type { Loop } from "../../../src/master/deciding/loop/loop.ts";
-import type { Done, PlaceCalls } from "../../../src/master/storage/store/store-ports.ts";
+import type { Done, LocationCalls } from "../../../src/master/storage/store/store-ports.ts";
 import { StoreTerm, type Upload } from "../../../src/master/storage/store/store-term.ts";
 import type { Process } from "../process.ts";
 import type { SimObjects } from "../world.ts";
@@ -28,7 +28,7 @@ export class MasterStore {
       retentionClock: clock,
       log: world.log(name),
       loop: this.#loop,
-      places: { database: this.#place("database"), bucket: this.#place("bucket") },
+      locations: { database: this.#place("database"), bucket: this.#place("bucket") },
       random: () => random.hex(16),
       checkpointKeys: (done) => this.call(() => [...rows], done),
       refill: (hash, done) => {
@@ -68,7 +68,7 @@ export class MasterStore {
     });
   }
 
-  #place(place: StoreLocation): PlaceCalls {
+  #place(place: StoreLocation): LocationCalls {
     const objects = this.#objects;
     const held = objects.held[place];
     return {

@@ -2,7 +2,7 @@
 
 import type { Entry } from "../../../src/core/entry.ts";
 import type { Request } from "../../../src/core/machine.ts";
-import { isListed, places, type StoreLocation } from "../../../src/core/store/list.ts";
+import { isListed, storeLocations, type StoreLocation } from "../../../src/core/store/list.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import type { Parts } from "../master-parts.ts";
 import { bundle } from "../plans.ts";
@@ -79,7 +79,7 @@ export class SimObjects {
     if (what === 3) return this.#checkpoint(parts);
     this.onMasters.add(hash);
     // The user names the value even after a failed upload, so only admission stands in the way.
-    store?.term?.secure(store.upload(hash, random.pick(places)), () => {
+    store?.term?.secure(store.upload(hash, random.pick(storeLocations)), () => {
       const kept = { name, namespace: "default", value: "1", payloads: [hash], forMs: 0 };
       if (what > 4) ask({ kind: "keep", ...kept, ...owner });
     });
@@ -181,7 +181,10 @@ export class SimObjects {
       return "no new leader has listed the store";
     }
     const isNamed = (key: string) => isListed(store, key) || this.rows.includes(key);
-    const keys = places.flatMap((place) => [...this.held[place], ...store.trash[place].keys()]);
+    const keys = storeLocations.flatMap((place) => [
+      ...this.held[place],
+      ...store.trash[place].keys(),
+    ]);
     const left = keys.filter((key) => !isMarker(key) && !isNamed(key));
     if (left.length > 0) return `O5: leftovers stay: ${left.join()}`;
     if (keys.filter(isMarker).length > 2) return "O7: old markers stay";

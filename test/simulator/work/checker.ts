@@ -79,7 +79,7 @@ export class WorkChecker {
     const hasRate = this.#rates.ratesOf(entry.job).length > 0;
     const mayWait = !hasRate && !this.#job(entry.job).spec.gang;
     world.check(mayWait || started === entry.count, `S7, R1: job ${entry.job} is sent ahead`);
-    // An open place in a shared slot takes no amounts.
+    // An open permit in a shared slot takes no amounts.
     const hasJoined = this.#job(entry.job).spec.perSlot && worker?.slotsUsed === this.#slotsBefore;
     for (const [name] of started > 0 && !hasJoined ? this.#job(entry.job).amounts : []) {
       const fits = (worker?.used.get(name) ?? 0) <= (worker?.total.get(name) ?? 0);

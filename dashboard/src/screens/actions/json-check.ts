@@ -1,5 +1,5 @@
 // Checks the JSON that a person has typed or pasted. The errors of JSON.parse differ between browsers, and many
-// name no place. It would also round numbers and drop repeated keys in silence.
+// name no position. It would also round numbers and drop repeated keys in silence.
 
 import { isRounded, isWhole } from "../../../../src/text/exact-json.ts";
 import { stringifyExact } from "../../../../src/text/exact-json.ts";
@@ -23,7 +23,7 @@ export function checkJson(typed: string, bytesMax: number): CheckedJson {
     if (peek(scan) !== "") throw unexpected(scan, "the end of the text");
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
-    return { kind: "invalid", problem: `${placeOf(scan)}: ${error.message}`, at: scan.at };
+    return { kind: "invalid", problem: `${positionOf(scan)}: ${error.message}`, at: scan.at };
   }
   const json = stringifyExact(parseSpelled(text));
   const bytes = new TextEncoder().encode(json).length;
@@ -36,7 +36,7 @@ export function checkJson(typed: string, bytesMax: number): CheckedJson {
   return { kind: "valid", json, notice };
 }
 
-/** After a SyntaxError, `at` is the place of the fault. */
+/** After a SyntaxError, `at` is the position of the fault. */
 interface Scan {
   readonly text: string;
   at: number;
@@ -140,7 +140,7 @@ function unexpected(scan: Scan, wanted: string): SyntaxError {
   return new SyntaxError(`Expected ${wanted}, but found ${found}.`);
 }
 
-function placeOf({ text, at }: Scan): string {
+function positionOf({ text, at }: Scan): string {
   const lines = text.slice(0, at).split("\n");
   return `Line ${lines.length}, column ${Array.from(lines.at(-1) ?? "").length + 1}`;
 }

@@ -43,7 +43,7 @@ export function JsonField(props: {
         )}
         {at === undefined ? null : (
           <button type="button" className="plain" onClick={() => select(at)}>
-            Show the place
+            Show the location
           </button>
         )}
       </p>

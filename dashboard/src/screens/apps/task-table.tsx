@@ -107,16 +107,16 @@ function Head(props: {
   );
 }
 
-/** Rows keep their places while the pointer or the focus is in them. A move would also close a row's dialog. */
+/** Rows keep their positions while the pointer or the focus is in them. A move would also close a row's dialog. */
 function useSteadyRows(
   rows: readonly TaskActivity[],
   body: { readonly current: HTMLElement | null },
 ): readonly TaskActivity[] {
   const shown = useRef(rows);
   const isHeld = body.current?.matches(":hover, :focus-within, :has(dialog[open])") ?? false;
-  const places = new Map(shown.current.map(({ task }, place) => [task, place]));
-  const placeOf = ({ task }: TaskActivity) => places.get(task) ?? places.size;
-  const steady = isHeld ? rows.toSorted((a, b) => placeOf(a) - placeOf(b)) : rows;
+  const indexes = new Map(shown.current.map(({ task }, index) => [task, index]));
+  const indexOf = ({ task }: TaskActivity) => indexes.get(task) ?? indexes.size;
+  const steady = isHeld ? rows.toSorted((a, b) => indexOf(a) - indexOf(b)) : rows;
   useEffect(() => {
     shown.current = steady;
   }, [steady]);

@@ -32,15 +32,15 @@ interface Placed {
 
 function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here: string }) {
   const lines = linesOf(graph);
-  const places = placed(graph, lines);
-  const width = Math.max(...[...places.values()].map(({ x }) => x)) + boxWidth + 2;
-  const height = Math.max(...[...places.values()].map(({ y }) => y)) + boxHeight + 2;
+  const positions = placed(graph, lines);
+  const width = Math.max(...[...positions.values()].map(({ x }) => x)) + boxWidth + 2;
+  const height = Math.max(...[...positions.values()].map(({ y }) => y)) + boxHeight + 2;
   return (
     <div className="graph" tabIndex={0} role="region" aria-label="Jobs that depend on each other">
       <div style={{ width, height, position: "relative" }}>
         <svg width={width} height={height} aria-hidden="true">
           {lines.map(({ from, to, mode }) => {
-            const [a, b] = [places.get(from), places.get(to)];
+            const [a, b] = [positions.get(from), positions.get(to)];
             if (!a || !b) return null;
             const [x1, y1, x2, y2] = [
               a.x + boxWidth,
@@ -59,8 +59,8 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
               key={job}
               className={job === here ? "here" : ""}
               style={{
-                left: places.get(job)?.x,
-                top: places.get(job)?.y,
+                left: positions.get(job)?.x,
+                top: positions.get(job)?.y,
                 width: boxWidth,
                 height: boxHeight,
               }}

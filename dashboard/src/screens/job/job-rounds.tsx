@@ -38,8 +38,8 @@ function Round(props: {
   readonly isOpen: boolean;
 }) {
   const { job, round, isOpen } = props;
-  const { number, state, started, cause, places } = round;
-  const workers = new Set(places.map(({ worker }) => worker).filter((worker) => worker !== ""));
+  const { number, state, started, cause, ranges } = round;
+  const workers = new Set(ranges.map(({ worker }) => worker).filter((worker) => worker !== ""));
   return (
     <details className="round" open={isOpen}>
       <summary>
@@ -55,16 +55,16 @@ function Round(props: {
         </p>
       ) : null}
       <ul aria-label={`The ranks of round ${number}, by worker`}>
-        {places.map((place) => (
-          <Ranks key={place.first} job={job} place={place} />
+        {ranges.map((range) => (
+          <Ranks key={range.first} job={job} range={range} />
         ))}
       </ul>
     </details>
   );
 }
 
-function Ranks({ job, place }: { readonly job: string; readonly place: RankRange }) {
-  const { worker, state, first, last } = place;
+function Ranks({ job, range }: { readonly job: string; readonly range: RankRange }) {
+  const { worker, state, first, last } = range;
   return (
     <li>
       {worker === "" ? (

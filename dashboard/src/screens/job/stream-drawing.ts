@@ -37,7 +37,7 @@ export interface LaidOutStream {
   /** The start, in ms after the start of the whole stream. */
   readonly at: number;
   /** The position and height of each lane, in rows. */
-  readonly places: readonly LaneBox[];
+  readonly boxes: readonly LaneBox[];
 }
 
 interface LaneBox {
@@ -46,7 +46,7 @@ interface LaneBox {
 }
 
 export function shownWhole(stream: StreamView): LaidOutStream {
-  return { stream, at: 0, places: stream.lanes.map((_, lane) => ({ top: lane, high: 1 })) };
+  return { stream, at: 0, boxes: stream.lanes.map((_, lane) => ({ top: lane, high: 1 })) };
 }
 
 /** `whole` consists of cells, so it has one row per worker. The worker's slots in `part` share that row. */
@@ -54,12 +54,12 @@ export function shownPart(whole: StreamView, part: StreamView): LaidOutStream {
   const rows = new Map(whole.lanes.map(({ worker }, row) => [worker, row]));
   const slots = new Map<string, number>();
   for (const { worker } of part.lanes) slots.set(worker, (slots.get(worker) ?? 0) + 1);
-  const places = part.lanes.map(({ worker, slot }): LaneBox => {
+  const boxes = part.lanes.map(({ worker, slot }): LaneBox => {
     const high = 1 / (slots.get(worker) ?? 1);
     // A worker that joined after `whole` was fetched stays hidden until the next fetch.
     return { top: (rows.get(worker) ?? -1) + slot * high, high };
   });
-  return { stream: part, at: part.from - whole.from, places };
+  return { stream: part, at: part.from - whole.from, boxes };
 }
 
 export function drawStream(
@@ -125,7 +125,7 @@ function drawLanes(
  */
 function drawCells(
   { context }: Canvas,
-  { stream, at: begin, places }: LaidOutStream,
+  { stream, at: begin, boxes }: LaidOutStream,
   scale: Scale,
   range: Range,
 ): void {
@@ -138,12 +138,12 @@ function drawCells(
   const rects = new Rects();
   for (const [at, lane] of cells.lane.entries()) {
     const start = begin + (cells.cell[at] ?? 0) * cells.ms;
-    const place = places[lane];
-    if (start > range.to || start + cells.ms < range.from || !isVisible(place, scale)) continue;
+    const box = boxes[lane];
+    if (start > range.to || start + cells.ms < range.from || !isVisible(box, scale)) continue;
     const [x, end] = [xOf(start, scale), xOf(start + cells.ms, scale)];
     const share = (cells.running[at] ?? 0) / Math.max(most.get(lane) ?? 1, 1e-9);
     const high = share * (scale.rowPx - 1);
-    const bottom = ((place?.top ?? 0) + 1) * scale.rowPx;
+    const bottom = ((box?.top ?? 0) + 1) * scale.rowPx;
     rects.add(cells.state[at] ?? 0, x, bottom - high, Math.max(1, end - x), high);
   }
   const left = Math.max(scale.left, xOf(range.from, scale));
@@ -191,7 +191,7 @@ const nowhere: LaneBox = { top: -1, high: 0 };
 
 function drawBars(
   { context }: Canvas,
-  { stream, at: begin, places }: LaidOutStream,
+  { stream, at: begin, boxes }: LaidOutStream,
   scale: Scale,
 ): void {
   const { bars } = stream;
@@ -200,15 +200,15 @@ function drawBars(
   const rects = new Rects();
   for (const [at, lane] of bars.lane.entries()) {
     const [start, end] = [begin + (bars.start[at] ?? 0), begin + (bars.end[at] ?? 0)];
-    const place = places[lane] ?? nowhere;
-    if (end < range.from || start > range.to || !isVisible(place, scale)) continue;
-    const lanePx = place.high * rowPx;
+    const box = boxes[lane] ?? nowhere;
+    if (end < range.from || start > range.to || !isVisible(box, scale)) continue;
+    const lanePx = box.high * rowPx;
     const gap = lanePx > 6 ? 2 : lanePx > 4 ? 1 : 0;
     const x = xOf(start, scale);
     const wide = xOf(end, scale) - x;
     // Leave one pixel between neighbors if there is room.
     const drawn = Math.max(1, wide > 3 ? wide - 1 : wide);
-    rects.add(bars.state[at] ?? 0, x, place.top * rowPx + gap, drawn, lanePx - gap);
+    rects.add(bars.state[at] ?? 0, x, box.top * rowPx + gap, drawn, lanePx - gap);
   }
   rects.draw(context, left, left + width);
 }
@@ -241,12 +241,12 @@ function niceStep(least: number): number {
 
 /** Returns the bar under a point. `y` is in rows, and `time` in ms after the start of the whole stream. */
 export function barAt(
-  { stream: { bars }, at: begin, places }: LaidOutStream,
+  { stream: { bars }, at: begin, boxes }: LaidOutStream,
   y: number,
   time: number,
   slack: number,
 ): number | undefined {
-  const lane = places.findIndex(({ top, high }) => y >= top && y < top + high);
+  const lane = boxes.findIndex(({ top, high }) => y >= top && y < top + high);
   if (!bars || lane < 0) return undefined;
   let best: number | undefined;
   for (let at = 0; at < bars.lane.length; at++) {

@@ -65,7 +65,7 @@ function Reasons({ reasons }: { readonly reasons: WhyView["reasons"] }) {
   );
 }
 
-/** Shows the task's place in line, its expected start, and the changes that would let it run. */
+/** Shows the task's position in line, its expected start, and the changes that would let it run. */
 function Ahead({ why: { line, forecast, change } }: { readonly why: WhyView }) {
   const isPast = useIsPast();
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { AnyItem, OverviewView } from "../../../../src/client/index.ts";
-import { countPlaces } from "../../../../src/protocol/apps/places.ts";
+import { countPermits } from "../../../../src/protocol/apps/permits.ts";
 import { tasksRunning } from "../../../../src/display/worker-text.ts";
 import { percent } from "../../ui/format.ts";
 import { Command, Empty } from "../../ui/parts.tsx";
@@ -18,7 +18,7 @@ export const tilesOf = (workers: readonly AnyItem<"workers">[]): WorkerTile[] =>
       state,
       used: used["cpu"] ?? 0,
       total: amounts["cpu"] ?? 0,
-      ...(places && { places: countPlaces(places) }),
+      ...(places && { places: countPermits(places) }),
       running: tasksRunning(load),
     }));
 

@@ -85,7 +85,7 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
         {(state === "gone" || state === "lost") && !worker.asOf ? <Return worker={worker} /> : null}
       </header>
       <div className="columns">
-        {worker.places ? <Places places={worker.places} /> : <Reserved worker={worker} />}
+        {worker.places ? <Concurrency places={worker.places} /> : <Reserved worker={worker} />}
         <Details worker={worker} />
       </div>
       {worker.asOf ? (
@@ -124,9 +124,9 @@ function Reserved({ worker }: { readonly worker: WorkerDetailView }) {
   );
 }
 
-function Places({ places }: { readonly places: NonNullable<WorkerDetailView["places"]> }) {
+function Concurrency({ places }: { readonly places: NonNullable<WorkerDetailView["places"]> }) {
   return (
-    <Card title="Places in use">
+    <Card title="Concurrency in use">
       <dl className="facts tall">
         {places.map(({ of, name, used, limit }) => (
           <Fact key={`${of} ${name}`} name={`${of === "task" ? "Task" : "Queue"} ${name}`}>

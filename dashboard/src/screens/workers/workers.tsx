@@ -2,7 +2,7 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
-import { countPlaces } from "../../../../src/protocol/apps/places.ts";
+import { countPermits } from "../../../../src/protocol/apps/permits.ts";
 import { measuredText } from "../../../../src/display/use-text.ts";
 import { loadText, tasksRunning } from "../../../../src/display/worker-text.ts";
 import { amount, count, plural } from "../../../../src/text/format.ts";
@@ -135,11 +135,11 @@ const columns: readonly Column<WorkerView>[] = [
   {
     id: "places",
     from: 460,
-    head: "Places",
+    head: "Concurrency",
     width: "90px",
     end: true,
     cell: ({ places }) => {
-      const sum = places && countPlaces(places);
+      const sum = places && countPermits(places);
       return sum ? `${count(sum.used)} of ${count(sum.total)}` : null;
     },
   },

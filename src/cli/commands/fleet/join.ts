@@ -28,7 +28,7 @@ import { described, jsonOption, showOptions } from "../../invocation/options.ts"
 import { hideInvitation, parseJoinLine } from "../../joining/join-line.ts";
 import { chooseWorkerFile } from "../../joining/own-worker.ts";
 import { givenFlags } from "../../invocation/flag-rules.ts";
-import { refuseForPerson, renamed, workerRuns } from "../../joining/place.ts";
+import { refuseForPerson, renamed, workerRuns } from "../../joining/join-target.ts";
 import { canJoinBeside, clientAt, redeem } from "../../joining/redeem.ts";
 import { joinedBy, moveTo, resume } from "../../joining/resume.ts";
 import { rememberedFlags } from "../../joining/worker-words.ts";
@@ -96,15 +96,15 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
     id: options.id,
     canJoinBeside: async (first) => line.kind === "new" && canJoinBeside(first, line, cli),
   });
-  const place = { dataDir, env, as: options.as, machineFlag: machineFlagOf(command), chosenFile };
+  const target = { dataDir, env, as: options.as, machineFlag: machineFlagOf(command), chosenFile };
   const serve = (joined: JoinedMaster, url?: string) =>
     runJoinedMaster({ dataDir, joined, url, command }, cli);
   const master = readJoinedMaster(dataDir);
   if (master && line.kind === "again")
     return serve(master, line.address && urlOfAddress(line.address));
-  if (line.kind === "again") return proceed(await resume(line.address, place, cli), command, cli);
+  if (line.kind === "again") return proceed(await resume(line.address, target, cli), command, cli);
   if (master?.invitation === hashOfToken(line.token)) return serve(master, line.url);
-  const offer = { ...place, ...line, id: options.id };
+  const offer = { ...target, ...line, id: options.id };
   const before = joinedBy(offer);
   if (before) return proceed(await repeated(before, line.url, cli), command, cli);
   // A wrong option must not use up the invitation.

@@ -126,9 +126,9 @@ async function runCompleteMove(url: string, flags: MoveFlags, cli: Cli): Promise
   const cap = warnOfLevelCap(level, cli);
   if (flags.json) return cli.json({ data: dataDir, url: shownUrl(url), ...moved });
   const { ok, warn } = cli.err.symbols;
-  const place = homePath(dataDir, env["HOME"]);
+  const shownPath = homePath(dataDir, env["HOME"]);
   cli.say(
-    `${ok} The cluster of ${place} is ${moved.wasDone ? "already" : "now"} in PostgreSQL: ${shownUrl(url)}`,
+    `${ok} The cluster of ${shownPath} is ${moved.wasDone ? "already" : "now"} in PostgreSQL: ${shownUrl(url)}`,
   );
   if (moved.valuesLeft > 0) cli.say(`${warn} It lacks ${plural(moved.valuesLeft, "value")}.`);
   const cleanUp =
@@ -156,9 +156,9 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   const { master, watched, blobsElsewhere } = moved;
   if (json) return cli.json({ data: dataDir, url: "sqlite", ...moved, wasDone: master === null });
   const { ok, warn } = cli.err.symbols;
-  const place = homePath(dataDir, cli.io.env["HOME"]);
-  if (master === null) return cli.say(`${ok} The journal for ${place} is already in SQLite.`);
-  cli.say(`${ok} The journal is now in ${place}, and ${master} is the only master.`);
+  const shownPath = homePath(dataDir, cli.io.env["HOME"]);
+  if (master === null) return cli.say(`${ok} The journal for ${shownPath} is already in SQLite.`);
+  cli.say(`${ok} The journal is now in ${shownPath}, and ${master} is the only master.`);
   if (watched.length > 0) {
     const why = `etcd has one member, so it cannot fence off the former masters (${watched.join(", ")}).`;
     const todo =
@@ -208,8 +208,10 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
     return cli.say(
       `${cli.err.symbols.ok} The journal is already in ${engineName(url)}: ${shownUrl(url)}`,
     );
-  const place = homePath(dataDir, cli.io.env["HOME"]);
-  const what = moved.isNew ? `${place} had no cluster. A new journal` : `The journal for ${place}`;
+  const shownPath = homePath(dataDir, cli.io.env["HOME"]);
+  const what = moved.isNew
+    ? `${shownPath} had no cluster. A new journal`
+    : `The journal for ${shownPath}`;
   cli.say(`${cli.err.symbols.ok} ${what} is now in ${engineName(url)}: ${shownUrl(url)}`);
   const where = data === undefined ? "" : ` --data ${data}`;
   if (isPostgresUrl(url)) return cli.sayNext(keepFolder, ["start", `skein up${where}${cap}`]);

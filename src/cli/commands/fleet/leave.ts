@@ -27,7 +27,7 @@ import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 import { hasLastCopies, lookAt, lookMs, soon } from "../../joining/last-copies.ts";
 import { chooseWorkerFile, renameHint } from "../../joining/own-worker.ts";
-import { workerRuns } from "../../joining/place.ts";
+import { workerRuns } from "../../joining/join-target.ts";
 import { clientAt } from "../../joining/redeem.ts";
 import { usageError } from "../../text/errors.ts";
 import { plural } from "../../../text/format.ts";

@@ -18,7 +18,7 @@ import {
   showOptions,
 } from "../../invocation/options.ts";
 import { hasLastCopies } from "../../joining/last-copies.ts";
-import { tokenPlace } from "../../joining/token-place.ts";
+import { tokenEndpoints } from "../../joining/token-endpoints.ts";
 import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joining/terms.ts";
 import { usageError } from "../../text/errors.ts";
 import { ago, between, duration, plural, shortId } from "../../../text/format.ts";
@@ -100,7 +100,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   }
   const client = await cli.client(options);
   const cluster = await client.whoami();
-  const { urls, isPinned, note } = tokenPlace(options, cluster, await cli.cluster(options));
+  const { urls, isPinned, note } = tokenEndpoints(options, cluster, await cli.cluster(options));
   const token = newToken((isPinned && cluster.pin) || undefined);
   const terms = { name, role, shared, app, queues, forMs: options.for };
   const made = await client.makeToken({ ...terms, hash: hashOfToken(token) });

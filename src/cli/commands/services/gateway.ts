@@ -6,7 +6,7 @@ import { logOptions, ownedOption } from "../../daemon/daemon.ts";
 import { listenOptions } from "../../daemon/listen-flags.ts";
 import { runGateway, type GatewayFlags } from "../../daemon/run-gateway.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { collected, described, jsonOption, placeOptions } from "../../invocation/options.ts";
+import { collected, described, jsonOption, locationOptions } from "../../invocation/options.ts";
 import { showOptions, wholeNumber } from "../../invocation/options.ts";
 import { withListenVariables, withSharedToken } from "../../daemon/variables.ts";
 
@@ -30,7 +30,7 @@ export function defineGateway(gateway: Command, cli: Cli): void {
       collected,
     );
   listenOptions(gateway, "over plain HTTP and TLS");
-  showOptions(placeOptions(ownedOption(logOptions(gateway)), { isDaemon: true })).action(
+  showOptions(locationOptions(ownedOption(logOptions(gateway)), { isDaemon: true })).action(
     async (options: GatewayOptions) => {
       const url = options.master?.join(",") ?? options.url;
       const cluster = await findCluster(

@@ -36,8 +36,8 @@ function viewsOf(state: State, wall: number): LimitView[] {
     const until = new Date(state.wall + bucket.pausedUntil - state.time).toISOString();
     if (view.pauses++ === 0 || until > (view.pausedUntil ?? "")) view.pausedUntil = until;
   }
-  for (const { place, members } of waiters.lanes.values()) {
-    const view = place && views.get(splitBucketId(place.line.id).limit);
+  for (const { position, members } of waiters.lanes.values()) {
+    const view = position && views.get(splitBucketId(position.line.id).limit);
     if (view) view.waiting += members.size;
   }
   return [...views.values()];

@@ -56,7 +56,7 @@ test.each<[string, object]>([
   expect(await refusalOf(change)).toMatchObject({ message: expect.stringContaining(field) });
 });
 
-test("the status, the overview, the worker and the metrics count places", async () => {
+test("the status, the overview, the worker and the metrics count permits", async () => {
   await start("shop-1");
   await submitAs(world, own, send);
   const waiting = await submitAs(world, own, send);

@@ -3,7 +3,7 @@
 import type { App, Definition } from "../../../core/apps/app.ts";
 import { offers, workersOf } from "../../../core/apps/versions.ts";
 import { byText } from "../../../core/classes.ts";
-import { placesInUse, type PlacesInUse } from "../../../core/hosted/places.ts";
+import { permitsInUse, type PermitsInUse } from "../../../core/hosted/permits.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import type { State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
@@ -107,10 +107,11 @@ export function addAppMetrics(registry: Registry, { loop }: Pick<Master, "loop">
   registry.gauge(
     {
       name: "skein_app_places",
-      help: `Places of each app's hosted workers, used or free, by the queue or task that they are for. ${same}`,
+      help: `Concurrency of each app's hosted workers, used or free, by queue or task. ${same}`,
       labels: ["app", "of", "name", "state"],
     },
-    () => loop.peek((state) => [...state.apps.values()].flatMap((app) => placeSamples(state, app))),
+    () =>
+      loop.peek((state) => [...state.apps.values()].flatMap((app) => permitSamples(state, app))),
   );
   registry.gauge(
     {
@@ -127,10 +128,10 @@ export function addAppMetrics(registry: Registry, { loop }: Pick<Master, "loop">
   );
 }
 
-/** Sums the places of the app's hosted workers by queue or task. */
-function placeSamples(state: State, { name: app }: App): GaugeSample[] {
-  const sums = new Map<string, PlacesInUse>();
-  for (const one of workersOf(state, app).flatMap((worker) => placesInUse(state, worker))) {
+/** Sums the permits of the app's hosted workers by queue or task. */
+function permitSamples(state: State, { name: app }: App): GaugeSample[] {
+  const sums = new Map<string, PermitsInUse>();
+  for (const one of workersOf(state, app).flatMap((worker) => permitsInUse(state, worker))) {
     const { used = 0, limit = 0 } = sums.get(one.key) ?? {};
     sums.set(one.key, { ...one, used: used + one.used, limit: limit + one.limit });
   }

@@ -16,7 +16,7 @@ import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import {
   cpus,
-  hostedPlaces,
+  hostedPermits,
   inQueues,
   oldestWait,
   clusterWork,
@@ -25,8 +25,8 @@ import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { aheadView, commandOf, waitingOf } from "../jobs/view.ts";
 import { attentionOf } from "../../health/alerts/health-checks.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
-import { placesInUse } from "../../../core/hosted/places.ts";
-import { countPlaces } from "../../../protocol/apps/places.ts";
+import { permitsInUse } from "../../../core/hosted/permits.ts";
+import { countPermits } from "../../../protocol/apps/permits.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { parkedIn } from "../../../core/parking/parking.ts";
@@ -109,7 +109,7 @@ function seen(master: Master, state: State, time: number, wall: number): Overvie
     phases: clusterWork(state),
     ...(state.services.size > 0 && { services: state.services.size }),
     cpu: { used: cpus(state, "used"), total: cpus(state, "total") },
-    ...hostedPlaces(state),
+    ...hostedPermits(state),
     oldestWaitMs: oldestWait(state, time),
     workers: workersOf(state),
     running,
@@ -125,7 +125,7 @@ function workersOf(state: State): OverviewView["workers"] {
     state: shownState(worker),
     used: (worker.used.get("cpu") ?? 0) / 1_000,
     total: (worker.total.get("cpu") ?? 0) / 1_000,
-    ...(worker.hosted && { places: countPlaces(placesInUse(state, worker)) }),
+    ...(worker.hosted && { places: countPermits(permitsInUse(state, worker)) }),
     running: activeOn(state, worker).tasks,
   }));
   return { total: all.length, items };

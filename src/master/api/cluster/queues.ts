@@ -25,13 +25,13 @@ export async function handleQueues(
 
 /** Sorts by code unit, so that the order does not depend on the master's locale. */
 export function queuesPage(state: State, query: ListQuery, wall: number): ListPage<QueueView> {
-  const listing = readListing(query, { resource: "queues", wall, place: /^.{1,128}$/s });
+  const listing = readListing(query, { resource: "queues", wall, position: /^.{1,128}$/s });
   const fitting = jobQueues(state)
     .filter(({ paused }) => holds(listing.terms, () => (paused ? "paused" : "open")))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   return pageOf(fitting, listing, {
-    isAfter: ({ name }, place) => name > place,
-    placeOf: ({ name }) => name,
+    isAfter: ({ name }, position) => name > position,
+    positionOf: ({ name }) => name,
     view: (queue) => queueView(state, queue),
   });
 }

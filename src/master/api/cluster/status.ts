@@ -21,7 +21,7 @@ import type { Master } from "../../wiring/parts.ts";
 import {
   clusterWork,
   cpus,
-  hostedPlaces,
+  hostedPermits,
   oldestWait,
   openVersions,
   sleepingTasks,
@@ -92,7 +92,7 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
       lost: countIn(workers, "lost"),
     },
     slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
-    ...hostedPlaces(state),
+    ...hostedPermits(state),
     jobs: jobCounts(state),
     tasks: countTasks(state),
     phases: clusterWork(state),

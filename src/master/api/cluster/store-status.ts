@@ -27,8 +27,8 @@ export function storeView({
   loop,
 }: StoreSources): StoreView | undefined {
   if (!store || !loop.leads) return undefined;
-  const { places, lacking: payloads } = store.facts();
-  const bucket = places.find(({ place }) => place === "bucket");
+  const { locations, lacking: payloads } = store.facts();
+  const bucket = locations.find(({ place }) => place === "bucket");
   const failure = bucket?.failure && { why: bucket.failure.message, todo: bucket.failure.todo };
   const { newest, isNeeded = true } = checkpoints?.facts ?? {};
   const at = new Date(newest?.wall ?? 0).toISOString();

@@ -106,7 +106,7 @@ function withStore(given: object): string {
     journal: facts,
     loop: { leads: true, peek: () => true },
     peers: { live: () => facts.standbys },
-    store: { facts: () => ({ ...facts, places: [facts] }) },
+    store: { facts: () => ({ ...facts, locations: [facts] }) },
     checkpoints: { facts },
     blobs: { summary: () => facts },
   } as unknown as Master);

@@ -3,7 +3,7 @@
 import { isAway, isDraining, shownState } from "../../../core/workers/worker.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import { activeOn } from "../../../core/explain/running.ts";
-import { placesInUse } from "../../../core/hosted/places.ts";
+import { permitsInUse } from "../../../core/hosted/permits.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import { servicesOn } from "../../../core/services/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -38,13 +38,13 @@ export function workersPage<View>(
   wall: number,
   view: (worker: Worker) => View,
 ): ListPage<View> {
-  const listing = readListing(query, { resource: "workers", wall, place: /^\d{1,15}$/ });
+  const listing = readListing(query, { resource: "workers", wall, position: /^\d{1,15}$/ });
   const fitting = [...state.workers.values()]
     .filter((worker) => holds(listing.terms, (field) => valueOf(worker, field)))
     .sort((a, b) => a.number - b.number);
   return pageOf(fitting, listing, {
-    isAfter: ({ number }, place) => number > Number(place),
-    placeOf: ({ number }) => String(number),
+    isAfter: ({ number }, position) => number > Number(position),
+    positionOf: ({ number }) => String(number),
     view,
   });
 }
@@ -209,7 +209,7 @@ async function numberOf(master: Master, id: string): Promise<number> {
 /** What the state says about a worker. */
 export function recordedWorker(state: State, worker: Worker): AnyItem<"workers"> {
   const { info } = worker;
-  const places = placesInUse(state, worker).map(({ key: _key, ...shown }) => shown);
+  const places = permitsInUse(state, worker).map(({ key: _key, ...shown }) => shown);
   const { replicas, asleep } = activeOn(state, worker);
   return {
     id: info.id,

@@ -14,7 +14,7 @@ const worker = (id: string, bytes: number) =>
 
 const places: Record<string, string[]> = { x: ["b", "c"], y: ["b", "c"], z: ["d"] };
 
-function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
+function said(more: Partial<BlobSummary>, hasPermit = false): string[] {
   const state = createState("journal");
   state.payloads.set("h", { uses: 1, freeSince: -1, bundle: false, copies: 2 });
   state.kept.set(1, { id: "4f2a91c0d1e2f3a4", endedWall: 1, uses: [["h", 1]] });
@@ -30,7 +30,7 @@ function said(more: Partial<BlobSummary>, hasPlace = false): string[] {
   const blobs = {
     summary: () => ({ ...calm, ...more }),
     whereabouts: (hash: string) => ({ workers: places[hash] ?? [], awayMs: undefined }),
-    canImprove: () => hasPlace,
+    canImprove: () => hasPermit,
     facts: { ...noBlobs, size: () => 2.1e9 },
   };
   const problems = [...unreadableBlobs({ blobs }), ...checkBlobs({ blobs }, state)];

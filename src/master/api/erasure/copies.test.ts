@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { PlaceFacts } from "../../storage/store/store.ts";
+import type { LocationFacts } from "../../storage/store/store.ts";
 import { expiryOfCopies, type CopyFacts } from "./copies.ts";
 
 const dayMs = 86_400_000;
@@ -10,7 +10,7 @@ const usual: CopyFacts = {
   store: undefined,
 };
 
-function storeOf(graceMs: number, more: Partial<PlaceFacts> = {}, sharedUntil?: number) {
+function storeOf(graceMs: number, more: Partial<LocationFacts> = {}, sharedUntil?: number) {
   const place = {
     place: "bucket",
     address: "s3://b",
@@ -18,7 +18,7 @@ function storeOf(graceMs: number, more: Partial<PlaceFacts> = {}, sharedUntil?: 
     trashKeys: 0,
     failure: undefined,
   } as const;
-  return { store: { places: [{ ...place, graceMs, ...more }], sharedUntil } };
+  return { store: { locations: [{ ...place, graceMs, ...more }], sharedUntil } };
 }
 
 test.each([

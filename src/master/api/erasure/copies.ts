@@ -10,7 +10,7 @@ export interface CopyFacts {
   /** Snapshots or cluster checkpoints are failing. */
   readonly isFailing: boolean;
   readonly hasCheckpoints: boolean;
-  readonly store: Pick<StoreFacts, "places" | "sharedUntil"> | undefined;
+  readonly store: Pick<StoreFacts, "locations" | "sharedUntil"> | undefined;
 }
 
 const dayMs = 86_400_000;
@@ -27,7 +27,7 @@ export function expiryOfCopies(
   const onDiskMs = Math.max(historyMs, limits.logsMs + dayMs);
   // Two checkpoints name the history, and the newer one may be about to be replaced.
   const storedMs = facts.hasCheckpoints ? historyMs + 3 * limits.clusterCheckpointMs : 0;
-  const trashMs = Math.max(0, ...(facts.store?.places.map(({ graceMs }) => graceMs) ?? []));
+  const trashMs = Math.max(0, ...(facts.store?.locations.map(({ graceMs }) => graceMs) ?? []));
   const ms = Math.max(onDiskMs, Math.max(storedMs, limits.payloadGraceMs) + trashMs);
   return { copiesExpireAt: new Date(deletedWall + ms).toISOString() };
 }
@@ -41,7 +41,7 @@ function whyKept({ historyBySize, isFailing, store }: CopyFacts): string | undef
     return "Snapshots or cluster checkpoints are failing, and no copy in the journal expires until that is fixed. See `skein status`.";
   if (store?.sharedUntil !== undefined)
     return "Another cluster uses the bucket, so nothing is deleted from it. See `skein status`.";
-  const versioned = store?.places.find(({ versioning }) => versioning !== undefined);
+  const versioned = store?.locations.find(({ versioning }) => versioning !== undefined);
   if (versioned)
     return `${versioned.address} is versioned, so its lifecycle rules decide when the last copy expires.`;
   return undefined;

@@ -69,7 +69,7 @@ export async function handleEraseTenant(
     const obstacle = erasures.obstacleOf(key);
     if (hasEnded && obstacle?.error) throw obstacle.error;
     const waiter = master.loop.peek((state) => waiterOf(state, bearer, query)?.attempt);
-    // The calling task may hold the only place in which an undo could run (F15).
+    // The calling task may hold the only permit with which an undo could run (F15).
     if (waiter && obstacle?.job) master.waits.note(waiter, obstacle.job);
     if (!hasEnded || !erasure || erasures.isStopped) return pending(view, obstacle?.text);
   }

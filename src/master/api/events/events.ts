@@ -45,9 +45,9 @@ async function list(
   { master, clock, searches }: ApiContext,
   { query }: Call<"events">,
 ): Promise<RouteResponse<"events">> {
-  const scope = { resource: "events", wall: clock.wall(), place: positionPattern } as const;
-  const { limit, place, terms, next } = readListing(query, scope);
-  const before = place === undefined ? undefined : parsePosition(place);
+  const scope = { resource: "events", wall: clock.wall(), position: positionPattern } as const;
+  const { limit, position, terms, next } = readListing(query, scope);
+  const before = position === undefined ? undefined : parsePosition(position);
   const page = await searches.run(() =>
     master.archive.timeline({ limit: limit + 1, terms, ...(before && { before }) }),
   );

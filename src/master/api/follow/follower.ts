@@ -47,7 +47,7 @@ export class Follower implements FeedReader, Disposable {
   #passIndex = 0;
   #resume = () => {};
   #endRest = () => {};
-  place: number;
+  offset: number;
 
   constructor(context: ApiContext, wanted: Followed, body: BodyStream) {
     this.#context = context;
@@ -63,7 +63,7 @@ export class Follower implements FeedReader, Disposable {
     };
     this.#feeds = TenantFeeds.of(context.master);
     this.#log = this.#feeds.join(wanted.tenant, this);
-    this.place = this.#log.end;
+    this.offset = this.#log.end;
     this.#stopTicks = onInterval(context.clock, limits.streamTickMs, () => this.#tick());
     body.onStop(() => {
       this.#resume();
@@ -87,8 +87,8 @@ export class Follower implements FeedReader, Disposable {
     const isKnown = await readState(master, (state) => containsPosition(state, this.#at.position));
     await this.#catchUp(isKnown && this.#wanted.after !== undefined);
     while (!this.#body.over) {
-      if (this.place < this.#log.start) await this.#catchUp(true);
-      else if (this.place === this.#log.end) await new Promise<void>((go) => (this.#resume = go));
+      if (this.offset < this.#log.start) await this.#catchUp(true);
+      else if (this.offset === this.#log.end) await new Promise<void>((go) => (this.#resume = go));
       else if (await this.#sendLogged()) await this.#rest();
     }
   }
@@ -108,7 +108,7 @@ export class Follower implements FeedReader, Disposable {
 
   async #catchUp(isResumed: boolean): Promise<void> {
     const position = this.#position();
-    [this.place, this.#passIndex] = [this.#log.end, position.index];
+    [this.offset, this.#passIndex] = [this.#log.end, position.index];
     if (!isResumed || !(await this.#refresh())) {
       // A restore may have put the window's batch into the future.
       const window = { ...this.#at.window, index: Math.min(this.#at.window.index, position.index) };
@@ -168,22 +168,22 @@ export class Follower implements FeedReader, Disposable {
     const log = this.#log;
     const due = new Map<number, Change>();
     const { changesAtOnce } = this.#feeds;
-    for (; this.place < log.end && due.size < changesAtOnce; this.place++) {
-      const entry = present(log.at(this.place), "a place in the log");
+    for (; this.offset < log.end && due.size < changesAtOnce; this.offset++) {
+      const entry = present(log.at(this.offset), "an offset in the log");
       if (this.#isDue(entry)) due.set(entry.snapshot.number, { ...entry });
     }
-    const isAtEnd = this.place === log.end;
-    const position = this.#position(log.batchBefore(this.place));
+    const isAtEnd = this.offset === log.end;
+    const position = this.#position(log.batchBefore(this.offset));
     await this.#write(await this.#eventsOf([...due.values()], position));
     return isAtEnd;
   }
 
-  /** A new job is sent at its first place, which keeps the order of the numbers, and any other at its last. */
-  #isDue({ snapshot: { number, app }, deleted, lastPlace }: LoggedJob): boolean {
+  /** A new job is sent at its first offset, which keeps the order of the numbers, and any other at its last. */
+  #isDue({ snapshot: { number, app }, deleted, lastOffset }: LoggedJob): boolean {
     const { last, window } = this.#at;
     if (this.#wanted.app !== undefined && app !== this.#wanted.app) return false;
     if (number > last) return !deleted;
-    if (lastPlace !== this.place) return false;
+    if (lastOffset !== this.offset) return false;
     return !deleted || (deleted.index > this.#passIndex && isInWindow(deleted, window));
   }
 

@@ -12,12 +12,12 @@ import type { TenantJobs, TenantJobsQuery } from "../../storage/archive/tenant-j
 import type { Master } from "../../wiring/parts.ts";
 import { snapshotOf, snapshotOfRow, type JobSnapshot } from "./job-snapshots.ts";
 
-/** The newest state of a job. All its places in the log refer to it, so no reader gets an older one. */
+/** The newest state of a job. All its offsets in the log refer to it, so no reader gets an older one. */
 export interface LoggedJob {
   snapshot: JobSnapshot;
   /** The batch that has deleted the job, and its last row. */
   deleted?: Deletion | undefined;
-  lastPlace: number;
+  lastOffset: number;
 }
 
 interface Deletion extends Pick<JobRow, "ended" | "endedIndex"> {
@@ -25,8 +25,8 @@ interface Deletion extends Pick<JobRow, "ended" | "endedIndex"> {
 }
 
 export interface FeedReader {
-  /** The next place that it will read. */
-  readonly place: number;
+  /** The next offset that it will read. */
+  readonly offset: number;
   wake(): void;
   stop(): void;
 }
@@ -40,23 +40,23 @@ export class TenantLog {
   readonly #entries: LoggedJob[] = [];
   /** For each entry, the last batch whose changes all precede it. */
   readonly #batches: number[] = [];
-  /** The place of the first entry. */
+  /** The offset of the first entry. */
   start = 0;
 
   get end(): number {
     return this.start + this.#entries.length;
   }
 
-  at(place: number): LoggedJob | undefined {
-    return this.#entries[place - this.start];
+  at(offset: number): LoggedJob | undefined {
+    return this.#entries[offset - this.start];
   }
 
-  batchBefore(place: number): number | undefined {
-    return this.#batches[place - this.start];
+  batchBefore(offset: number): number | undefined {
+    return this.#batches[offset - this.start];
   }
 
   append(snapshot: JobSnapshot, batch: number, deleted?: Deletion): void {
-    const now = { snapshot, deleted, lastPlace: this.end };
+    const now = { snapshot, deleted, lastOffset: this.end };
     const entry = Object.assign(this.#byNumber.get(snapshot.number) ?? now, now);
     this.#byNumber.set(snapshot.number, entry);
     this.#entries.push(entry);
@@ -64,10 +64,10 @@ export class TenantLog {
   }
 
   /** Returns the number of entries that it has dropped. */
-  dropBefore(place: number): number {
-    const dropped = this.#entries.splice(0, Math.max(0, place - this.start));
-    for (const { snapshot, lastPlace } of dropped)
-      if (lastPlace < place) this.#byNumber.delete(snapshot.number);
+  dropBefore(offset: number): number {
+    const dropped = this.#entries.splice(0, Math.max(0, offset - this.start));
+    for (const { snapshot, lastOffset } of dropped)
+      if (lastOffset < offset) this.#byNumber.delete(snapshot.number);
     this.#batches.splice(0, dropped.length);
     this.start += dropped.length;
     return dropped.length;
@@ -194,9 +194,9 @@ export class TenantFeeds implements TenantWatcher {
 
   #announce(grown: ReadonlySet<TenantLog>): void {
     for (const log of grown) {
-      const places = log.readers.values().map(({ place }) => place);
+      const offsets = log.readers.values().map(({ offset }) => offset);
       // A reader before the start no longer needs the log.
-      const needed = places.filter((place) => place >= log.start);
+      const needed = offsets.filter((offset) => offset >= log.start);
       this.#entries -= log.dropBefore(needed.reduce((a, b) => Math.min(a, b), log.end));
       for (const reader of log.readers) reader.wake();
     }

@@ -74,7 +74,7 @@ export type OriginCheck = (request: IncomingMessage) => Problem | undefined;
 const safeMethods = new Set(["GET", "HEAD", "OPTIONS"]);
 
 export function createAuthCheck(options: AuthOptions): AuthCheck {
-  const checkPlace = createOriginCheck(options);
+  const checkCaller = createOriginCheck(options);
   const token = Buffer.from(options.token);
   const admit = (request: IncomingMessage, found: Bearer | SkeinError, access?: Access) => {
     if (found instanceof SkeinError)
@@ -91,7 +91,7 @@ export function createAuthCheck(options: AuthOptions): AuthCheck {
   };
   const { ownDatabase } = options;
   return (request, access) => {
-    const outside = checkPlace(request);
+    const outside = checkCaller(request);
     if (outside) return outside;
     const id = request.headers[databaseHeader];
     if (typeof id !== "string" || !ownDatabase || ownDatabase.knows(id))

@@ -114,15 +114,15 @@ const readTexts: Readonly<Record<string, string>> = {
 };
 
 function parametersIn(
-  place: "path" | "query",
+  location: "path" | "query",
   schema: z.ZodType | undefined,
   texts: Readonly<Record<string, string>> = {},
 ): Json[] {
   if (!(schema instanceof z.ZodObject)) return [];
   return Object.entries(schema.shape).map(([name, field]) => ({
     name,
-    in: place,
-    required: place === "path" || !field.safeParse(undefined).success,
+    in: location,
+    required: location === "path" || !field.safeParse(undefined).success,
     ...(texts[name] === undefined ? {} : { description: texts[name] }),
     schema: parameterSchema(field as z.ZodType),
   }));

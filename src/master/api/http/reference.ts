@@ -206,8 +206,8 @@ function parameterTable(all: readonly Parameter[]): string {
   const parameters = all.filter(({ name }) => !common.has(name));
   if (parameters.length === 0) return "";
   const rows = parameters.map(
-    ({ name, in: place, required, description = "", schema }) =>
-      `<tr><th scope="row"><code>${escapeHtml(name)}</code></th><td>${place}${required ? ", required" : ""}</td>` +
+    ({ name, in: location, required, description = "", schema }) =>
+      `<tr><th scope="row"><code>${escapeHtml(name)}</code></th><td>${location}${required ? ", required" : ""}</td>` +
       `<td>${escapeHtml(typeText(schema))}</td><td>${escapeHtml(description)}</td></tr>`,
   );
   return `<div class="wide"><table><thead><tr><th scope="col">parameter</th><th scope="col">in</th>

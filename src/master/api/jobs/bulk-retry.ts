@@ -24,7 +24,7 @@ import { checkPlain, loadPlain, retryPlain, type PlainJob } from "./plain-retrie
 import { checkRetry, retry } from "./retry.ts";
 import { bulkKeyOf, earlierRetries } from "./retrying/bulk-keys.ts";
 import { retryInOrder, type Retry } from "./retrying/in-order.ts";
-import type { PlaceInOrder } from "./retrying/submit-retry.ts";
+import type { OrderTicket } from "./retrying/submit-retry.ts";
 
 const held: Eligible = { states: liveStates, terms: [fieldIs("asks", "true")] };
 const noChild = fieldIs("child", "false");
@@ -64,17 +64,17 @@ async function retryAll(
   const causesResend = ({ code }: Pick<SkeinError, "code">) => thisTry.causesResend(code);
   // These jobs have stopped matching since they were listed, and count for the request that retried them.
   const retriedByOthers = new Set<string>();
-  const retryOne = async (job: Match, place: PlaceInOrder) => {
+  const retryOne = async (job: Match, ticket: OrderTicket) => {
     const onAlreadyRetried = () => void retriedByOthers.add(job.id);
     if (await hasRetry(context, job)) return onAlreadyRetried() ?? {};
     if (isWaking(job)) {
       await propose(context.master, { kind: "wakeUndo", job: job.number });
       return { job: job.id, isUndo: true } as const;
     }
-    const own = { actor, keyOf: keysOf(job.id), trace, place, onAlreadyRetried };
+    const own = { actor, keyOf: keysOf(job.id), trace, ticket, onAlreadyRetried };
     const holdBack = (error: unknown): never => {
       // The resend will retry this job, and newer ones must not get ahead of it.
-      if (error instanceof SkeinError && causesResend(error)) place.leave(error);
+      if (error instanceof SkeinError && causesResend(error)) ticket.leave(error);
       throw error;
     };
     return withFindings(context, job, body, (how) =>
@@ -92,12 +92,14 @@ async function retryAll(
       const [plain, refusal] = [loaded[i], behind.get(job.id)];
       if (!plain || refusal) {
         run = undefined;
-        retries.push(async (place) => [refusal ?? (await tried(job, () => retryOne(job, place)))]);
+        retries.push(async (ticket) => [
+          refusal ?? (await tried(job, () => retryOne(job, ticket))),
+        ]);
       } else if (run) run.push(plain);
       else {
         const own = (run = [plain]);
-        retries.push((place) =>
-          retryPlain(context, own, { actor, trace, keysOf, causesResend }, place),
+        retries.push((ticket) =>
+          retryPlain(context, own, { actor, trace, keysOf, causesResend }, ticket),
         );
       }
     }

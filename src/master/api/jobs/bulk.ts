@@ -357,7 +357,7 @@ export async function filterAll<Job>(
   test: (job: Job) => Promise<boolean>,
 ): Promise<Job[]> {
   const passed = await mapLimited(jobs, test, partJobs);
-  return jobs.filter((_, place) => passed[place]);
+  return jobs.filter((_, index) => passed[index]);
 }
 
 export async function tried<Job extends Pick<Match, "id">>(

@@ -73,14 +73,14 @@ export async function listJobs(
   }: ListOptions = {},
 ): Promise<ListPage<JobView>> {
   const listing = readJobsListing(query, context.clock.wall());
-  const { limit, place } = listing;
+  const { limit, position } = listing;
   const order = query.sort === "created" ? "oldest" : "newest";
   const all = await resolveTerms(context, [...listing.terms, ...onlyTerms]);
   const { terms, states } = splitStates(all, onlyStates);
   const asked = {
     limit: limit + 1,
     order,
-    ...(place !== undefined && { beyond: Number(place) }),
+    ...(position !== undefined && { beyond: Number(position) }),
     terms,
   } as const;
   const found = await findJobs(context, read, asked, states);
@@ -196,7 +196,7 @@ export function matchOf(head: CurrentHead): Match {
 }
 
 export function readJobsListing(query: ListQuery, wall: number): Listing {
-  return readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
+  return readListing(query, { resource: "jobs", wall, position: /^\d{1,15}$/ });
 }
 
 export const wholeId = /^[0-9a-f]{16}$/;

@@ -21,7 +21,7 @@ import { requestSubmit } from "./dependencies.ts";
 import type { Match } from "./list.ts";
 import { currentHead } from "./lookup.ts";
 import { keyOfRetry, submitOfRetry, type KeyOf, type RetryRequest } from "./retry.ts";
-import type { PlaceInOrder } from "./retrying/submit-retry.ts";
+import type { OrderTicket } from "./retrying/submit-retry.ts";
 import { piecesOf } from "./submit-body.ts";
 import { checkCapacity } from "./submit.ts";
 
@@ -77,20 +77,20 @@ export async function retryPlain(
   context: ApiContext,
   jobs: readonly PlainJob[],
   request: PlainRequest,
-  place: PlaceInOrder,
+  ticket: OrderTicket,
 ): Promise<BulkItem[]> {
   try {
     checkCapacity(context.master, request.actor);
-    const blocker = await place.reached;
+    const blocker = await ticket.reached;
     if (blocker) throw blocker;
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
     // The resend will retry these jobs, and newer ones must not get ahead of them.
-    if (request.causesResend(error)) place.leave(error);
+    if (request.causesResend(error)) ticket.leave(error);
     return jobs.map(({ match }) => itemOf(match, refusedItem(match.id, error)));
   }
-  const items = jobs.map((job) => submit(context, job, request, place));
-  place.leave();
+  const items = jobs.map((job) => submit(context, job, request, ticket));
+  ticket.leave();
   // The locks must outlast all submits.
   await Promise.allSettled(items);
   return Promise.all(items);
@@ -105,7 +105,7 @@ async function submit(
   context: ApiContext,
   { job: source, input, match, term }: PlainJob,
   { actor, trace, keysOf }: PlainRequest,
-  { sequence }: PlaceInOrder,
+  { sequence }: OrderTicket,
 ): Promise<BulkItem> {
   const key = keyOfRetry(source, keysOf(source.id));
   const own = submitOfRetry(context, source, { actor, trace, key }, term);

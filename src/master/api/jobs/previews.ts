@@ -23,8 +23,8 @@ export async function withPreviews(
   jobs: readonly JobView[],
 ): Promise<JobView[]> {
   const previews = await archive.jobPreviews(jobs.map(({ number }) => number));
-  return jobs.map((job, place) => {
-    const { input, failure, retried } = previews[place] ?? {};
+  return jobs.map((job, index) => {
+    const { input, failure, retried } = previews[index] ?? {};
     const inputText = input?.length ? previewOf(input.subarray(0, -1)) : undefined;
     // A failed attempt explains only a job that is still being retried.
     const error = failure ?? (job.ended === null ? retried : undefined);

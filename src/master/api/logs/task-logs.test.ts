@@ -6,7 +6,7 @@ import {
   encodePiece,
   logStart,
   pieceFlags,
-  placeFlags,
+  contextFlags,
 } from "../../../protocol/log-push.ts";
 import { encodeLogRecord, encodeLogTime, LogRecordReader } from "../../../protocol/log-record.ts";
 import { propose } from "../../deciding/loop/propose.ts";
@@ -114,7 +114,7 @@ describe("logs that workers have pushed", () => {
     let [from, place] = [0, logStart];
     for (const record of records) {
       const ends = record === records.at(-1) ? pieceFlags.ends : 0;
-      await push(record, from, placeFlags(place) | ends);
+      await push(record, from, contextFlags(place) | ends);
       from += record.length;
       place = cutRecords(record, record.length, place).after;
     }

@@ -184,7 +184,7 @@ async function answerMembers(
   term: number,
 ): Promise<Answer[]> {
   const firsts = new Map<string, PendingEnqueue>();
-  const places = members.map((member, i) => {
+  const entries = members.map((member, i) => {
     if (member instanceof SkeinError) return member;
     const wanted = pendingOf(member, i, sender);
     const known = firsts.get(wanted.name);
@@ -195,17 +195,17 @@ async function answerMembers(
   // An ended job is no answer for a member with `reuseId`, so that one gets its own turn.
   const later = new Map<number, Member>();
   const twins = new Map<number, Repeat>();
-  const answers = places.map((place, i) => {
-    if (place instanceof SkeinError) return place;
-    const [member, answer] = [members[i], present(place.answer, "the response for a member")];
-    const job = answer instanceof IdConflict ? place.found : answer;
-    if (place.member === member || !member || member instanceof SkeinError) return answer;
+  const answers = entries.map((entry, i) => {
+    if (entry instanceof SkeinError) return entry;
+    const [member, answer] = [members[i], present(entry.answer, "the response for a member")];
+    const job = answer instanceof IdConflict ? entry.found : answer;
+    if (entry.member === member || !member || member instanceof SkeinError) return answer;
     if (!job || job instanceof SkeinError) return answer;
     const found = { ...job, created: false };
     // The job of an earlier try may have ended since, but was the answer for both members.
     const wasFresh = job.created && Boolean(sender.thisTry?.createdBefore);
     if (member.reusesId && isEndState(job.state) && !wasFresh) later.set(i, member);
-    else if (!job.skipped && (job !== answer || !isSameCall(member, place.member)))
+    else if (!job.skipped && (job !== answer || !isSameCall(member, entry.member)))
       twins.set(i, { member, found, hasCreated: () => job.created });
     return found;
   });

@@ -54,7 +54,7 @@ export async function enqueueRows(
   checkCapacityForJobs(master);
   const policies = new Map();
   const readWall = Math.floor(clock.wall());
-  let lastPlace = 0;
+  let lastPosition = 0;
   const read = rows.map((row): ReadRow => {
     // A delay counts from the call. The database measures the row's age, so its clock need not agree with ours.
     const member = readRow(row, { wall: readWall - row.ageMs, policies }, context.memory);
@@ -66,14 +66,14 @@ export async function enqueueRows(
     // The search for earlier rows is slow, so the many rows of a task that is not deployed must not cause it.
     const spec = commonSpecOf(master, member, outboxName);
     if (spec instanceof SkeinError) return { row, member: spec };
-    lastPlace = Math.max(lastPlace, row.place);
+    lastPosition = Math.max(lastPosition, row.place);
     return { row, member };
   });
   const ids = rows.map(({ row }) => row);
   const began = clock.now();
   const groups =
-    lastPlace > 0
-      ? await table.refusedGroups(lastPlace, ids, master.loop.peek(keyFieldsByTask))
+    lastPosition > 0
+      ? await table.refusedGroups(lastPosition, ids, master.loop.peek(keyFieldsByTask))
       : [];
   const lookupMs = clock.now() - began;
   const senders = await findSenders(
@@ -86,17 +86,17 @@ export async function enqueueRows(
   const setAside = new Set<string>();
   let failure: SkeinError | undefined;
   for (const part of order.parts()) {
-    const members = part.map((one, place) => {
+    const members = part.map((one, index) => {
       const [{ row, ageMs }, inOrder] = [one.row, order.admit(one)];
       const member = inOrder instanceof SkeinError ? inOrder : topics.admit(inOrder);
       if (member instanceof SkeinError) return member;
-      const key = master.loop.peek((state) => receiptFor(state, row, place));
+      const key = master.loop.peek((state) => receiptFor(state, row, index));
       const senderJob = senders.get(member.sender);
       return { ...member, key, senderJob, cause: row, trigger: { wall: readWall - ageMs } };
     });
     const answers = await enqueueMembers(context, { actor: { name: outboxName } }, members, term);
-    for (const [place, one] of part.entries()) {
-      const answer = answers[place];
+    for (const [index, one] of part.entries()) {
+      const answer = answers[index];
       const error = answer instanceof SkeinError && order.outcomeOf(one, answer);
       if (!error) done.push(one.row.row);
       else if (isOfCluster(error)) failure = error;

@@ -57,7 +57,7 @@ export class RowOrder {
       const line = byKey.get(key);
       if (line) this.#lines.set(row, line);
     }
-    for (const group of groups.toSorted((a, b) => b.firstPlace - a.firstPlace)) {
+    for (const group of groups.toSorted((a, b) => b.firstPosition - a.firstPosition)) {
       const line = byKey.get(keyOf(state, group));
       if (line) line.ahead = group;
     }
@@ -87,7 +87,7 @@ export class RowOrder {
       line.isCut = true;
       return member;
     }
-    if (line.ahead && line.ahead.firstPlace < row.place) {
+    if (line.ahead && line.ahead.firstPosition < row.place) {
       this.behind.set(row.row, line.ahead.lastRow);
       return waiting(line);
     }

@@ -51,19 +51,21 @@ export function jobsThen(
   const { terms, states } = splitStates(all, jobStates);
   const sign = query.sort === "created" ? 1 : -1;
   const fits = testOfTerms(terms);
-  const isAfter = ({ number }: ScannedJob, place: string) => (number - Number(place)) * sign > 0;
-  const { place, limit } = listing;
+  const isAfter = ({ number }: ScannedJob, position: string) =>
+    (number - Number(position)) * sign > 0;
+  const { position, limit } = listing;
   // One job beyond the page tells that there is another page. The others are only counted.
   const first: ScannedJob[] = [];
   let total = 0;
   for (const job of state.jobs.scan({ newestFirst: sign < 0 })) {
     if (!states.includes(jobStateOf(job)) || !fits(job)) continue;
     total++;
-    if (first.length <= limit && (place === undefined || isAfter(job, place))) first.push(job);
+    if (first.length <= limit && (position === undefined || isAfter(job, position)))
+      first.push(job);
   }
   const view = (job: ScannedJob) => currentView(state, wholeJob(job));
-  const placeOf = ({ number }: ScannedJob) => String(number);
-  const page = { ...pageOf(first, listing, { isAfter, placeOf, view }), total };
+  const positionOf = ({ number }: ScannedJob) => String(number);
+  const page = { ...pageOf(first, listing, { isAfter, positionOf, view }), total };
   const isAnyRetired = state.jobs.size < state.nextJob - 1;
   return isAnyRetired && states.some(isEndState) ? { ...page, partial: leftOut } : page;
 }

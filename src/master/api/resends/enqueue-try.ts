@@ -70,7 +70,7 @@ export class EnqueueTry {
     this.#round++;
   }
 
-  /** A job without an id is known only by its place in the same body. */
+  /** A job without an id is known only by its position in the same body. */
   nameAt(index: number): string {
     return `${this.#request}/${index}`;
   }

@@ -3,7 +3,7 @@
 // The attempts on one worker share a scan of the queues, so the cost does not grow with sleepers times queues.
 
 import type { AttemptName } from "../../../core/flows/flow.ts";
-import { wantedPlaces } from "../../../core/placement/awaited-room.ts";
+import { wantedPermits } from "../../../core/placement/awaited-room.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { mayLinger } from "../../../core/steps/lingering.ts";
 import type { CancelTimer } from "../../../lib/clock.ts";
@@ -37,7 +37,7 @@ export function watchLingering(
 function recentScan(state: State, worker: Worker, now: number): Scan {
   const known = scans.get(worker);
   if (known?.index === state.index && now - known.at < checkMs) return known;
-  const scan = { index: state.index, at: now, wanted: wantedPlaces(state, worker) };
+  const scan = { index: state.index, at: now, wanted: wantedPermits(state, worker) };
   scans.set(worker, scan);
   return scan;
 }

@@ -13,7 +13,7 @@ import { endReasons, taskState } from "../../../protocol/model.ts";
 import type { ListedAttemptView } from "../../../protocol/views.ts";
 import { attemptStateOf } from "../../storage/archive/ended-attempts.ts";
 import type {
-  AttemptsPlace,
+  AttemptsCursor,
   AttemptsQuery,
   EndedAttempt,
 } from "../../storage/archive/ended-attempts.ts";
@@ -67,7 +67,7 @@ async function listAttempts(context: ApiContext, of: Of, query: ListQuery): Prom
     resource: "attempts",
     of: "job" in of ? of.job : of.worker,
     wall: clock.wall(),
-    place: /^(?:live\.\d{1,15}\.\d{1,9}|ended(?:\.\d{1,17}){4}|ended)$/,
+    position: /^(?:live\.\d{1,15}\.\d{1,9}|ended(?:\.\d{1,17}){4}|ended)$/,
   });
   const live = await livePage(master, of, listing);
   const left = listing.limit - live.items.length;
@@ -75,12 +75,12 @@ async function listAttempts(context: ApiContext, of: Of, query: ListQuery): Prom
   const head = { total: null, partial };
   if (live.more !== undefined) return { ...head, items: live.items, nextCursor: live.more };
   if (left === 0) return { ...head, items: live.items, nextCursor: listing.next("ended") };
-  const search = { of, terms: listing.terms, limit: left, before: placeOf(listing.place) };
+  const search = { of, terms: listing.terms, limit: left, before: positionOf(listing.position) };
   const ended = await context.searches.run(() => master.archive.endedAttempts(search));
   const items = [...live.items, ...(await endedViews(context, ended.items))];
   const { next } = ended;
-  const place = next && `ended.${next.index}.${next.n}.${next.item}.${next.seq}`;
-  return { ...head, items, nextCursor: place === undefined ? null : listing.next(place) };
+  const position = next && `ended.${next.index}.${next.n}.${next.item}.${next.seq}`;
+  return { ...head, items, nextCursor: position === undefined ? null : listing.next(position) };
 }
 
 function partialText({ archive }: Master): string {
@@ -88,8 +88,8 @@ function partialText({ archive }: Master): string {
   return `Attempts are listed newest first. No total is available.${lacking === undefined ? "" : ` ${lacking}`}`;
 }
 
-function placeOf(place: string | undefined): AttemptsPlace | undefined {
-  const [kind, index, n, item, seq] = place?.split(".") ?? [];
+function positionOf(position: string | undefined): AttemptsCursor | undefined {
+  const [kind, index, n, item, seq] = position?.split(".") ?? [];
   if (kind !== "ended" || seq === undefined) return undefined;
   return { index: Number(index), n: Number(n), item: Number(item), seq: Number(seq) };
 }
@@ -103,9 +103,9 @@ interface LivePage {
 }
 
 async function livePage(master: Master, of: Of, listing: Listing): Promise<LivePage> {
-  const { place, limit, terms, next } = listing;
-  if (place?.startsWith("ended")) return { items: [], more: undefined };
-  const [, afterJob = -1, afterTask = -1] = (place?.split(".") ?? []).map(Number);
+  const { position, limit, terms, next } = listing;
+  if (position?.startsWith("ended")) return { items: [], more: undefined };
+  const [, afterJob = -1, afterTask = -1] = (position?.split(".") ?? []).map(Number);
   return readState(master, (state) => {
     const items: ListedAttemptView[] = [];
     let last = "";

@@ -198,10 +198,10 @@ export function liveTasks(
   sight: TaskSight,
   state: State,
   job: Job,
-  { terms, limit, place }: Listing,
+  { terms, limit, position }: Listing,
 ): LiveTasks {
   const filter = new TaskFilter(sight, state, terms);
-  const from = Number(place ?? 0);
+  const from = Number(position ?? 0);
   const { count } = job.tasks;
   const search = filter.search(job);
   const items: TaskView[] = [];

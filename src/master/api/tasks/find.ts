@@ -27,7 +27,7 @@ export async function handleFindTasks(
 }
 
 export function readSearch(query: ListQuery, wall: number): Listing {
-  const scope = { resource: "tasks", of: "all", wall, place: /^\d{1,15}\.\d{1,9}$/ } as const;
+  const scope = { resource: "tasks", of: "all", wall, position: /^\d{1,15}\.\d{1,9}$/ } as const;
   const listing = readListing(query, scope);
   if (!listing.terms.some(({ field, not }) => !not && narrowing.includes(field))) {
     throw new SkeinError(
@@ -44,7 +44,7 @@ export function readSearch(query: ListQuery, wall: number): Listing {
 
 export function foundPage(sight: TaskSight, state: State, listing: Listing): ListPage<TaskView> {
   const filter = new TaskFilter(sight, state, listing.terms);
-  const [packed, after] = [filter.packedPhases, listing.place?.split(".")[0]];
+  const [packed, after] = [filter.packedPhases, listing.position?.split(".")[0]];
   const beyond = after === undefined ? undefined : Number(after) + 1;
   const jobs = (order: ScanOrder) => candidates(state, filter, listing.terms, order);
   const { items, nextCursor } = itemsIn(sight, state, jobs({ packed, beyond }), filter, listing);
@@ -101,9 +101,9 @@ function itemsIn(
   state: State,
   jobs: Iterable<ScannedJob>,
   filter: TaskFilter,
-  { place, limit, next }: Listing,
+  { position, limit, next }: Listing,
 ): Pick<ListPage<TaskView>, "items" | "nextCursor"> {
-  const [fromJob = Infinity, fromTask = 0] = place?.split(".").map(Number) ?? [];
+  const [fromJob = Infinity, fromTask = 0] = position?.split(".").map(Number) ?? [];
   const items: TaskView[] = [];
   let looked = 0;
   for (const job of jobs) {

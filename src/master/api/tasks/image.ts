@@ -77,7 +77,7 @@ async function imageIn(json: Buffer, read: Read): Promise<Image | undefined> {
   // A name never decides the type. It only says which of many files are worth a read.
   const files = filesIn(json.subarray(0, inline?.at))
     .filter(({ encoding, size }) => encoding === "bytes" && size >= signatureBytes)
-    .filter(({ name }, place) => place < limits.imageFilesMax / 2 || imageName.test(name));
+    .filter(({ name }, position) => position < limits.imageFilesMax / 2 || imageName.test(name));
   for (const { hash } of files.slice(0, limits.imageFilesMax)) {
     const image = await storedImage(hash, read);
     if (image) return image;

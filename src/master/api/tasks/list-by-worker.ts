@@ -55,7 +55,7 @@ export async function tasksByWorker(
 async function endedTasks(
   { master, searches }: ApiContext,
   job: number,
-  { terms, limit, place }: Listing,
+  { terms, limit, position }: Listing,
 ): Promise<EndedInOrder> {
   const workers = terms.filter(({ field }) => field === "worker");
   const others = terms.filter(({ field }) => field !== "worker");
@@ -66,7 +66,7 @@ async function endedTasks(
     })
     .map(({ code }) => code);
   if (codes.length === 0) return { tasks: [], next: undefined, total: 0 };
-  const query = { codes, workers, from: Number(place ?? 0), limit };
+  const query = { codes, workers, from: Number(position ?? 0), limit };
   return searches.run(() => master.archive.endedInOrder(job, query));
 }
 

@@ -46,8 +46,8 @@ export function readTasksListing(
   job: number,
   wall: number,
 ): Listing {
-  const listing = readListing(query, { resource: "tasks", of: job, wall, place: /^\d{1,9}$/ });
-  return { ...listing, place: listing.place ?? query.from?.toString() };
+  const listing = readListing(query, { resource: "tasks", of: job, wall, position: /^\d{1,9}$/ });
+  return { ...listing, position: listing.position ?? query.from?.toString() };
 }
 
 function pageOfJob(
@@ -136,7 +136,7 @@ async function archivedPage(
   row: JobRow,
   listing: Listing,
 ): Promise<ListPage<TaskView>> {
-  const { terms, limit, place, next } = listing;
+  const { terms, limit, position, next } = listing;
   const { counts, tasks: count } = viewOfRow(row);
   const fits: Fits = ({ state, reason }) =>
     holds(terms, (field) => ({ state, reason, asks: "false" })[field]);
@@ -151,7 +151,7 @@ async function archivedPage(
   const codes = Object.values(endReasons)
     .filter(({ state, name }) => state !== "succeeded" && fits({ state, reason: name }))
     .map(({ code }) => code);
-  const from = Number(place ?? 0);
+  const from = Number(position ?? 0);
   const found = await archive.endedInOrder(row.number, { codes, workers: [], from, limit });
   const total = succeeded + found.total;
   if (succeeded > 0) return pageInOrder(archive, row, listing, { fits, count, total });
@@ -163,10 +163,10 @@ async function archivedPage(
 async function pageInOrder(
   archive: Archive,
   row: JobRow,
-  { terms, limit, place, next: cursorOf }: Listing,
+  { terms, limit, position, next: cursorOf }: Listing,
   { fits, count, total }: { readonly fits: Fits; readonly count: number; readonly total: number },
 ): Promise<ListPage<TaskView>> {
-  const from = Number(place ?? 0);
+  const from = Number(position ?? 0);
   const items: TaskView[] = [];
   const end = Math.min(count, from + archiveScanMax);
   let next = total === 0 ? count : from;

@@ -7,15 +7,15 @@ import { taskState } from "../../../protocol/model.ts";
 export class StateSearch {
   readonly #tasks: Columns;
   /** The next known position of each wanted state byte. */
-  readonly #places = new Map<number, number>();
+  readonly #positions = new Map<number, number>();
 
   constructor(tasks: Columns, states: readonly number[]) {
     this.#tasks = tasks;
     for (const state of states) {
       if (tasks.counts[state] === 0) continue;
-      this.#places.set(state, -1);
+      this.#positions.set(state, -1);
       if (state >= taskState.succeeded && tasks.terminating > 0) {
-        this.#places.set(state | taskState.terminating, -1);
+        this.#positions.set(state | taskState.terminating, -1);
       }
     }
   }
@@ -23,16 +23,16 @@ export class StateSearch {
   /** Returns the first matching task at or after `from`, or the task count if there is none. */
   next(from: number): number {
     const { state, count } = this.#tasks;
-    if (this.#places.has(state[from] ?? 0)) return Math.min(from, count);
+    if (this.#positions.has(state[from] ?? 0)) return Math.min(from, count);
     let first = count;
-    for (const [byte, known] of this.#places) {
-      let place = known;
-      if (place < from) {
-        place = state.indexOf(byte, from);
-        if (place < 0) place = count;
-        this.#places.set(byte, place);
+    for (const [byte, known] of this.#positions) {
+      let position = known;
+      if (position < from) {
+        position = state.indexOf(byte, from);
+        if (position < 0) position = count;
+        this.#positions.set(byte, position);
       }
-      first = Math.min(first, place);
+      first = Math.min(first, position);
     }
     return first;
   }

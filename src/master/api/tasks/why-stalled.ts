@@ -26,7 +26,7 @@ export function withStall(view: WhyView, { stall, hasInheritedStall }: StallFact
       ...forecast,
       text: "No estimate: the work ahead of it is stalled.",
     },
-    // More places would only fill up with more attempts that hang.
+    // More permits would only fill up with more attempts that hang.
     change: attempt || cause === "deadlock" ? [remedyOf(stall)] : view.change,
   };
 }

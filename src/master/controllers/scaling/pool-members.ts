@@ -76,8 +76,8 @@ export function loadOf(state: State, worker: Worker): number {
     // A shared slot books its needs even for one attempt.
     const shared = worker.sharing.get(job.shareKey);
     const filled = [...(shared?.awake ?? [])].reduce((sum, [size, awake]) => sum + awake / size, 0);
-    const places = shared ? shared.slots / filled : 1;
-    load += count * places * shareOf(job, worker);
+    const permits = shared ? shared.slots / filled : 1;
+    load += count * permits * shareOf(job, worker);
   }
   return Math.min(load, 1);
 }

@@ -401,7 +401,7 @@ describe("overlap", () => {
     expect(afterThree("allow")).toEqual(["free", "free", "free"]);
   });
 
-  test("a run that waits in a long queue keeps its place", () => {
+  test("a run that waits in a long queue keeps its position", () => {
     expect(afterThree("follow", false)).toEqual(["free"]);
   });
 

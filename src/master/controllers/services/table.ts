@@ -9,7 +9,7 @@ import { servesOf, takesCalls, type Replica } from "../../../core/services/repli
 import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { isSilent } from "../../../core/workers/worker.ts";
-import type { ReplicaPlace } from "../../../protocol/model/services.ts";
+import type { ReplicaEndpoint } from "../../../protocol/model/services.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { replicaId } from "../../../protocol/services/calls.ts";
 import type {
@@ -35,7 +35,7 @@ interface Row {
 interface RoutedReplica {
   readonly replica: TableReplica;
   readonly worker: WorkerInfo;
-  readonly place: ReplicaPlace;
+  readonly place: ReplicaEndpoint;
 }
 
 export class ServiceTable {

@@ -19,7 +19,7 @@ export interface BlobPorts {
   grant(worker: WorkerIncarnation, to: string, what: "data" | "store"): string;
 }
 
-/** This master as a place for copies. */
+/** This master as a location for copies. */
 export interface OwnCopies {
   readonly id: string;
   readonly host: string;
@@ -41,7 +41,7 @@ export interface OwnCopies {
   take(hash: string, size: number, done: (isStored: boolean) => void): void;
 }
 
-/** The store as a place for copies. The state lists what it has. */
+/** The store as a location for copies. The state lists what it has. */
 export interface StoreCopies {
   /** Whether a blob of this size belongs there, unless it is scratch data. */
   takes(size: number): boolean;

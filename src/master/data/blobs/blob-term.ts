@@ -97,7 +97,7 @@ export class BlobTerm {
     return isSteady && scan.isIdleFor(restTickMs) && orders.isIdle && replication.isIdle;
   }
 
-  /** A standby is a place for copies, as a worker is. */
+  /** A standby is a location for copies, as a worker is. */
   #watchStandbys(): void {
     const before = this.#standbys;
     this.#standbys = this.locations.ports.master.farStandbys().join();

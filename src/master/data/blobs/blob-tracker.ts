@@ -126,8 +126,8 @@ export class BlobTracker {
     const peers: Peer[] = this.#needsMaster(holder, seeker, hash, offers)
       ? [locations.masterPeer(holder)]
       : [];
-    const places = limits.blobPeersMax - peers.length;
-    for (const one of complete.slice(0, Math.max(completeMin, places - partial.length))) {
+    const room = limits.blobPeersMax - peers.length;
+    for (const one of complete.slice(0, Math.max(completeMin, room - partial.length))) {
       peers.push(locations.peer(one, holder));
     }
     for (const one of partial.slice(0, limits.blobPeersMax - peers.length)) {

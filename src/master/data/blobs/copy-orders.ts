@@ -1,7 +1,7 @@
 // The copies that the leader has ordered: at most one at a time for each blob, with a deadline.
 
 import { limits } from "../../../protocol/limits.ts";
-import { bestPlaces, lot, type FailureDomain, type ReplicationFactor } from "./copy-plan.ts";
+import { bestLocations, lot, type FailureDomain, type ReplicationFactor } from "./copy-plan.ts";
 import { Holder } from "./holder.ts";
 import type { LocationIndex } from "./location-index.ts";
 
@@ -68,7 +68,7 @@ export class CopyOrders {
     return party === "master" ? this.#toMaster : party.incoming;
   }
 
-  /** Whether any place could improve the spread, even one that has just failed. */
+  /** Whether any location could improve the spread, even one that has just failed. */
   canImprove(wish: CopyRequest): boolean {
     return this.#best(wish, undefined).length > 0;
   }
@@ -78,7 +78,7 @@ export class CopyOrders {
     const { hash } = wish;
     const failed = this.#failures.get(hash)?.parties;
     const best = this.#best(wish, failed);
-    const workers = best.filter((place) => place instanceof Holder);
+    const workers = best.filter((domain) => domain instanceof Holder);
     const isMastersTurn = workers.length === 0 || (failed?.size ?? 0) >= failuresBeforeMaster;
     if (isMastersTurn && best.length > workers.length) return "master";
     return workers.length === 0 ? undefined : workers.reduce((a, b) => better(hash, a, b));
@@ -92,15 +92,15 @@ export class CopyOrders {
     const { master } = ports;
     const size = this.#locations.sizeOf(hash) ?? 0;
     const holders = new Set(copies.map((copy) => (copy instanceof Holder ? copy.id : "")));
-    const places: FailureDomain[] = membership.takers.filter((holder) => {
+    const domains: FailureDomain[] = membership.takers.filter((holder) => {
       const hasRoom = holder.freeBytes >= size || holder.fetching.has(hash);
       return hasRoom && !holders.has(holder.id) && !without?.has(holder);
     });
     const hasRoom = master.size(hash) !== undefined || master.hasRoom(size + this.#toMaster.bytes);
     if (hasRoom && !without?.has("master") && !this.#locations.isWithMasters(hash)) {
-      places.push(...this.#locations.masterPlaces().slice(-1));
+      domains.push(...this.#locations.masterLocations().slice(-1));
     }
-    return bestPlaces(copies, wanted, places);
+    return bestLocations(copies, wanted, domains);
   }
 
   order(hash: string, to: CopyHolder, from?: CopyHolder): void {

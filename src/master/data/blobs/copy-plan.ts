@@ -21,7 +21,7 @@ export const spread = {
 } as const;
 
 /** The store counts as copies in two zones. So no further copy helps, and every other one is a cache (O16). */
-export const storePlaces: readonly FailureDomain[] = ["the store", "the store's replica"].map(
+export const storeDomains: readonly FailureDomain[] = ["the store", "the store's replica"].map(
   (host) => ({
     host,
     zone: host,
@@ -30,12 +30,12 @@ export const storePlaces: readonly FailureDomain[] = ["the store", "the store's 
 
 export const isDurable = ({ isTemporary }: FailureDomain): boolean => isTemporary !== true;
 
-export function spreadOf(places: readonly FailureDomain[]): number {
-  if (places.length < 2) return places.length;
-  if (!places.some(isDurable)) return spread.temporary;
-  if (places.every(({ host }) => host === places[0]?.host)) return spread.oneMachine;
-  const first = places.find(({ isMaster }) => !isMaster)?.zone;
-  const hasTwoZones = places.some(({ zone, isMaster }) => !isMaster && zone !== first);
+export function spreadOf(domains: readonly FailureDomain[]): number {
+  if (domains.length < 2) return domains.length;
+  if (!domains.some(isDurable)) return spread.temporary;
+  if (domains.every(({ host }) => host === domains[0]?.host)) return spread.oneMachine;
+  const first = domains.find(({ isMaster }) => !isMaster)?.zone;
+  const hasTwoZones = domains.some(({ zone, isMaster }) => !isMaster && zone !== first);
   return hasTwoZones ? spread.zones : spread.machines;
 }
 
@@ -48,7 +48,7 @@ export function aimOf(wanted: ReplicationFactor): number {
 }
 
 /** Returns the candidates that improve the spread most. It is empty if no further copy would help. */
-export function bestPlaces<Candidate extends FailureDomain>(
+export function bestLocations<Candidate extends FailureDomain>(
   copies: readonly FailureDomain[],
   wanted: ReplicationFactor,
   candidates: readonly Candidate[],

@@ -1,4 +1,4 @@
-// One registration of a worker, as a place for blobs.
+// One registration of a worker, as a location for blobs.
 //
 // Each registration starts an empty list. The worker's previous holder stands in for it until that list is
 // complete, and is then void. So no reconnect and no loss has to walk through a worker's blobs.

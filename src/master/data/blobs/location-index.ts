@@ -4,7 +4,12 @@ import type { PayloadUse } from "../../../core/state.ts";
 import type { Peer } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BlobPorts, Reader } from "./blob-ports.ts";
-import { isDurable, storePlaces, type FailureDomain, type ReplicationFactor } from "./copy-plan.ts";
+import {
+  isDurable,
+  storeDomains,
+  type FailureDomain,
+  type ReplicationFactor,
+} from "./copy-plan.ts";
 import { Holders } from "./holders.ts";
 import type { Holder } from "./holder.ts";
 import { Membership } from "./membership.ts";
@@ -131,7 +136,7 @@ export class LocationIndex {
   }
 
   /** Whether the store or a durable disk has room for a new blob of this size (B15). */
-  hasDurablePlace(size: number): boolean {
+  hasDurableLocation(size: number): boolean {
     const { store } = this.ports;
     return store?.takes(size) || store?.takesAsLastResort?.(size) || this.#hasDurableDisk(size);
   }
@@ -163,7 +168,7 @@ export class LocationIndex {
   }
 
   #withStore(hash: string, copies: FailureDomain[]): FailureDomain[] {
-    return this.#withMaster(hash, this.isStored(hash) ? [...copies, ...storePlaces] : copies);
+    return this.#withMaster(hash, this.isStored(hash) ? [...copies, ...storeDomains] : copies);
   }
 
   #withMaster(hash: string, copies: FailureDomain[]): FailureDomain[] {
@@ -180,8 +185,8 @@ export class LocationIndex {
     return copies.length === 0 || (wanted === 2 && isDurable(holder) && !copies.some(isDurable));
   }
 
-  /** The places that the masters offer. */
-  masterPlaces(): FailureDomain[] {
+  /** The locations that the masters offer. */
+  masterLocations(): FailureDomain[] {
     return this.#masters(this.ports.master.farStandbys().length > 0);
   }
 
@@ -191,9 +196,9 @@ export class LocationIndex {
     return withFarStandby ? [leader, { ...farStandby, isTemporary }] : [leader];
   }
 
-  /** Whether the blob is in all places that the masters offer. */
+  /** Whether the blob is in all locations that the masters offer. */
   isWithMasters(hash: string): boolean {
-    return this.#withMaster(hash, []).length >= this.masterPlaces().length;
+    return this.#withMaster(hash, []).length >= this.masterLocations().length;
   }
 
   /** The workers that can send the blob now. */

@@ -8,12 +8,12 @@ import type { Holder } from "./holder.ts";
 import { most, type LocationIndex } from "./location-index.ts";
 import type { BlobUploader } from "./blob-uploader.ts";
 
-/** The error is a `NoDurablePlace`, or says why the store has not taken the upload. */
+/** The error is a `NoDurableLocation`, or says why the store has not taken the upload. */
 export type UploadDone = (isSecured: boolean, error?: Error) => void;
 
 /** A blob would exist only on temporary disks (B15). */
-export class NoDurablePlace extends Error {
-  override readonly name = "NoDurablePlace";
+export class NoDurableLocation extends Error {
+  override readonly name = "NoDurableLocation";
 }
 
 interface Wait {
@@ -23,7 +23,7 @@ interface Wait {
   readonly uploads: UploadDone[];
   /** When somebody could last send the blob. */
   seenAt: number;
-  /** When all places that could help had failed for the first time. */
+  /** When all locations that could help had failed for the first time. */
   failingSince?: number;
   /** It was made before its worker registered, so an earlier leader may have had it copied. */
   isOld?: boolean;
@@ -128,7 +128,7 @@ export class Replication {
     }
     if (makers.size === 0) this.#waits.delete(hash);
     for (const done of uploads.splice(0)) {
-      if (declined) done(false, new NoDurablePlace());
+      if (declined) done(false, new NoDurableLocation());
       else done(true);
     }
   }
@@ -157,7 +157,7 @@ export class Replication {
     if (this.#isOnlyTemporary(hash, wait)) {
       // Further temporary copies would not prevent the refusal. A durable worker may not have registered yet.
       const size = this.#locations.sizeOf(hash) ?? 0;
-      if (!this.#orders.has(hash) && !this.#locations.hasDurablePlace(size))
+      if (!this.#orders.has(hash) && !this.#locations.hasDurableLocation(size))
         return membership.isReady;
       if (!membership.isReady && ports.master.isTemporary) return false;
     }
@@ -171,7 +171,7 @@ export class Replication {
       this.#orders.order(hash, to);
       return false;
     }
-    // A worker that has not registered yet may be the second place.
+    // A worker that has not registered yet may be the second location.
     if (!this.#orders.canImprove(wish)) return membership.isReady || copies.length >= wanted;
     wait.failingSince ??= now;
     if (now - wait.failingSince < limits.storePatienceMs) return false;

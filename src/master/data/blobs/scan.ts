@@ -138,13 +138,13 @@ export class Scan {
     if (this.#walk || locations.ports.clock.now() < this.#dueAt) return;
     this.#news = "none";
     const holders = [...locations.membership.all];
-    const places = holders.filter(({ counts, standing }) => counts || standing === "away");
+    const domains = holders.filter(({ counts, standing }) => counts || standing === "away");
     const draining = holders.filter((one) => one.standing === "draining" && one.isListed);
     repair.clear();
     this.#walk = {
       hashes: this.#hashes(),
       counts: noCounts(),
-      ceiling: spreadOf([...places, ...locations.masterPlaces()]),
+      ceiling: spreadOf([...domains, ...locations.masterLocations()]),
       owed: new Map(draining.map((holder) => [holder, { blobs: 0, bytes: 0 }])),
       lacks: new UnderReplicatedBlobs(),
       unused: [],
@@ -197,7 +197,7 @@ export class Scan {
     for (const holder of holders) {
       const owed = walk.owed.get(holder);
       if (!owed) continue;
-      // A worker with the last copy stays until its deadline, even if there is no other place.
+      // A worker with the last copy stays until its deadline, even if there is no other location.
       if (!locations.isLastCopy(holder, wish) && !(isShort && this.#awaitsCopy(holder, wish)))
         continue;
       owed.blobs++;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { hashOf, size, World } from "./blobs.fixture.ts";
-import { NoDurablePlace } from "./replication.ts";
+import { NoDurableLocation } from "./replication.ts";
 
 const hash = hashOf(0);
 const temporary = { temporary: true };
@@ -40,7 +40,7 @@ test.for([false, true])("the database is the last resort (a durable worker: %s)"
   expect([a.take("secured"), taken]).toEqual([[], hasDurable ? [] : [hash]]);
 });
 
-test("without a durable place, results and uploads are refused, but scratch data is not", () => {
+test("without a durable location, results and uploads are refused, but scratch data is not", () => {
   const world = new World();
   world.master.isTemporary = true;
   const [a] = [world.join("a", temporary), world.join("b", temporary)];
@@ -49,8 +49,8 @@ test("without a durable place, results and uploads are refused, but scratch data
   expect(a.take("secured").map(({ declined }) => declined)).toEqual([true, undefined]);
   const ends: unknown[] = [];
   world.blobs.secure({ hash }, (...end) => ends.push(...end));
-  expect(ends).toEqual([false, expect.any(NoDurablePlace)]);
-  expect(world.blobs.lacksDurablePlace(size)).toBe(true);
+  expect(ends).toEqual([false, expect.any(NoDurableLocation)]);
+  expect(world.blobs.lacksDurableLocation(size)).toBe(true);
 });
 
 test("the last durable worker is not relieved by copies on temporary disks", () => {

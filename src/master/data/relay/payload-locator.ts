@@ -79,7 +79,7 @@ export class PayloadLocator {
   storeFault(hash: string): string | undefined {
     const store = this.#parts.store();
     const place = store?.find(hash)?.place;
-    const failure = store?.facts().places.find((one) => one.place === place)?.failure;
+    const failure = store?.facts().locations.find((one) => one.place === place)?.failure;
     return failure && `${failure.message} ${failure.todo}`;
   }
 

@@ -10,7 +10,7 @@ import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { sizeText } from "../../../text/format.ts";
-import { NoDurablePlace } from "../blobs/replication.ts";
+import { NoDurableLocation } from "../blobs/replication.ts";
 import { listsKnown, type RelayParts } from "./relay-parts.ts";
 
 export interface Expected {
@@ -38,8 +38,8 @@ export class Uploads {
     const known = hash === undefined ? undefined : await this.#renewed(hash);
     if (known || size <= limits.blobBytesAbove) return known;
     if (!(await this.#haveWorkers())) checkSize(size);
-    else if (blobs.placesFor(size).length === 0) throw this.#noRoom(sizeText(size));
-    else if (blobs.lacksDurablePlace(size)) throw this.#onlyTemporary(size);
+    else if (blobs.destinationsFor(size).length === 0) throw this.#noRoom(sizeText(size));
+    else if (blobs.lacksDurableLocation(size)) throw this.#onlyTemporary(size);
     return undefined;
   }
 
@@ -63,7 +63,7 @@ export class Uploads {
     return this.#parts.blobs.isOn;
   }
 
-  /** With a known size, the source is not read before there is a place for it. */
+  /** With a known size, the source is not read before there is a location for it. */
   async store(source: AsyncIterable<Uint8Array>, expected: Expected): Promise<BlobId> {
     const { hash, isBundle } = expected;
     const body = new Body(source);
@@ -77,7 +77,7 @@ export class Uploads {
     if (
       size !== undefined &&
       this.#parts.blobs.hasTemporaryMasters &&
-      this.#parts.blobs.lacksDurablePlace(size)
+      this.#parts.blobs.lacksDurableLocation(size)
     )
       throw this.#onlyTemporary(size);
     const passed = await this.#passOn(body, { hash, size });
@@ -149,7 +149,7 @@ export class Uploads {
     const known = { ...(hash !== undefined && { hash }), ...(size !== undefined && { size }) };
     let failure: SkeinError | undefined;
     if (hash !== undefined) blobs.touch(hash);
-    for (const peer of blobs.placesFor(size ?? 0)) {
+    for (const peer of blobs.destinationsFor(size ?? 0)) {
       try {
         return await (await client()).push(peer, body, known);
       } catch (cause) {
@@ -197,7 +197,7 @@ export class Uploads {
     );
     if (end === true) return;
     if (!loop.leads) throw new SkeinError("not_leading", "This master is no longer the leader.");
-    if (end instanceof NoDurablePlace) throw this.#onlyTemporary(blobs.sizeOf(hash) ?? 0);
+    if (end instanceof NoDurableLocation) throw this.#onlyTemporary(blobs.sizeOf(hash) ?? 0);
     if (end instanceof Error) {
       // Workers of every version repeat an upload after this code for as long as it takes.
       const hint = end instanceof StoreUnavailable ? end.todo : again;
@@ -217,7 +217,7 @@ function checkSize(size: number): void {
   });
 }
 
-/** The bytes of an upload. They can go to another place as long as nobody has begun to read them. */
+/** The bytes of an upload. They can go to another location as long as nobody has begun to read them. */
 class Body implements AsyncIterable<Uint8Array> {
   isBegun = false;
   bytes = 0;

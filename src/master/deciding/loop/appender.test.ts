@@ -2,18 +2,18 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { EncodedBatch } from "../../../journal/journal.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { Appender } from "./appender.ts";
-import { OnePlace, batchAt, refused, stored, unknown } from "./one-batch.fixture.ts";
+import { OneBatch, batchAt, refused, stored, unknown } from "./one-batch.fixture.ts";
 
 type Found = StoredBatch | "trimmed" | Error | undefined;
 
-let place: OnePlace;
+let place: OneBatch;
 let appender: Appender;
 let reads: ((found: Found) => void)[];
 let told: string[];
 let batch: EncodedBatch;
 
 beforeEach(() => {
-  place = new OnePlace();
+  place = new OneBatch();
   [reads, told, batch] = [[], [], batchAt(5, 2)];
   appender = new Appender({
     clock: place.clock,
@@ -65,7 +65,7 @@ describe("a leader's batch", () => {
     expect([told, place.appended.length]).toEqual([[says], 1]);
   });
 
-  test("is appended again, the identical one, while its place is empty (J3)", () => {
+  test("is appended again, the identical one, while its index is empty (J3)", () => {
     send();
     place.answer(unknown);
     found(undefined);

@@ -3,9 +3,9 @@ import type { EncodedBatch } from "../../../journal/journal.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { Candidacy } from "./candidacy.ts";
-import { OnePlace, batchAt, refused, unknown } from "./one-batch.fixture.ts";
+import { OneBatch, batchAt, refused, unknown } from "./one-batch.fixture.ts";
 
-let place: OnePlace;
+let place: OneBatch;
 let candidacy: Candidacy;
 let next: number;
 let ready: boolean;
@@ -15,7 +15,7 @@ let won: number[];
 let stuck: number;
 
 beforeEach(() => {
-  place = new OnePlace();
+  place = new OneBatch();
   [next, ready, looks, composed, won, stuck] = [5, true, 0, [], [], 0];
   candidacy = new Candidacy({
     clock: place.clock,
@@ -71,7 +71,7 @@ describe("a candidate", () => {
     expect(place.appended.length).toBe(1);
   });
 
-  test("appends the identical batch again while the place is empty and the answer was lost", () => {
+  test("appends the identical batch again while the index is empty and the answer was lost", () => {
     candidacy.campaign();
     place.answer(unknown);
     expect([looks, place.inFlight]).toEqual([1, false]);
@@ -94,7 +94,7 @@ describe("a candidate", () => {
     expect(ids().length).toBe(2);
   });
 
-  test("composes anew when the contested place is decided, whoever took it", () => {
+  test("composes anew when the contested index is decided, whoever took it", () => {
     candidacy.campaign();
     place.answer(unknown);
     candidacy.followed(4);
@@ -111,7 +111,7 @@ describe("a candidate", () => {
     expect(ids().length).toBe(3);
   });
 
-  test("sees by the state alone that the place is decided", () => {
+  test("sees by the state alone that the index is decided", () => {
     candidacy.campaign();
     place.answer(unknown);
     next = 9;

@@ -7,7 +7,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { Sequence } from "./sequence.ts";
 
 export interface RequestOptions {
-  /** The request keeps its place in the order, but waits briefly to share the batch of a later one (L12). */
+  /** The request keeps its position in the order, but waits briefly to share the batch of a later one (L12). */
   readonly mayWait?: boolean;
   readonly sequence?: Sequence | undefined;
 }

@@ -27,7 +27,7 @@ export function stored(batch: EncodedBatch): StoredBatch {
 }
 
 /** Appends and reads that wait for the test's answer, one at a time. */
-export class OnePlace {
+export class OneBatch {
   readonly clock = new HandClock();
   /** The ids of the appended batches, in order. */
   readonly appended: string[] = [];

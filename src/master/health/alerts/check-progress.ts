@@ -99,7 +99,8 @@ export function inactivityText(stall: WorkStall): string {
   const { job, attempt, awaited, usualMs, cause } = stall;
   const what = attempt && job.tasks.count > 1 ? "task" : "job";
   const name = `${what} ${blamedName(stall)} (${job.spec.task})`;
-  if (cause === "overtaken") return `work of a higher priority, such as ${name}, takes every place`;
+  if (cause === "overtaken")
+    return `work of a higher priority, such as ${name}, takes all the capacity`;
   if (cause === "backoff") return `${name} is in the way, and is waiting to be retried`;
   if (cause === "pause")
     return `the ${job.spec.concurrency ? "key or queue" : "queue"} of ${name} is paused by ctx.retryAfter`;
@@ -143,7 +144,7 @@ function adviceFor(stall: WorkStall): string {
   const keepUndo = ` Do not cancel ${name}: it is an undo, so its work would stay unreversed.`;
   const caution = job.spec.undoOf ? keepUndo : "";
   if (cause === "deadlock")
-    return `If a limit blocks the awaited job, raise it, or wait with ctx.invoke, which holds no place. Otherwise, cancel one of the two.${caution}`;
+    return `If a limit blocks the awaited job, raise it, or wait with ctx.invoke, which does not count toward the limit. Otherwise, cancel one of the two.${caution}`;
   if (!attempt) return `Find out why ${name} cannot start.`;
   const restart = job.hasOnce
     ? "A restart of its worker does not repeat a step with once, which then fails with an unknown outcome."

@@ -14,7 +14,7 @@ import { chosenKeepMs } from "../../storage/disk/value-retention.ts";
 import { raise, warn } from "./raise.ts";
 
 const dayMs = 24 * 3_600_000;
-const placeOf = { database: "into the database", disk: "on the master's disk" } as const;
+const destinationText = { database: "into the database", disk: "on the master's disk" } as const;
 
 export interface RetentionFacts {
   readonly extent: Pick<ArchiveExtent, "bytes" | "prunedUntil">;
@@ -43,7 +43,9 @@ function checkReach({ queues }: State, { extent, limit, wall }: RetentionFacts):
   const which = `${cut.length === 1 ? "queue" : "queues"} ${listed(cut)}`;
   const size = sizeText(limit.bytes);
   const reached =
-    limit.by === "archive" ? `its ${size} limit` : `the ${size} that fit ${placeOf[limit.by]}`;
+    limit.by === "archive"
+      ? `its ${size} limit`
+      : `the ${size} that fit ${destinationText[limit.by]}`;
   const text =
     `The archive has reached ${reached}, so jobs in ${which} are retained for only ${age(reachMs)}. ` +
     "After that, their ids no longer prevent duplicates.";
@@ -57,7 +59,7 @@ function checkUnmetSize({ limit, bytesMax }: RetentionFacts): Alert[] {
   if (bytesMax === limits.archiveBytesMax) return [];
   if (limit.by === "archive" || limit.bytes >= bytesMax) return [];
   const text =
-    `\`--archive\` is ${sizeText(bytesMax)}, but only ${sizeText(limit.bytes)} fit ${placeOf[limit.by]}, ` +
+    `\`--archive\` is ${sizeText(bytesMax)}, but only ${sizeText(limit.bytes)} fit ${destinationText[limit.by]}, ` +
     `so the oldest finished jobs will be removed early. ${moreSpace[limit.by]}, or lower \`--archive\`.`;
   return [warn(text, null, "/masters")];
 }

@@ -1,4 +1,4 @@
-// Finds the alerts of the store: a place that fails (O9), and a bucket that another cluster uses too (O7).
+// Finds the alerts of the store: a location that fails (O9), and a bucket that another cluster uses too (O7).
 
 import { iso } from "../../../lib/clock.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
@@ -7,9 +7,9 @@ import { raise } from "./raise.ts";
 
 const does = { away: "is not responding", refused: "is rejecting requests", full: "is full" };
 
-export function checkStore({ places, sharedUntil }: StoreFacts): Alert[] {
+export function checkStore({ locations, sharedUntil }: StoreFacts): Alert[] {
   const alerts: Alert[] = [];
-  const failures = places.flatMap(({ place, failure }) => {
+  const failures = locations.flatMap(({ place, failure }) => {
     if (!failure) return [];
     const why = failure.message.endsWith(".") ? failure.message : `${failure.message}.`;
     return `The ${place} ${does[failure.kind]}, so large values cannot be stored yet. ${why} ${failure.todo}`;

@@ -2,7 +2,7 @@
 // workers of a drill are killed on purpose, so they do not count.
 
 import { hasHosted } from "../../../core/apps/app.ts";
-import { hostingApp } from "../../../core/hosted/places.ts";
+import { hostingApp } from "../../../core/hosted/permits.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import { brakeText, silenceOf } from "../../../core/explain/silence.ts";

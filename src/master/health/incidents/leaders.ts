@@ -78,7 +78,7 @@ export function takeoversIn(rows: readonly TimelineRow[]): Takeover[] {
   return takeovers;
 }
 
-/** The rows about a master from a place on, up to its next arrival. */
+/** The rows about a master from a position on, up to its next arrival. */
 function rowsUntilBack(rows: readonly TimelineRow[], from: number, master: string): TimelineRow[] {
   const own: TimelineRow[] = [];
   for (let i = from; i < rows.length; i++) {

@@ -10,8 +10,8 @@ import { drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { SeriesView } from "../../../protocol/picture-views.ts";
 import { frontOf, scanLine } from "../../../core/job-line.ts";
-import { placesInUse } from "../../../core/hosted/places.ts";
-import { countPlaces } from "../../../protocol/apps/places.ts";
+import { permitsInUse } from "../../../core/hosted/permits.ts";
+import { countPermits } from "../../../protocol/apps/permits.ts";
 import { workIn, type Work } from "../../../core/jobs/phases.ts";
 
 export interface SeriesSample {
@@ -161,11 +161,11 @@ export function cpus(state: State, which: "total" | "used"): number {
   return sum / 1_000;
 }
 
-/** Sums the places of the hosted workers that are neither lost nor gone. Empty if there are none. */
-export function hostedPlaces(state: State): { readonly places?: { used: number; total: number } } {
+/** Sums the permits of the hosted workers that are neither lost nor gone. Empty if there are none. */
+export function hostedPermits(state: State): { readonly places?: { used: number; total: number } } {
   const hosted = [...state.workers.values()].filter((worker) => worker.hosted && isHere(worker));
   if (hosted.length === 0) return {};
-  return { places: countPlaces(hosted.flatMap((worker) => placesInUse(state, worker))) };
+  return { places: countPermits(hosted.flatMap((worker) => permitsInUse(state, worker))) };
 }
 
 export function isHere({ state }: Worker): boolean {
@@ -186,7 +186,7 @@ export function oldestWait(state: State, time: number): number {
 /** Bounds the cost of a sample when many jobs resume together. */
 const resumedJobsMax = 100;
 
-/** A job that resumes or retries keeps its place in line, so one behind it may have waited longer. */
+/** A job that resumes or retries keeps its position in the queue, so one behind it may have waited longer. */
 export function waitingSince(line: JobLine): number {
   let since = Infinity;
   for (const job of scanLine(line).take(resumedJobsMax)) {

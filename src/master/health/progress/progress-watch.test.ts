@@ -14,7 +14,7 @@ import { ProgressCluster } from "./progress.fixture.ts";
 const hour = 3_600;
 const step = (name: string) => ({ type: "value", name, value: "1" }) as const;
 
-/** One hosted worker with two places in the queue `mail`, whose tasks usually take 5 ms. The bound is a minute. */
+/** One hosted worker with two permits in the queue `mail`, whose tasks usually take 5 ms. The bound is a minute. */
 function shop(
   limits: Parameters<ProgressCluster["host"]>[0] = { queues: { mail: 2 } },
   teaches = true,
@@ -47,7 +47,7 @@ function blamed(cluster: ProgressCluster) {
 }
 
 describe("work that waits for a hung attempt is an alert that names it", () => {
-  test("behind the places of a queue, from the first minute until one is free", () => {
+  test("behind the permits of a queue, from the first minute until one is free", () => {
     const { cluster, one } = shop();
     const oldest = one("send");
     cluster.run(2);
@@ -108,7 +108,7 @@ describe("work that waits for a hung attempt is an alert that names it", () => {
     },
   );
 
-  test("behind the places of a queue whose waiting jobs keep being cancelled", () => {
+  test("behind the permits of a queue whose waiting jobs keep being cancelled", () => {
     const { cluster, one } = shop();
     const [hung] = cluster.enqueue("send", 2);
     const waiting = cluster.enqueue("digest", 2);

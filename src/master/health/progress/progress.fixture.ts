@@ -45,7 +45,7 @@ export class ProgressCluster extends HostedCluster {
     this.report(workerOf(job.tasks, task), job, [{ task, micros: ms * 1_000 }]);
   }
 
-  /** Gives a named task a history. It needs a free place. */
+  /** Gives a named task a history. It needs a free permit. */
   teach(task: string, ms = 5): void {
     for (const job of this.enqueue(task)) this.succeed(job, ms);
   }

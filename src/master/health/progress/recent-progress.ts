@@ -5,7 +5,7 @@ import { isLendable } from "../../../core/accounting.ts";
 import { uniqueKeyOf } from "../../../core/flows/unique.ts";
 import { jobsAbove } from "../../../core/settling/settled.ts";
 import type { JobSettings, ScannedJob, State, Worker } from "../../../core/state.ts";
-import { placesFor } from "../../../protocol/apps/places.ts";
+import { permitsFor } from "../../../protocol/apps/permits.ts";
 import type { StepRecord, StepType } from "../../../protocol/model/steps.ts";
 
 export interface RecentProgress {
@@ -67,7 +67,7 @@ export function groupsOf(
 
 /** Equal for the attempts that compete for the same capacity of a worker. */
 export function capacityKey({ number, hosted }: Worker, spec: JobSettings): string {
-  return `places ${number} ${hosted ? placesFor(hosted.limits, spec).key : ""}`;
+  return `permits ${number} ${hosted ? permitsFor(hosted.limits, spec).key : ""}`;
 }
 
 /** The group whose progress resets a queue's timer while no attempt blocks that queue. */

@@ -9,7 +9,7 @@
 
 import { policyOf } from "../../../core/apps/policy.ts";
 import { sinceOf } from "../../../core/columns.ts";
-import { placesOf } from "../../../core/hosted/places.ts";
+import { permitsOf } from "../../../core/hosted/permits.ts";
 import { stallAfterMs } from "../../../core/jobs/queue.ts";
 import type { Job, Kind } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -282,7 +282,7 @@ function hasOwnProgress(timer: StallTimer, isRunning: boolean, { waits, recent }
 function holdSeveralSlots(holders: readonly Attempt[]): boolean {
   const ofQueue = holders.filter(
     ({ job, worker: { hosted }, isQueued, inactivity }) =>
-      !isQueued && hasSettled(inactivity) && (!hosted || placesOf(hosted, job).of === "queue"),
+      !isQueued && hasSettled(inactivity) && (!hosted || permitsOf(hosted, job).of === "queue"),
   );
   // An awaited job may run in the concurrency slot of its waiter.
   const jobs = new Set(ofQueue.map(({ job }) => job.number));

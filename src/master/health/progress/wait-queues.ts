@@ -134,15 +134,15 @@ function classWaitQueue(key: string): WaitQueue {
 /** The attempts that were sent ahead for the same concurrency slots form one wait queue. */
 export function attemptWaitQueue({ job, task, worker, isQueued }: Attempt): WaitQueue {
   const [number, attempt] = [job.number, attemptOf(job.tasks, task)];
-  const places = capacityKey(worker, job.spec);
+  const permits = capacityKey(worker, job.spec);
   const head: WaitQueue["head"] = (graph) => {
-    const all = graph.attemptsIn(isQueued ? `queued ${places}` : `attempt ${number}/${task}`);
+    const all = graph.attemptsIn(isQueued ? `queued ${permits}` : `attempt ${number}/${task}`);
     const [first] = all;
     const isSame = isQueued || (!first?.isQueued && first?.inactivity?.attempt === attempt);
     return first && isSame ? { node: graph.attempt(first), size: all.length } : undefined;
   };
   return isQueued
-    ? { kind: "queue", name: `queued ${places}`, head }
+    ? { kind: "queue", name: `queued ${permits}`, head }
     : { kind: "attempt", name: `attempt ${number}/${task}/${attempt}`, head };
 }
 

@@ -1,12 +1,12 @@
 // Runs scripted jobs on the pure core in virtual time, under the checks that judge work. Its workers respect their
-// places, enforce `timeouts.run`, and report their activity as real ones do.
+// permits, enforce `timeouts.run`, and report their activity as real ones do.
 
 import { enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { policyOf } from "../../../core/apps/policy.ts";
 import { lines } from "../../../core/cluster.fixture.ts";
 import { attemptOf, isTerminating } from "../../../core/columns.ts";
 import { HostedCluster } from "../../../core/hosted/hosted.fixture.ts";
-import { placesOf } from "../../../core/hosted/places.ts";
+import { permitsOf } from "../../../core/hosted/permits.ts";
 import type { AnswerOf, Request } from "../../../core/machine.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
@@ -203,14 +203,14 @@ export class Workload extends HostedCluster {
         return { job, task, attempt, key: `${number}/${task}/${attempt}` };
       }),
     );
-    // All the jobs of one workload share the same places.
+    // All the jobs of one workload share the same permits.
     let taken = held.filter(({ key }) => this.#startedAt.has(key)).length;
     for (const { key, ...run } of held) {
       const cpus = (worker.total.get("cpu") ?? 0) / 1_000;
-      const places = worker.hosted
-        ? placesOf(worker.hosted, run.job).limit
+      const permits = worker.hosted
+        ? permitsOf(worker.hosted, run.job).limit
         : cpus * (run.job.spec.perSlot ?? 1);
-      if (!this.#startedAt.has(key) && taken++ < places) this.#startedAt.set(key, this.#second);
+      if (!this.#startedAt.has(key) && taken++ < permits) this.#startedAt.set(key, this.#second);
       const startedAt = this.#startedAt.get(key);
       if (startedAt === undefined || acted.has(key)) continue;
       acted.add(key);

@@ -270,9 +270,9 @@ const stalls: Row[] = [
     hosted,
     flow(stepTimesOut, tries(5)),
   ],
-  ["nine of ten places hung", "warn 61", hosted, jobs(9, hangs), each(1, jobs(1, takes(2)))],
+  ["nine of ten permits hung", "warn 61", hosted, jobs(9, hangs), each(1, jobs(1, takes(2)))],
   [
-    "a few hung jobs, which in time take every place",
+    "a few hung jobs, which in time take every permit",
     "warn 61, bad 1005 WorkStalled",
     hosted,
     jobs(1, hangs),
@@ -537,7 +537,7 @@ const rules: Row[] = [
     flow(hangs, timeout(15)),
   ],
   [
-    "a timeout postpones the page of a single place",
+    "a timeout postpones the page of a single permit",
     postponed,
     places(1),
     flow(hangs, timeout(15)),
@@ -705,7 +705,7 @@ const variants: Row[] = [
     flow(hangs, { concurrency: { ...limited.concurrency, rate: { count: 10, perMs: 1_000 } } }),
   ],
   [
-    "a higher priority that hangs in every place",
+    "a higher priority that hangs on every permit",
     paged,
     hosted,
     jobs(10, hangs, { priority: 10 }),

@@ -62,10 +62,10 @@ export class AbsentMasters {
     const away = known.filter((id) => id !== own && !here.has(id));
     for (const id of this.#since.keys()) if (!away.includes(id)) this.#since.delete(id);
     const now = clock.now();
-    for (const [place, id] of away.entries()) {
+    for (const [index, id] of away.entries()) {
       const since = this.#since.get(id) ?? now;
       this.#since.set(id, since);
-      if (now - since < this.#graceMs(id, away.length - place > awayMax)) continue;
+      if (now - since < this.#graceMs(id, away.length - index > awayMax)) continue;
       loop.request({ kind: "forgetMaster", id }, 64, () => {});
     }
     if (!excuseOf) return;

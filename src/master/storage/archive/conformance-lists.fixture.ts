@@ -5,7 +5,7 @@ import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { JobsQuery } from "./archive.ts";
 import { listedJobs, outcome, type ArchiveCase } from "./conformance.fixture.ts";
-import type { AttemptsPlace, AttemptsQuery } from "./ended-attempts.ts";
+import type { AttemptsCursor, AttemptsQuery } from "./ended-attempts.ts";
 import { endEvent, jobEvent } from "./job-events.fixture.ts";
 import { decodeJob } from "./job-json.ts";
 import type { TenantJobsQuery } from "./tenant-jobs.ts";
@@ -228,7 +228,7 @@ export const listCases: readonly ArchiveCase[] = [
       const all = async (of: AttemptsQuery["of"], filter = "", limit = 7) => {
         const terms = parseFilter("attempts", filter, 0);
         const tasks: number[] = [];
-        let before: AttemptsPlace | undefined;
+        let before: AttemptsCursor | undefined;
         do {
           const page = await archive.endedAttempts({ of, terms, limit, before });
           ok(page.items.length <= limit);

@@ -260,7 +260,7 @@ export const namedCases: readonly ArchiveCase[] = [
         const { attempts, isCut } = await archive.taskActivity(queryOf(names));
         return [totalOf(attempts), isCut];
       };
-      // The failing task takes one place.
+      // The failing task takes one permit.
       const fit = limits.activeTasksMax - 1;
       archive.add(1, noon, [
         measured("failed", [{}, {}, {}]),

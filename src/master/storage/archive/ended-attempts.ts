@@ -13,11 +13,11 @@ export interface AttemptsQuery {
   readonly terms: readonly Term[];
   readonly limit: number;
   /** Where the previous page ended. */
-  readonly before?: AttemptsPlace | undefined;
+  readonly before?: AttemptsCursor | undefined;
 }
 
 /** A cursor. Earlier pages covered this block from `item` on, all later blocks, and the rows from `seq` on. */
-export interface AttemptsPlace {
+export interface AttemptsCursor {
   readonly index: number;
   readonly n: number;
   readonly item: number;
@@ -44,7 +44,7 @@ export interface EndedAttempt {
 export interface EndedAttempts {
   readonly items: readonly EndedAttempt[];
   /** Undefined on the last page. */
-  readonly next: AttemptsPlace | undefined;
+  readonly next: AttemptsCursor | undefined;
 }
 
 export interface AttemptBlock {
@@ -73,7 +73,7 @@ type Numbered = Pick<EndedAttempt, "attempt">;
 /** One page examines at most this many attempts, even if few of them match. */
 const lookedMax = 50_000;
 
-export const newestPlace: AttemptsPlace = {
+export const newestCursor: AttemptsCursor = {
   index: Number.MAX_SAFE_INTEGER,
   n: 0,
   item: 0,
@@ -81,21 +81,21 @@ export const newestPlace: AttemptsPlace = {
 };
 
 export function pageOfAttempts(query: AttemptsQuery, sources: AttemptSources): EndedAttempts {
-  const { terms, limit, before = newestPlace } = query;
+  const { terms, limit, before = newestCursor } = query;
   const outcomes = outcomesDown(sources.blocks, before);
   const items: EndedAttempt[] = [];
-  let place = before;
+  let cursor = before;
   let outcome = next(outcomes);
   let row = next(sources.rows);
   for (let looked = 0; outcome !== undefined || row !== undefined; looked++) {
-    if (items.length >= limit || looked >= lookedMax) return { items, next: place };
+    if (items.length >= limit || looked >= lookedMax) return { items, next: cursor };
     const isRow = outcome === undefined || (row !== undefined && row.ended > outcome.item.ended);
     const item = isRow ? row : outcome?.item;
     if (isRow && row !== undefined) {
-      place = { ...place, seq: row.seq };
+      cursor = { ...cursor, seq: row.seq };
       row = next(sources.rows);
     } else if (outcome !== undefined) {
-      place = { ...place, ...outcome.place };
+      cursor = { ...cursor, ...outcome.cursor };
       outcome = next(outcomes);
     }
     if (!item || !holds(terms, (field) => valueOf(item, field))) continue;
@@ -132,12 +132,12 @@ function next<T>(from: Iterator<T>): T | undefined {
 
 interface PlacedOutcome {
   readonly item: EndedAttempt;
-  readonly place: Omit<AttemptsPlace, "seq">;
+  readonly cursor: Omit<AttemptsCursor, "seq">;
 }
 
 function* outcomesDown(
   blocks: Iterator<AttemptBlock>,
-  before: AttemptsPlace,
+  before: AttemptsCursor,
 ): Generator<PlacedOutcome, undefined> {
   for (let found = next(blocks); found !== undefined; found = next(blocks)) {
     const { index, n, block } = found;
@@ -146,7 +146,7 @@ function* outcomesDown(
     for (let item = (isFirst ? before.item : columns.count) - 1; item >= 0; item--) {
       // Attempt 0 means that the master ended the task without an attempt.
       if ((columns.attempts[item] ?? 0) === 0) continue;
-      yield { item: fromOutcome(found, columns, item), place: { index, n, item } };
+      yield { item: fromOutcome(found, columns, item), cursor: { index, n, item } };
     }
   }
 }
@@ -154,9 +154,9 @@ function* outcomesDown(
 function fromOutcome(
   { job, wall, worker }: AttemptBlock,
   columns: OutcomeColumns,
-  place: number,
+  item: number,
 ): EndedAttempt {
-  const { task, attempt, code: raw, micros, logBytes, value } = outcomeItem(columns, place);
+  const { task, attempt, code: raw, micros, logBytes, value } = outcomeItem(columns, item);
   const code = raw & ~storedBit;
   const { state, charged } = endReason(code);
   const failed = state !== "succeeded" && raw === code && value.length > 0;

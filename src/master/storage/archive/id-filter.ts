@@ -35,12 +35,12 @@ function probe(bytes: Uint8Array, { task, id }: CallerRef, sets: boolean): boole
   const step = hashOf(id, hashOf(task, 0x9e_37_79_b1)) | 1;
   let wasSet = true;
   for (let i = 0; i < probes; i++) {
-    const place = ((first + Math.imul(i, step)) >>> 0) % (8 * bytes.length);
-    const byte = bytes[place >>> 3] ?? 0;
-    const bit = 1 << (place & 7);
+    const index = ((first + Math.imul(i, step)) >>> 0) % (8 * bytes.length);
+    const byte = bytes[index >>> 3] ?? 0;
+    const bit = 1 << (index & 7);
     if ((byte & bit) !== 0) continue;
     if (!sets) return false;
-    bytes[place >>> 3] = byte | bit;
+    bytes[index >>> 3] = byte | bit;
     wasSet = false;
   }
   return wasSet;

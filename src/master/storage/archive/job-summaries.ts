@@ -36,10 +36,10 @@ function failuresByKind(blocks: Blocks): FailedTask[] {
   let looked = 0;
   for (const { block } of blocks) {
     const columns = decodeOutcomes(block);
-    for (let place = 0; place < columns.count && looked < tasksLookedMax; place++) {
-      if (bitOf(columns.codes[place] ?? 0) !== stateBit("failed")) continue;
+    for (let index = 0; index < columns.count && looked < tasksLookedMax; index++) {
+      if (bitOf(columns.codes[index] ?? 0) !== stateBit("failed")) continue;
       looked++;
-      const { task, code, value } = outcomeItem(columns, place);
+      const { task, code, value } = outcomeItem(columns, index);
       const error = describeError(code, value);
       if (!kinds.has(error.kind)) kinds.set(error.kind, { task, ...error });
     }

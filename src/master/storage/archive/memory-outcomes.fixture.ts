@@ -23,7 +23,7 @@ import {
   type TaskRecord,
 } from "./archive.ts";
 import {
-  newestPlace,
+  newestCursor,
   pageOfAttempts,
   type AttemptsQuery,
   type EndedAttempts,
@@ -189,7 +189,7 @@ export class MemoryOutcomes {
   }
 
   readonly endedAttempts = async (query: AttemptsQuery): Promise<EndedAttempts> => {
-    const { of, before = newestPlace } = query;
+    const { of, before = newestCursor } = query;
     const isOf = (one: { job: number; worker: string }) =>
       "job" in of ? one.job === of.job : one.worker === of.worker;
     const blocks = this.#blocks

@@ -2,7 +2,7 @@
 // that it goes by is in the database, so a new leader continues where the last one stopped.
 
 import { join } from "node:path";
-import { places } from "../../../core/store/list.ts";
+import { storeLocations } from "../../../core/store/list.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import { bytesSince, deleteReplaced } from "../../../journal/postgres/checkpoints.ts";
 import { readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
@@ -11,7 +11,7 @@ import { asError } from "../../../lib/as-error.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { nextTick, restTickMs } from "../../../lib/deadline.ts";
 import type { SavedClock } from "../../../lib/conservative-clock.ts";
-import type { StorePlace } from "../../../lib/objects/object-store.ts";
+import type { StoreLocation } from "../../../lib/objects/object-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
@@ -235,7 +235,7 @@ export class Checkpoints {
   async #make(leader: Leader, hasSnapshot: boolean): Promise<void> {
     const { loop, store } = leader;
     const { dir, bucket, snapshots, retain } = this.#options;
-    const place: StorePlace = bucket === undefined ? "database" : "bucket";
+    const place: StoreLocation = bucket === undefined ? "database" : "bucket";
     const { signal } = this.#ending;
     const term = loop.peek((state) => state.term);
     const uploaded: Pick<StoredFile, "place" | "key">[] = [];
@@ -281,7 +281,7 @@ export class Checkpoints {
     await this.read();
     const [, older] = this.#rows;
     const named = new Set(this.#rows.flatMap(filesOf).map(({ key }) => key));
-    for (const place of places) {
+    for (const place of storeLocations) {
       const unnamed = known.filter((file) => file.place === place && !named.has(file.key));
       const keys = [...new Set(unnamed.map(({ key }) => key))];
       while (keys.length > 0)

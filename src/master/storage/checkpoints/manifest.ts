@@ -2,14 +2,14 @@
 
 import { checkpointRows } from "../../../journal/postgres/checkpoints.ts";
 import type { Database } from "../../../journal/postgres/database.ts";
-import type { StorePlace } from "../../../lib/objects/object-store.ts";
+import type { StoreLocation } from "../../../lib/objects/object-store.ts";
 import type { IndexRange } from "../archive/archive.ts";
 import type { KeptSnapshot } from "../history/kept-snapshots.ts";
 import type { Segment } from "../history/segment.ts";
 
 /** `hash` and `bytes` are those of the compressed file. */
 export interface StoredFile {
-  readonly place: StorePlace;
+  readonly place: StoreLocation;
   readonly key: string;
   readonly hash: string;
   readonly bytes: number;

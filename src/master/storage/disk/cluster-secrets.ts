@@ -66,14 +66,14 @@ const renewal =
   "set all the variables that `skein secrets` prints, stop all masters, and start one with `skein master --new-key`";
 
 /** Safe to repeat. */
-export async function placeSecrets(options: Options): Promise<void> {
+export async function installSecrets(options: Options): Promise<void> {
   const { dataDir: root, token, key } = options;
   if (token !== undefined) checkToken(token, "SKEIN_TOKEN", "Use a longer token.");
   const url = options.journalUrl ?? readJournalUrl(root) ?? "";
   if (isPostgresUrl(url)) {
     checkNoJournalIn(root);
     const { withPostgres } = await import("../../../journal/postgres.ts");
-    return withPostgres(url, (database) => placeFrom(database, url, options));
+    return withPostgres(url, (database) => installFrom(database, url, options));
   }
   if (key === undefined && !options.sharedTokens?.length) return;
   const own = readKeyFiles(root);
@@ -87,7 +87,7 @@ export async function placeSecrets(options: Options): Promise<void> {
   if (key !== undefined) setSharedFile(keyFile(root), key);
 }
 
-async function placeFrom(database: Database, url: string, options: Options): Promise<void> {
+async function installFrom(database: Database, url: string, options: Options): Promise<void> {
   const { dataDir: root, log } = options;
   const hasData = mastersWithData(root).length > 0;
   const hasCluster = (await findOwner(database)) !== undefined;

@@ -83,7 +83,7 @@ export function checkNoJournalIn(root: string): void {
 export function silentEtcdMembers(url: string): Promise<string[]> {
   return withEtcd(url, async (client) => {
     const answering = (await client.statusOfAll()).map(({ endpoint }) => endpoint);
-    return client.place.endpoints.filter((endpoint) => !answering.includes(endpoint));
+    return client.config.endpoints.filter((endpoint) => !answering.includes(endpoint));
   });
 }
 

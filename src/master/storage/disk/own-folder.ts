@@ -14,7 +14,7 @@ import { takeFileLock, type FileLock } from "../../../lib/files/file-lock.ts";
 import { renameDurably } from "../../../lib/files/whole-file.ts";
 import { makeDir } from "../../../lib/files/make-dir.ts";
 import type { Log } from "../../../lib/log.ts";
-import { makePlaces } from "../../../payloads/payload-files.ts";
+import { makePayloadDirs } from "../../../payloads/payload-files.ts";
 import type { Archive } from "../archive/archive.ts";
 
 export interface OwnFolderOptions {
@@ -71,7 +71,7 @@ export class OwnFolder {
     this.#lock?.release();
     this.#lock = lock;
     for (const name of ["history", "logs"]) mkdirSync(join(dir, name), { recursive: true });
-    await makePlaces(join(dir, "payloads"));
+    await makePayloadDirs(join(dir, "payloads"));
     publish();
     await this.#saveArchive();
     await snapshots.lost();

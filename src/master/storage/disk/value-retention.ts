@@ -54,7 +54,7 @@ export async function forgetPruned(parts: { readonly loop: Loop; readonly archiv
     const some = due.splice(0, jobsAtOnce);
     // A child that a retry may need is still in the archive (Q14).
     const rows = await Promise.all(some.map((job) => archive.job(job)));
-    const jobs = some.filter((_, place) => rows[place]?.length === 0);
+    const jobs = some.filter((_, index) => rows[index]?.length === 0);
     if (jobs.length > 0) await propose(parts, { kind: "forgetPruned", jobs }, 8 * jobs.length);
   }
 }

@@ -321,8 +321,8 @@ class DiskHistory implements History {
   }
 
   #replace(old: Segment, by: Segment | undefined): void {
-    const place = this.#segments.findIndex(({ file }) => file === old.file);
-    if (place >= 0) this.#segments.splice(place, 1, ...(by ? [by] : []));
+    const position = this.#segments.findIndex(({ file }) => file === old.file);
+    if (position >= 0) this.#segments.splice(position, 1, ...(by ? [by] : []));
   }
 
   /** Seals segments one at a time in the background. */

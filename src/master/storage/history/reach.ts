@@ -143,8 +143,8 @@ type IndexRange = Pick<Segment, "first" | "last">;
 
 /** The parts of a span that the segments lack. Nothing after the last one counts, because the writer owns the end. */
 export function gapsIn(segments: readonly IndexRange[], span: IndexRange): IndexRange[] {
-  return segments.flatMap((next, place) => {
-    const first = Math.max(span.first, (segments[place - 1]?.last ?? 0) + 1);
+  return segments.flatMap((next, position) => {
+    const first = Math.max(span.first, (segments[position - 1]?.last ?? 0) + 1);
     const last = Math.min(span.last, next.first - 1);
     return first <= last ? [{ first, last }] : [];
   });

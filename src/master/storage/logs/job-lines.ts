@@ -5,13 +5,13 @@
 
 import type {
   GivenQuery,
-  LinePlace,
+  LinePosition,
   LinesPage,
   LinesQuery,
   LogLine,
   DamagedRange,
 } from "./log-calls.ts";
-import { comparePlaces } from "./log-calls.ts";
+import { compareLinePositions } from "./log-calls.ts";
 import { contains, lineText } from "./log-lines.ts";
 import type { CheckedPiece, LogSegment, PiecesQuery, StoredPiece } from "./log-segment.ts";
 import type { LogSegments } from "./log-segments.ts";
@@ -24,7 +24,7 @@ const answerBytesMax = 4 * 1024 * 1024;
 const batchPieces = { first: 2, max: 32 };
 /** Each damaged piece costs a request to the other masters. */
 const damagedMax = 16;
-const begin: LinePlace = [0, 0, 0, 0, -1];
+const begin: LinePosition = [0, 0, 0, 0, -1];
 
 export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
   const { job, after, since, limit, stream } = query;
@@ -35,7 +35,7 @@ export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
   let looked = 0;
   let answered = 0;
   const damaged: DamagedRange[] = [];
-  let upTo: LinePlace = after ?? begin;
+  let upTo: LinePosition = after ?? begin;
   for (const piece of inOrder(segments, wanted, upTo)) {
     looked += piece.bytes.length;
     if (!piece.sound) {
@@ -45,8 +45,8 @@ export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
       return { lines, upTo: afterPiece(piece), damaged, came };
     }
     for (const line of linesOfPiece(segments, job, piece)) {
-      const place: LinePlace = [piece.at, piece.task, piece.attempt, piece.start, line.behind];
-      if (comparePlaces(place, upTo) <= 0) continue;
+      const place: LinePosition = [piece.at, piece.task, piece.attempt, piece.start, line.behind];
+      if (compareLinePositions(place, upTo) <= 0) continue;
       upTo = place;
       const at = line.at ?? piece.at;
       if (at < since || (stream !== "both" && line.stream !== stream)) continue;
@@ -87,29 +87,29 @@ export function givenLines(
   });
 }
 
-function afterPiece({ at, task, attempt, start }: StoredPiece): LinePlace {
+function afterPiece({ at, task, attempt, start }: StoredPiece): LinePosition {
   return [at, task, attempt, start, Number.MAX_SAFE_INTEGER];
 }
 
 function* inOrder(
   segments: LogSegments,
   query: PiecesQuery,
-  from: LinePlace,
+  from: LinePosition,
 ): Generator<CheckedPiece> {
   const heads = segments
     .of(query.job)
     .filter((segment) => segment.newest > query.pieceIds.after)
     .map((segment) => new SegmentCursor(segment, query, from));
-  let last: LinePlace | undefined;
+  let last: LinePosition | undefined;
   for (;;) {
     const first = heads
       .filter(({ piece }) => piece !== undefined)
-      .toSorted((a, b) => comparePlaces(a.place, b.place))[0];
+      .toSorted((a, b) => compareLinePositions(a.place, b.place))[0];
     const piece = first?.piece;
     if (!first || !piece) return;
     const { place } = first;
     // The same piece may be stored in two segments.
-    if (!last || comparePlaces(last, place) !== 0) yield piece;
+    if (!last || compareLinePositions(last, place) !== 0) yield piece;
     if (piece.sound) last = place;
     first.go();
   }
@@ -119,12 +119,12 @@ function* inOrder(
 class SegmentCursor {
   readonly #segment: LogSegment;
   readonly #query: PiecesQuery;
-  #from: LinePlace;
+  #from: LinePosition;
   #pieces: readonly CheckedPiece[] = [];
   #index = 0;
   #batch = batchPieces.first;
 
-  constructor(segment: LogSegment, query: PiecesQuery, from: LinePlace) {
+  constructor(segment: LogSegment, query: PiecesQuery, from: LinePosition) {
     this.#segment = segment;
     this.#query = query;
     this.#from = from;
@@ -135,14 +135,14 @@ class SegmentCursor {
     return this.#pieces[this.#index];
   }
 
-  get place(): LinePlace {
-    return placeOf(this.piece);
+  get place(): LinePosition {
+    return positionOf(this.piece);
   }
 
   go(): void {
     this.#index++;
     if (this.#index < this.#pieces.length || this.#pieces.length < this.#batch) return;
-    const [at, task, attempt, start] = placeOf(this.#pieces.at(-1));
+    const [at, task, attempt, start] = positionOf(this.#pieces.at(-1));
     this.#from = [at, task, attempt, start + 1, 0];
     this.#batch = Math.min(batchPieces.max, 4 * this.#batch);
     this.#load();
@@ -154,7 +154,7 @@ class SegmentCursor {
   }
 }
 
-function placeOf(piece: StoredPiece | undefined): LinePlace {
+function positionOf(piece: StoredPiece | undefined): LinePosition {
   if (!piece) return begin;
   return [piece.at, piece.task, piece.attempt, piece.start, 0];
 }

@@ -33,7 +33,7 @@ export interface TailQuery extends LogAddress {
 }
 
 /** A line's sort key within a job: the time, task, attempt and start of its last piece, then its own end. */
-export type LinePlace = readonly [
+export type LinePosition = readonly [
   at: number,
   task: number,
   attempt: number,
@@ -42,7 +42,7 @@ export type LinePlace = readonly [
 ];
 
 export interface LogLine {
-  readonly place: LinePlace;
+  readonly place: LinePosition;
   readonly at: number;
   readonly stream: "stdout" | "stderr";
   readonly text: string;
@@ -57,7 +57,7 @@ export interface PieceIdRange {
 export interface LinesQuery {
   readonly job: string;
   /** Only lines after this one. */
-  readonly after: LinePlace | null;
+  readonly after: LinePosition | null;
   /** Only lines printed at or after this time, by the worker's wall clock. */
   readonly since: number;
   /** Only lines that contain this plain text. "" matches all lines. */
@@ -78,7 +78,7 @@ export interface DamagedRange {
 export interface LinesPage {
   readonly lines: readonly LogLine[];
   /** How far the scan got, or null if it reached the end. */
-  readonly upTo: LinePlace | null;
+  readonly upTo: LinePosition | null;
   /** Ranges that were skipped because they failed the CRC check. */
   readonly damaged: readonly DamagedRange[];
   /** The id of the newest piece that this page and the following pages cover. */
@@ -86,7 +86,7 @@ export interface LinesPage {
 }
 
 /** A line's id is the same on every master, regardless of how the log was split into pieces. */
-export function lineId([, task, attempt, , behind]: LinePlace): string {
+export function lineId([, task, attempt, , behind]: LinePosition): string {
   return `${task}.${attempt}.${behind}`;
 }
 
@@ -129,7 +129,7 @@ export interface LogFailure {
   readonly why: string;
 }
 
-export function comparePlaces(a: LinePlace, b: LinePlace): number {
+export function compareLinePositions(a: LinePosition, b: LinePosition): number {
   for (const [i, own] of a.entries()) {
     const other = b[i] ?? 0;
     if (own !== other) return own - other;

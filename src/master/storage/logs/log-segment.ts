@@ -8,7 +8,7 @@ import { sqliteCode, sqliteCodes } from "../../../lib/files/sqlite-code.ts";
 import type { LogPiece } from "../../../protocol/log-push.ts";
 import { cutRecords, logStart, pieceFlags } from "../../../protocol/log-push.ts";
 import { type Bundle, bundlesSchema, LogBundles, type NumberedPiece } from "./log-bundles.ts";
-import type { LinePlace, LinesQuery, LogAddress } from "./log-calls.ts";
+import type { LinePosition, LinesQuery, LogAddress } from "./log-calls.ts";
 
 export interface StoredPiece {
   readonly task: number;
@@ -258,17 +258,17 @@ export class LogSegment {
   /** Returns a job's pieces in time order, starting at `from`. Fewer than `count` means there are no more. */
   pieces(
     { job, since, pieceIds }: PiecesQuery,
-    from: LinePlace,
+    from: LinePosition,
     count: number,
   ): readonly CheckedPiece[] {
     const number = this.#jobNumber(job);
     if (number === undefined) return [];
     const [at, task, attempt, start] = from;
     const { after, upTo } = pieceIds;
-    const place = [at, task, attempt, start] as const;
+    const position = [at, task, attempt, start] as const;
     const { few } = this.#sql.few.get(after) as { few: number };
     const sql = few === fewPieces ? this.#sql.pieces : this.#sql.fewPieces;
-    const rows = sql.all(number, since, after, upTo ?? this.newest, ...place, count);
+    const rows = sql.all(number, since, after, upTo ?? this.newest, ...position, count);
     return (rows as unknown as Row[]).map((row) => ({ ...row, sound: isSound(row) }));
   }
 

@@ -2,13 +2,13 @@
 
 import type {
   GivenQuery,
-  LinePlace,
+  LinePosition,
   LinesPage,
   LinesQuery,
   LogLine,
   DamagedRange,
 } from "./log-calls.ts";
-import { comparePlaces, lineId } from "./log-calls.ts";
+import { compareLinePositions, lineId } from "./log-calls.ts";
 
 /** The id of the most recent piece on each master, by master id. */
 export type Arrivals = Readonly<Record<string, number>>;
@@ -43,15 +43,15 @@ export interface GatheredLines extends Lines {
 /** Merges the pages in order and removes duplicates. */
 export function merge(pages: readonly Lines[], limit: number): Lines {
   const ends = pages.flatMap(({ upTo }) => (upTo ? [upTo] : []));
-  const [bound] = ends.toSorted(comparePlaces);
+  const [bound] = ends.toSorted(compareLinePositions);
   const all = pages
     .flatMap(({ lines }) => lines)
-    .filter(({ place }) => !bound || comparePlaces(place, bound) <= 0)
-    .toSorted((a, b) => comparePlaces(a.place, b.place));
+    .filter(({ place }) => !bound || compareLinePositions(place, bound) <= 0)
+    .toSorted((a, b) => compareLinePositions(a.place, b.place));
   const lines: LogLine[] = [];
-  let last: LinePlace | undefined;
+  let last: LinePosition | undefined;
   for (const line of all) {
-    if (last && comparePlaces(line.place, last) === 0) continue;
+    if (last && compareLinePositions(line.place, last) === 0) continue;
     last = line.place;
     if (lines.length === limit) return { lines, upTo: lines.at(-1)?.place ?? null };
     lines.push(line);

@@ -2,8 +2,8 @@
 // differently, and bytes that were stored twice would be read twice.
 
 import { crc32 } from "node:zlib";
-import type { LogPiece, LogPlace } from "../../../protocol/log-push.ts";
-import { cutRecords, pieceFlags, placeFlags } from "../../../protocol/log-push.ts";
+import type { LogPiece, LogContext } from "../../../protocol/log-push.ts";
+import { cutRecords, pieceFlags, contextFlags } from "../../../protocol/log-push.ts";
 import type { PieceSpan } from "./log-segment.ts";
 
 /** `spans` are the stored ranges of the log, in order. `endIsKnown` is true if its end is stored too. */
@@ -15,7 +15,7 @@ export function newParts(
   const to = piece.from + piece.bytes.length;
   const parts: LogPiece[] = [];
   let position = piece.from;
-  let place: LogPlace = {
+  let context: LogContext = {
     at: piece.at,
     midStdout: (piece.flags & pieceFlags.midStdout) !== 0,
     midStderr: (piece.flags & pieceFlags.midStderr) !== 0,
@@ -23,11 +23,11 @@ export function newParts(
   /** Consumes whole records up to `end`. Pieces always start and end at a record boundary. */
   const goTo = (end: number): LogPiece => {
     const rest = piece.bytes.subarray(position - piece.from);
-    const { length, at, after } = cutRecords(rest, end - position, place);
+    const { length, at, after } = cutRecords(rest, end - position, context);
     const bytes = rest.subarray(0, length);
-    const part = { ...piece, from: position, at, bytes, flags: placeFlags(place) };
+    const part = { ...piece, from: position, at, bytes, flags: contextFlags(context) };
     position += length;
-    place = after;
+    context = after;
     return part;
   };
   for (const { start, length } of spans) {

@@ -1,4 +1,4 @@
-// The places to which a journal can move from SQLite: a prefix in etcd, or a schema in PostgreSQL.
+// The locations to which a journal can move from SQLite: a prefix in etcd, or a schema in PostgreSQL.
 
 import { withEtcd } from "../../../journal/etcd.ts";
 import { beginEtcdJournal, isPrefixEmpty } from "../../../journal/etcd/begin.ts";
@@ -24,9 +24,9 @@ export interface DestinationOptions {
   readonly given?: { readonly token?: string | undefined; readonly key?: string | undefined };
 }
 
-/** Both calls may be repeated, and throw if something else has the place. */
+/** Both calls may be repeated, and throw if something else has the location. */
 export interface Destination {
-  /** How the entry `moved` names the place. */
+  /** How the entry `moved` names the location. */
   readonly to: { readonly cluster: string; readonly prefix: string };
   /** Runs while SQLite is still open. */
   claim(journalId: () => Promise<string>): Promise<void>;
@@ -96,7 +96,7 @@ function schemaTaken({ address, schemaName }: Database): SkeinError {
 }
 
 function inEtcd(etcd: EtcdClient): Destination {
-  const { prefix } = etcd.place;
+  const { prefix } = etcd.config;
   return {
     to: { cluster: etcd.clusterId, prefix },
     async claim() {

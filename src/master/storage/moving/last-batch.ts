@@ -36,7 +36,7 @@ export interface LastBatchOptions {
   readonly url: string;
   /** The masters of the directory. The caller holds their locks. */
   readonly ids: readonly string[];
-  /** The place in etcd or PostgreSQL. Without it, the journal moves to SQLite. */
+  /** The location in etcd or PostgreSQL. Without it, the journal moves to SQLite. */
   readonly to?: { readonly cluster: string; readonly prefix: string };
   /** May refuse the move before its election. `id` is the master that will remain on record. */
   readonly check?: ((state: State, id: string) => Promise<void>) | undefined;

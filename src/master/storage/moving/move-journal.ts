@@ -114,11 +114,11 @@ async function closeSqlite(
   return decodeBatch(last.bytes);
 }
 
-function checkDestination(last: StoredBatch, place: Destination["to"]): void {
+function checkDestination(last: StoredBatch, wanted: Destination["to"]): void {
   const to = decodeEntries(last.bytes, last.format).find((entry) => entry.kind === "moved");
-  if (to?.cluster === place.cluster && to.prefix === place.prefix) return;
+  if (to?.cluster === wanted.cluster && to.prefix === wanted.prefix) return;
   const begun = `This journal is already being moved to ${to?.prefix} in ${engineName(to?.cluster ?? "")} cluster ${to?.cluster}`;
-  const message = `${begun}, but the URL specifies ${place.prefix} in cluster ${place.cluster}.`;
+  const message = `${begun}, but the URL specifies ${wanted.prefix} in cluster ${wanted.cluster}.`;
   throw new SkeinError("conflict", message, {
     hint: "Run the command with the URL from the first attempt. A journal must never continue in two places.",
   });

@@ -16,7 +16,7 @@ export interface RangeSource {
 
 interface Block {
   /** The offset in the source, or the negated address in the scratch files. */
-  readonly places: Float64Array;
+  readonly locations: Float64Array;
   /** 0 for a range that has been freed. */
   readonly lengths: Uint32Array;
   count: number;
@@ -55,7 +55,7 @@ export class KeptRanges {
   keep(offset: number, bytes: Uint8Array): number {
     const number = this.#next++;
     const block = this.#blocks.getOrInsertComputed(Math.floor(number / rangesPerBlock), newBlock);
-    block.places[number % rangesPerBlock] = offset;
+    block.locations[number % rangesPerBlock] = offset;
     block.lengths[number % rangesPerBlock] = bytes.length;
     block.count++;
     this.#bytes += bytes.length;
@@ -70,11 +70,11 @@ export class KeptRanges {
 
   get(address: number, length: number): Uint8Array {
     const number = numberOf(address);
-    const place = this.#blockOf(number).places[number % rangesPerBlock] ?? 0;
+    const location = this.#blockOf(number).locations[number % rangesPerBlock] ?? 0;
     const bytes =
-      place < 0
-        ? this.#scratch.get(-place, length, number)
-        : present(this.#source, "the snapshot").read(place, length);
+      location < 0
+        ? this.#scratch.get(-location, length, number)
+        : present(this.#source, "the snapshot").read(location, length);
     if (crc32(bytes) % sumRange === address % sumRange) return bytes;
     throw new Error("a checksum in the snapshot does not match");
   }
@@ -83,8 +83,8 @@ export class KeptRanges {
     const number = numberOf(address);
     const block = this.#blockOf(number);
     const at = number % rangesPerBlock;
-    const place = block.places[at] ?? 0;
-    if (place < 0) this.#scratch.free(-place);
+    const location = block.locations[at] ?? 0;
+    if (location < 0) this.#scratch.free(-location);
     else this.#bytes -= block.lengths[at] ?? 0;
     block.lengths[at] = 0;
     if (--block.count === 0) this.#blocks.delete(Math.floor(number / rangesPerBlock));
@@ -127,8 +127,8 @@ export class KeptRanges {
     const length = block?.lengths[at] ?? 0;
     if (block && length > 0) {
       try {
-        const bytes = present(this.#source, "the snapshot").read(block.places[at] ?? 0, length);
-        block.places[at] = -this.#scratch.put(bytes, number);
+        const bytes = present(this.#source, "the snapshot").read(block.locations[at] ?? 0, length);
+        block.locations[at] = -this.#scratch.put(bytes, number);
       } catch {
         return false; // `get` reports the failure when the range is needed.
       }
@@ -140,8 +140,8 @@ export class KeptRanges {
 }
 
 function newBlock(): Block {
-  const [places, lengths] = [new Float64Array(rangesPerBlock), new Uint32Array(rangesPerBlock)];
-  return { places, lengths, count: 0 };
+  const [locations, lengths] = [new Float64Array(rangesPerBlock), new Uint32Array(rangesPerBlock)];
+  return { locations, lengths, count: 0 };
 }
 
 function numberOf(address: number): number {

@@ -5,7 +5,7 @@
 import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
 import type { JournalPosition } from "../../../protocol/model/cluster.ts";
 import { call, type Steps } from "./rounds.ts";
-import type { PlaceCalls, StorePorts, UpkeepOwner } from "./store-ports.ts";
+import type { LocationCalls, StorePorts, UpkeepOwner } from "./store-ports.ts";
 
 const markEveryMs = 3_600_000;
 
@@ -14,12 +14,12 @@ export class Markers {
   /** The wall-clock time until which another cluster's marker counts, if there is one. */
   sharedUntil: number | undefined;
   readonly #ports: StorePorts;
-  readonly #bucket: PlaceCalls;
+  readonly #bucket: LocationCalls;
   readonly #owner: UpkeepOwner;
   #dueAt = -Infinity;
   #ownIndex = 0;
 
-  constructor(ports: StorePorts, bucket: PlaceCalls, owner: UpkeepOwner) {
+  constructor(ports: StorePorts, bucket: LocationCalls, owner: UpkeepOwner) {
     this.#ports = ports;
     this.#bucket = bucket;
     this.#owner = owner;

@@ -7,14 +7,14 @@ import type { Clock } from "../../../lib/clock.ts";
 import { StoreUnavailable } from "../../../lib/objects/object-store.ts";
 import type { GetOptions, ObjectBody, ObjectStore } from "../../../lib/objects/object-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { Done, PlaceCalls } from "./store-ports.ts";
+import type { Done, LocationCalls } from "./store-ports.ts";
 
 type Verb = "put" | "get" | "list" | "delete";
 
 /** Whoever waits for a call repeats it. So a failure that is older than this holds nobody up. */
 const failureMs = 120_000;
 
-export class MonitoredStore implements PlaceCalls {
+export class MonitoredStore implements LocationCalls {
   readonly address: string;
   readonly graceMs: number;
   readonly #store: ObjectStore;

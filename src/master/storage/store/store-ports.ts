@@ -9,7 +9,7 @@ import type { Loop } from "../../deciding/loop/loop.ts";
 
 export type Done<T = void> = (result: T | Error) => void;
 
-export interface PlaceCalls {
+export interface LocationCalls {
   readonly address: string;
   /** How long a key stays in the trash. */
   readonly graceMs: number;
@@ -25,7 +25,7 @@ export interface StorePorts {
   readonly retentionClock: Pick<Clock, "wall">;
   readonly log: Log;
   readonly loop: Pick<Loop, "peek" | "read" | "request">;
-  readonly places: { readonly [Name in StoreLocation]?: PlaceCalls };
+  readonly locations: { readonly [Name in StoreLocation]?: LocationCalls };
   /** Returns hex digits that never repeat. */
   random(): string;
   /** Reads the keys that the rows of checkpoints name now. */
@@ -36,7 +36,7 @@ export interface StorePorts {
   struck(hash: string): void;
 }
 
-/** The term, as the upkeep of one place sees it. */
+/** The term, as the upkeep of one location sees it. */
 export interface UpkeepOwner {
   /** The keys of uploads that nothing names yet. */
   readonly working: ReadonlySet<string>;

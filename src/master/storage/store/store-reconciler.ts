@@ -8,7 +8,7 @@ import type { State } from "../../../core/state.ts";
 import { isListed, type StoreLocation } from "../../../core/store/list.ts";
 import { Markers } from "./markers.ts";
 import { call, repeat, type Steps } from "./rounds.ts";
-import type { PlaceCalls, StorePorts, UpkeepOwner } from "./store-ports.ts";
+import type { LocationCalls, StorePorts, UpkeepOwner } from "./store-ports.ts";
 
 const roundMs = { min: 100, max: 60_000 };
 const listEveryMs = 24 * 3_600_000;
@@ -20,12 +20,12 @@ export class StoreReconciler {
   hasListed = false;
   readonly #ports: StorePorts;
   readonly #place: StoreLocation;
-  readonly #calls: PlaceCalls;
+  readonly #calls: LocationCalls;
   readonly #owner: UpkeepOwner;
   #listAt = -Infinity;
   #failedAt = -Infinity;
 
-  constructor(ports: StorePorts, place: StoreLocation, calls: PlaceCalls, owner: UpkeepOwner) {
+  constructor(ports: StorePorts, place: StoreLocation, calls: LocationCalls, owner: UpkeepOwner) {
     this.#ports = ports;
     this.#place = place;
     this.#calls = calls;

@@ -9,7 +9,7 @@ import { setMaxListeners } from "node:events";
 import { present } from "../../../core/invariants.ts";
 import {
   isListed,
-  places,
+  storeLocations,
   type StoreLocation,
   type StoredObject,
 } from "../../../core/store/list.ts";
@@ -23,7 +23,7 @@ import { checked, isDamage, onError, settle, MonitoredStore } from "./monitored-
 
 export interface StoreOptions extends Omit<
   StorePorts,
-  "places" | "random" | "checkpointKeys" | "refill"
+  "locations" | "random" | "checkpointKeys" | "refill"
 > {
   readonly objects: ObjectStores;
   readonly graceMs?: Graces | undefined;
@@ -31,11 +31,11 @@ export interface StoreOptions extends Omit<
   readonly refill: (hash: string) => Promise<void>;
 }
 
-/** How long a key stays in the trash of each place. */
+/** How long a key stays in the trash of each location. */
 export type Graces = { readonly [Name in StoreLocation]?: number | undefined };
 
 export interface StoreFacts {
-  readonly places: readonly PlaceFacts[];
+  readonly locations: readonly LocationFacts[];
   readonly objects: number;
   /** The named payloads, other than blobs, that the store lacks. Undefined until this master leads and has listed. */
   readonly lacking: number | undefined;
@@ -43,7 +43,7 @@ export interface StoreFacts {
   readonly sharedUntil: number | undefined;
 }
 
-export interface PlaceFacts {
+export interface LocationFacts {
   readonly place: StoreLocation;
   readonly address: string;
   readonly graceMs: number;
@@ -61,7 +61,7 @@ const usualGraceMs = { database: limits.databaseTrashMs, bucket: limits.bucketTr
 
 export class Store {
   readonly #options: StoreOptions;
-  readonly #places: { [Name in StoreLocation]?: MonitoredStore } = {};
+  readonly #locations: { [Name in StoreLocation]?: MonitoredStore } = {};
   readonly #stop = new AbortController();
   #term: StoreTerm | undefined;
 
@@ -69,10 +69,10 @@ export class Store {
     this.#options = options;
     const { signal } = this.#stop;
     setMaxListeners(0, signal);
-    for (const place of places) {
+    for (const place of storeLocations) {
       const store = options.objects[place];
       const graceMs = options.graceMs?.[place] ?? usualGraceMs[place];
-      if (store) this.#places[place] = new MonitoredStore(store, graceMs, options.clock, signal);
+      if (store) this.#locations[place] = new MonitoredStore(store, graceMs, options.clock, signal);
     }
   }
 
@@ -82,7 +82,7 @@ export class Store {
     if (this.#stop.signal.aborted) return;
     this.#term = new StoreTerm({
       ...this.#options,
-      places: this.#places,
+      locations: this.#locations,
       random: () => randomBytes(8).toString("hex"),
       checkpointKeys: (done) => settle(checkpointKeys(), done),
       refill: (hash, done) => settle(refill(hash), done),
@@ -150,8 +150,8 @@ export class Store {
   facts(): StoreFacts {
     const term = this.#term;
     return this.#options.loop.peek(({ store }) => ({
-      places: places
-        .filter((place) => this.#places[place])
+      locations: storeLocations
+        .filter((place) => this.#locations[place])
         .map((place) => {
           const { address, graceMs, failure, versioning } = this.#place(place);
           const [bytes, trashKeys] = [store.bytes[place], store.trash[place].size];
@@ -165,7 +165,7 @@ export class Store {
 
   // ── the leader ─────────────────────────────────────────────────────────────────────────
 
-  /** Resolves once the store has the payload in any place, and the journal says so. The bytes are checked. */
+  /** Resolves once the store has the payload in any location, and the journal says so. The bytes are checked. */
   secure(
     payload: Omit<Hashed, "key">,
     open: (signal: AbortSignal) => Promise<ObjectBody["chunks"] | undefined>,
@@ -219,7 +219,7 @@ export class Store {
   }
 
   #place(place: StoreLocation): MonitoredStore {
-    return present(this.#places[place], `the ${place}`);
+    return present(this.#locations[place], `the ${place}`);
   }
 }
 

@@ -52,12 +52,12 @@ function paramsIn(path: string, pattern: string): Record<string, string> | undef
   const [given, wanted] = [path.split("/"), pattern.split("/")];
   if (given.length !== wanted.length) return undefined;
   const params: Record<string, string> = {};
-  for (const [place, segment] of wanted.entries()) {
+  for (const [index, segment] of wanted.entries()) {
     if (segment.startsWith(":")) {
-      const [key, value] = [segment.slice(1), decoded(given[place] ?? "")];
+      const [key, value] = [segment.slice(1), decoded(given[index] ?? "")];
       if (!shapes[key]?.test(value)) return undefined;
       params[key] = value;
-    } else if (segment !== given[place]) return undefined;
+    } else if (segment !== given[index]) return undefined;
   }
   return params;
 }

@@ -1,4 +1,4 @@
-// What the code of a slot needs from the place in which it runs. A slot's own process has one scope
+// What the code of a slot needs from the environment in which it runs. A slot's own process has one scope
 // (process-scope.ts). An application's process has one for each hosted worker, and nothing else in it is Skein's.
 
 import { getEventListeners } from "node:events";
@@ -26,7 +26,7 @@ export interface SlotScope extends SkeinScope {
   load(file: string, name: string): Promise<TaskDefinition>;
   /** The `codeDigest` of the job's steps. */
   codeOf(job: SlotJob): string;
-  /** Says what to do about an error that is due to this place. */
+  /** Says what to do about an error that is due to this environment. */
   hintFor(error: unknown): string | undefined;
   afterSetup(): void;
 }

@@ -93,7 +93,7 @@ export class AttemptStalls {
     for (const wait of changed) {
       wait.cause = cause;
       wait.awaitsRoom ||= awaitsRoom && wait.what === callText;
-      // The jobs that would make room may need this attempt's place, which would be idle until the notice.
+      // The jobs that would make room may need this attempt's permit, which would be idle until the notice.
       if (wait.awaitsRoom) wait.isNoticed = true;
     }
     if (changed.some(({ isNoticed }) => isNoticed)) this.#tell();

@@ -122,7 +122,7 @@ function namesIn(
   return names.filter((name) => !skipped?.has(name.slice(prefix.length))).sort();
 }
 
-/** Moves the outputs directly into the slot's folder. After an error, they are all in their old places. */
+/** Moves the outputs directly into the slot's folder. After an error, they are all in their old locations. */
 export function handOver(outputs: readonly Output[], seq: number): Output[] {
   const pathOf = (i: number) => join(slotFolder, `output-${seq}-${i}`);
   try {

@@ -231,11 +231,11 @@ class CommandRun {
       }
       this.#namedFiles = this.#options.recordFiles?.(plainInput, variables);
       this.#options.census.begin();
-      const place = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
-      const invocation = invocationOf(program, args, place);
+      const context = { cwd: code.cwd ?? pathIn(this.#folder, "work"), env: variables };
+      const invocation = invocationOf(program, args, context);
       piped = withUmask(saved, () =>
         this.#options.pipes.spawnCommand(invocation.file, invocation.args, {
-          ...place,
+          ...context,
           windowsVerbatimArguments: invocation.windowsVerbatimArguments,
           folder: this.#folder,
           stdin,

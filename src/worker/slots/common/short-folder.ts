@@ -9,7 +9,7 @@ export function shortFolder(cookie: string): string {
 }
 
 /**
- * Returns a short path that leads to a place in a slot's folder, so the files stay on the worker's disk. The
+ * Returns a short path that leads to a location in a slot's folder, so the files stay on the worker's disk. The
  * link is not its last part, which `find` and `rm -r` would not follow. If /tmp cannot be used, the path stays long.
  */
 export function shortPathTo(path: string): string {

@@ -31,28 +31,28 @@ export function recordDevices(
 
 /** Kills what is left of a slot. With a lease, it resolves only when all of that has exited. */
 export async function vacate(
-  place: RecordContext,
+  context: RecordContext,
   cookie: string,
   lease?: DeviceLease,
 ): Promise<void> {
   lease?.ending();
   for (let ms = lookMs.first; (await killStraysGently(cookie)) && lease; ms *= 2) {
-    await new Promise<void>((resolve) => place.clock.after(Math.min(ms, lookMs.max), resolve));
+    await new Promise<void>((resolve) => context.clock.after(Math.min(ms, lookMs.max), resolve));
   }
   if (!lease) return;
   lease.release();
-  await removeFiles(join(devicesFolder(place.dataDir), cookie), place.log);
+  await removeFiles(join(devicesFolder(context.dataDir), cookie), context.log);
 }
 
 /** Call it before the first slot starts. The record of a device that is not offered now stays for a later worker. */
 export function vacateLeftovers(
-  place: RecordContext,
+  context: RecordContext,
   pool: { inherit(names: Devices | undefined): DeviceLease | undefined },
 ): void {
-  const folder = devicesFolder(place.dataDir);
+  const folder = devicesFolder(context.dataDir);
   for (const cookie of existsSync(folder) ? readdirSync(folder) : []) {
     if (!/^[0-9a-f]{16}$/.test(cookie)) continue;
-    void vacate(place, cookie, pool.inherit(namesIn(join(folder, cookie))));
+    void vacate(context, cookie, pool.inherit(namesIn(join(folder, cookie))));
   }
 }
 

@@ -1,4 +1,4 @@
-// The two ends of the seam between a shared slot (shared-slot.ts) and the place in which its attempts run. That is a
+// The two ends of the seam between a shared slot (shared-slot.ts) and the environment in which its attempts run. That is a
 // process of its own (process-link.ts), or the application's process around a hosted worker. Only the first can be
 // killed, so the link decides what happens when an attempt misbehaves.
 

@@ -1,7 +1,7 @@
 // Decides whether a schema has replaced text with other text, which may be a decrypted secret. A transform may sort or
 // filter a list, so one field stands for the same part of all its items.
 //
-// A move shows only where it leaves a place without text. So if a schema reorders a list and also gives the field a
+// A move shows only where it leaves a position without text. So if a schema reorders a list and also gives the field a
 // default, a decrypted text that lands where none was given passes for that default, and is recorded.
 
 import { orElse } from "../../../lib/untrusted.ts";
@@ -11,26 +11,26 @@ import { allPartsOf, itemsOf, kindOf, ownField } from "./input-parts.ts";
 /** Searching a text for each of its pieces takes quadratic time, so the pieces of a longer one count as new text. */
 const splitCharsMax = 16_384;
 
-type Place = readonly [given: unknown, parsed: unknown];
+type ValuePair = readonly [given: unknown, parsed: unknown];
 
 interface FieldTexts {
   readonly given: ReadonlySet<string>;
   /** The parsed input lacks one of the given texts. */
   readonly hasLost: boolean;
-  /** The items have changed places, so text in the place of nothing need not be a default. */
+  /** The items have changed positions, so text where there was nothing need not be a default. */
   readonly hasMoved: boolean;
 }
 
 export class InputField {
-  readonly #places: Place[];
+  readonly #pairs: ValuePair[];
   /** It is inside a list whose length has changed. */
   #isResized = false;
   /** The key null stands for the items of a list. */
   #parts: Map<string | null, InputField> | undefined;
   #texts: FieldTexts | undefined;
 
-  constructor(...places: Place[]) {
-    this.#places = places;
+  constructor(...pairs: ValuePair[]) {
+    this.#pairs = pairs;
   }
 
   /** A number is a position in a list. */
@@ -39,7 +39,7 @@ export class InputField {
     return this.#parts.get(typeof key === "number" ? null : key) ?? new InputField();
   }
 
-  /** Takes the values at one place of this field. */
+  /** Takes the values at one position of this field. */
   hasReplacedText(given: unknown, parsed: unknown): boolean {
     const texts = (this.#texts ??= this.#compareTexts());
     if (!texts.hasLost) return false;
@@ -51,13 +51,13 @@ export class InputField {
 
   #findParts(): Map<string | null, InputField> {
     const parts = new Map<string | null, InputField>();
-    const add = (key: string | null, place: Place, isResized = false) => {
+    const add = (key: string | null, pair: ValuePair, isResized = false) => {
       const part = parts.get(key) ?? new InputField();
       parts.set(key, part);
-      part.#places.push(place);
+      part.#pairs.push(pair);
       part.#isResized ||= this.#isResized || isResized;
     };
-    for (const [given, parsed] of this.#places) {
+    for (const [given, parsed] of this.#pairs) {
       for (const name of new Set([...namesOf(given), ...namesOf(parsed)]))
         add(name, [ownField(given, name), orElse(() => ownField(parsed, name), undefined)]);
       const [before, after] = [itemsOf(given), itemsOf(parsed)];
@@ -68,12 +68,12 @@ export class InputField {
   }
 
   #compareTexts(): FieldTexts {
-    const given = new Set(textsIn(this.#places.map(([one]) => one)));
+    const given = new Set(textsIn(this.#pairs.map(([one]) => one)));
     if (given.size === 0) return { given, hasLost: false, hasMoved: false };
-    const kept = new Set(textsIn(this.#places.map(([, one]) => one)));
+    const kept = new Set(textsIn(this.#pairs.map(([, one]) => one)));
     const hasLost = [...given].some((text) => !kept.has(text));
-    const isVacated = ([before, after]: Place) => hasText(before) && !hasText(after);
-    return { given, hasLost, hasMoved: this.#isResized || this.#places.some(isVacated) };
+    const isVacated = ([before, after]: ValuePair) => hasText(before) && !hasText(after);
+    return { given, hasLost, hasMoved: this.#isResized || this.#pairs.some(isVacated) };
   }
 }
 

@@ -10,7 +10,7 @@ const bandShareMin = 0.02;
 const labelShareMin = 0.07;
 
 const share = (value: number): string => `${value * 100}%`;
-const placeOf = ({ left, width }: Pick<Break, "left" | "width">) => ({
+const positionOf = ({ left, width }: Pick<Break, "left" | "width">) => ({
   left: share(left),
   width: share(width),
 });
@@ -26,7 +26,7 @@ export function Axis(props: { readonly scale: TimeScale; readonly hasVersions: b
       </span>
       <span className="flow-track" aria-hidden="true">
         {labelled.map((one) => (
-          <span key={one.from} className="flow-break" style={placeOf(one)}>
+          <span key={one.from} className="flow-break" style={positionOf(one)}>
             {duration(one.to - one.from)}
           </span>
         ))}
@@ -47,12 +47,12 @@ export function Track({ row, scale }: { readonly row: Row; readonly scale: TimeS
   return (
     <span className="flow-track" aria-hidden="true">
       {bands.map((one) => (
-        <span key={one.from} className="flow-break" style={placeOf(one)} />
+        <span key={one.from} className="flow-break" style={positionOf(one)} />
       ))}
       {isMoment ? null : (
         <span
           className={`flow-bar ${look}${row.isOpen ? " open" : ""}`}
-          style={placeOf({ left, width })}
+          style={positionOf({ left, width })}
         />
       )}
       {cut ? <span className="flow-cut" style={{ left: share(cut.left + cut.width / 2) }} /> : null}

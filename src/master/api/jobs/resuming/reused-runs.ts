@@ -28,10 +28,10 @@ export async function withReusedRuns(
     );
   }
   const runs = new Map(ran.map((one) => [one.task, one]));
-  for (const [id, places] of sources) {
+  for (const [id, positions] of sources) {
     const [row] = await archive.job(id);
-    for (const run of row ? await archive.ranTasks(row.number, [...places.keys()]) : []) {
-      const task = places.get(run.task);
+    for (const run of row ? await archive.ranTasks(row.number, [...positions.keys()]) : []) {
+      const task = positions.get(run.task);
       if (task !== undefined) runs.set(task, { ...run, task });
     }
   }

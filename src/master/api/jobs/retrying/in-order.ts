@@ -13,7 +13,7 @@ import { partJobs } from "../bulk.ts";
 import type { Match } from "../list.ts";
 import { isNotFound } from "../lookup.ts";
 import { lockOf, locksOfLine } from "../retry-named.ts";
-import type { PlaceInOrder } from "./submit-retry.ts";
+import type { OrderTicket } from "./submit-retry.ts";
 
 /** A retry reads its job's inputs, so a group's jobs have at most this size. */
 const groupBytesMax = 8 * 1024 * 1024;
@@ -28,8 +28,8 @@ interface Group {
   bytes: number;
 }
 
-/** Retries one or more consecutive jobs, which share a place in the order. */
-export type Retry<Item> = (place: PlaceInOrder) => Promise<readonly Item[]>;
+/** Retries one or more consecutive jobs, which share a position in the order. */
+export type Retry<Item> = (ticket: OrderTicket) => Promise<readonly Item[]>;
 /** Is called with the locks of the jobs, and returns their retries in order. */
 type Prepare<Item> = (jobs: readonly Match[]) => Promise<readonly Retry<Item>[]>;
 
@@ -43,10 +43,10 @@ export async function retryInOrder<Item>(
   prepare: Prepare<Item>,
 ): Promise<Item[]> {
   const items: Item[] = [];
-  const nextPlace = createLine(sequence);
+  const nextTicket = createLine(sequence);
   for (let from = 0; from < all.length; from += partJobs) {
     for (const { jobs, locks } of await groupsOf(context, all.slice(from, from + partJobs))) {
-      const retryAll = () => retryGroup(jobs, nextPlace, prepare);
+      const retryAll = () => retryGroup(jobs, nextTicket, prepare);
       items.push(...(await context.idLocks.holding([...locks], retryAll)));
     }
   }
@@ -78,9 +78,9 @@ async function groupsOf(context: ApiContext, jobs: readonly Match[]): Promise<Gr
   return groups;
 }
 
-/** Returns a function that gives each caller the place behind the previous one. */
-function createLine(sequence: Sequence): () => PlaceInOrder {
-  let last: PlaceInOrder["reached"] = Promise.resolve(undefined);
+/** Returns a function that gives each caller the ticket after the previous one. */
+function createLine(sequence: Sequence): () => OrderTicket {
+  let last: OrderTicket["reached"] = Promise.resolve(undefined);
   return () => {
     const reached = last;
     const { promise: left, resolve: leave } = Promise.withResolvers<Error | undefined>();
@@ -91,7 +91,7 @@ function createLine(sequence: Sequence): () => PlaceInOrder {
 
 async function retryGroup<Item>(
   jobs: readonly Match[],
-  nextPlace: () => PlaceInOrder,
+  nextTicket: () => OrderTicket,
   prepare: Prepare<Item>,
 ): Promise<Item[]> {
   const slices = Array.from({ length: Math.ceil(jobs.length / preparedAtOnce) }, (_, i) =>
@@ -104,9 +104,9 @@ async function retryGroup<Item>(
   try {
     for (const slice of slices) {
       for (const retry of await slice) {
-        const place = nextPlace();
-        const items = retry(place);
-        const leave = () => place.leave();
+        const ticket = nextTicket();
+        const items = retry(ticket);
+        const leave = () => ticket.leave();
         retries.push(items);
         settled.push(items.then(leave, leave));
       }

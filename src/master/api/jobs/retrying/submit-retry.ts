@@ -22,7 +22,7 @@ const partsAtOnce = 4;
 export type RetrySubmit = Omit<SubmitRequest & Request, "open" | "parts" | "archived">;
 
 /** Lets retries be planned concurrently, and still reach the loop in order. */
-export interface PlaceInOrder {
+export interface OrderTicket {
   /** Resolves when each earlier retry is in the loop's inbox, or has failed. Its value is their first blocker. */
   readonly reached: Promise<Error | undefined>;
   /** All later retries fail with `blocker`. */
@@ -36,7 +36,7 @@ export async function submitRetry(
   context: ApiContext,
   plan: RetryPlan,
   request: RetrySubmit,
-  place?: PlaceInOrder,
+  ticket?: OrderTicket,
 ): Promise<Accepted<Submitted>> {
   const { master } = context;
   const { source } = plan;
@@ -60,11 +60,11 @@ export async function submitRetry(
   const replaces = [source.number, ...(request.replaces ?? [])];
   const decision = { ...request, replaces, spec, open: !first.done, parts, archived };
   const bytes = first.items.reduce((sum, { size }) => sum + size, JSON.stringify(spec).length);
-  const blocker = place && (await place.reached);
+  const blocker = ticket && (await ticket.reached);
   if (blocker) throw blocker;
   const answer = await new Promise<Submitted>((resolve) => {
-    requestSubmit(context, decision, bytes, resolve, place?.sequence);
-    place?.leave();
+    requestSubmit(context, decision, bytes, resolve, ticket?.sequence);
+    ticket?.leave();
   });
   if (!answer.ok) throw toError(answer);
   if (!first.done && !answer.skipped) await addRest(context, plan, answer.job, first);

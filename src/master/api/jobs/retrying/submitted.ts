@@ -92,7 +92,7 @@ async function earlierRuns(
   return { first, term, run: last.number, all, spec: plannedSpec(spec, { ...plan, origin }) };
 }
 
-/** A manual retry may need the parent's place, so the parent must not wait for one forever. */
+/** A manual retry may need the parent's permit, so the parent must not wait for one forever. */
 function stillRunning({ id, spec }: Run): StillStopping {
   if (spec.childOf) return new StillStopping(id);
   const message = `Job ${id} is a manual retry of this child, and has not finished.`;
@@ -103,7 +103,7 @@ function stillRunning({ id, spec }: Run): StillStopping {
 interface PlacedRun {
   readonly run: Run;
   /** The number that each of its tasks has in the child. */
-  readonly places: Uint32Array;
+  readonly positions: Uint32Array;
 }
 
 /** Plans the run that follows `last`. `runs` begins with the newest that has all tasks, and the rest are manual retries. */
@@ -112,16 +112,19 @@ async function planRun(master: Master, last: string) {
   const chain = [whole];
   while (!whole.spec.childOf) chain.unshift((whole = await findRun(master, whole.retryOf ?? "")));
   const runs: PlacedRun[] = [];
-  let places = Uint32Array.from({ length: whole.tasks }, (_, task) => task);
-  let tasks: Uint32Array = places;
+  let positions = Uint32Array.from({ length: whole.tasks }, (_, task) => task);
+  let tasks: Uint32Array = positions;
   for (const run of chain) {
-    const before = places;
-    runs.push({ run, places: before });
+    const before = positions;
+    runs.push({ run, positions: before });
     tasks = run.spec.gang ? before : await failedTasks(master.archive, run.number);
-    places = tasks.map((task) => before[task] ?? 0);
+    positions = tasks.map((task) => before[task] ?? 0);
   }
-  const plan = await planRetry(master, chain.at(-1) ?? whole, tasks, { kind: "submitted", places });
-  return { whole, runs, places, plan };
+  const plan = await planRetry(master, chain.at(-1) ?? whole, tasks, {
+    kind: "submitted",
+    positions,
+  });
+  return { whole, runs, positions, plan };
 }
 
 async function findRun(master: Master, id: string): Promise<Run> {
@@ -158,9 +161,9 @@ async function fillRun(context: ApiContext, number: number, { from, inParts }: S
   });
   if (!own) return;
   watch.opened(number);
-  const { whole, runs, places, plan } = await planRun(master, own.spec.retryOf ?? "");
+  const { whole, runs, positions, plan } = await planRun(master, own.spec.retryOf ?? "");
   const differs = inParts && !(await haveSameInputs(master, own, whole));
-  for (const source of differs ? [] : [stepsOf(master, plan, places), resultsOf(master, runs)]) {
+  for (const source of differs ? [] : [stepsOf(master, plan, positions), resultsOf(master, runs)]) {
     for await (const { bytes, ...progress } of source) {
       await secure(master, whole, progress);
       await propose(master, { kind: "progress", job: number, ...progress }, bytes + 256);
@@ -196,14 +199,14 @@ const inputsAtOnce = 4_096;
 type Progress = Pick<ProgressRequest, "results" | "steps" | "payloads">;
 type Slices = AsyncGenerator<Progress & { readonly bytes: number }>;
 
-async function* stepsOf(master: Master, plan: RetryPlan, places: Uint32Array): Slices {
+async function* stepsOf(master: Master, plan: RetryPlan, positions: Uint32Array): Slices {
   let steps: Progress["steps"][number][] = [];
   let bytes = 0;
   for (const [index, task] of plan.tasks.entries()) {
     const records = await plan.recordsOf(task);
     if (!records?.length) continue;
     const copy = await packedCopy(master, records);
-    steps.push({ at: places[index] ?? 0, ...copy });
+    steps.push({ at: positions[index] ?? 0, ...copy });
     bytes += JSON.stringify(copy).length;
     if (bytes < limits.partBytesMax) continue;
     yield { steps, results: [], payloads: [], bytes };
@@ -213,7 +216,7 @@ async function* stepsOf(master: Master, plan: RetryPlan, places: Uint32Array): S
 }
 
 async function* resultsOf(master: Master, runs: readonly PlacedRun[]): Slices {
-  for (const { run, places } of runs) {
+  for (const { run, positions } of runs) {
     // The members of a gang can only run together.
     if (run.spec.gang && runs.at(-1)?.run.state !== "succeeded") continue;
     // A stored result may refer to files, which only the payloads of its job show.
@@ -227,7 +230,7 @@ async function* resultsOf(master: Master, runs: readonly PlacedRun[]): Slices {
     for await (const block of blocksOf(master, run)) {
       const results = block
         .filter(({ code }) => outcomeReason(code).state === "succeeded")
-        .map((one) => ({ ...one, task: places[one.task] ?? 0 }));
+        .map((one) => ({ ...one, task: positions[one.task] ?? 0 }));
       missing -= results.length;
       if (results.length === 0) continue;
       const named = results.flatMap((one) => storedOf(one)?.hash ?? withFiles([], one.value));

@@ -57,8 +57,8 @@ export interface TaskSeries extends Pick<TaskActivity, "attempts" | "failedAttem
 export type Bucket = Map<string, Figures>;
 type Figures = [counts: number[], wait: Durations, run: Durations, failedRun?: Durations];
 
-// A bucket that an earlier release wrote lacks the later places, so new ones go at the end.
-const places = {
+// A bucket that an earlier release wrote lacks the later counters, so new ones go at the end.
+const counterIndex = {
   enqueued: 0,
   succeeded: 1,
   failed: 2,
@@ -74,12 +74,13 @@ export function countMeasure(bucket: Bucket, { kind, task, count, micros }: Meas
   if (kind === "cancelled") return;
   const figures = figuresIn(bucket, task);
   const [counts, wait, run] = figures;
-  const add = (place: number) => void (counts[place] = (counts[place] ?? 0) + count);
-  if (kind === "enqueued" || kind === "succeeded" || kind === "failed") return add(places[kind]);
+  const add = (index: number) => void (counts[index] = (counts[index] ?? 0) + count);
+  if (kind === "enqueued" || kind === "succeeded" || kind === "failed")
+    return add(counterIndex[kind]);
   if (kind === "started") return addDuration(wait, micros, count);
-  if (kind === "attemptDeferred") return add(places.deferrals);
-  add(places.attempts);
-  if (kind === "attemptFailed") add(places.failedAttempts);
+  if (kind === "attemptDeferred") return add(counterIndex.deferrals);
+  add(counterIndex.attempts);
+  if (kind === "attemptFailed") add(counterIndex.failedAttempts);
   // An attempt that never began to run, or whose result was cached, has no run time.
   if (micros <= 0) return;
   addDuration(run, micros, count);
@@ -89,7 +90,7 @@ export function countMeasure(bucket: Bucket, { kind, task, count, micros }: Meas
 export function countBacklogs(bucket: Bucket, backlogs: Backlogs): void {
   for (const [task, ready] of backlogs) {
     const [counts] = figuresIn(bucket, task);
-    counts[places.backlog] = Math.max(counts[places.backlog] ?? 0, ready);
+    counts[counterIndex.backlog] = Math.max(counts[counterIndex.backlog] ?? 0, ready);
   }
 }
 
@@ -97,7 +98,7 @@ function figuresIn(bucket: Bucket, task: string): Figures {
   const known = bucket.get(task);
   if (known) return known;
   if (task !== overflow && bucket.size >= limits.activeTasksMax) return figuresIn(bucket, overflow);
-  const figures: Figures = [Object.values(places).map(() => 0), [], []];
+  const figures: Figures = [Object.values(counterIndex).map(() => 0), [], []];
   bucket.set(task, figures);
   return figures;
 }
@@ -116,9 +117,12 @@ export function taskSeriesOf(
     for (const [point, bucket] of buckets.entries()) {
       const counts = bucket.get(task.task)?.[0];
       if (!counts) continue;
-      const [ended = 0, failed = 0] = [counts[places.attempts], counts[places.failedAttempts]];
-      own.enqueued += counts[places.enqueued] ?? 0;
-      own.deferrals += counts[places.deferrals] ?? 0;
+      const [ended = 0, failed = 0] = [
+        counts[counterIndex.attempts],
+        counts[counterIndex.failedAttempts],
+      ];
+      own.enqueued += counts[counterIndex.enqueued] ?? 0;
+      own.deferrals += counts[counterIndex.deferrals] ?? 0;
       own.attempts += ended;
       own.failedAttempts += failed;
       attempts[point] = (attempts[point] ?? 0) + ended;
@@ -139,7 +143,7 @@ export function taskSeriesOf(
 }
 
 function byRanks(a: readonly number[], b: readonly number[]): number {
-  const at = a.findIndex((rank, place) => rank !== b[place]);
+  const at = a.findIndex((rank, index) => rank !== b[index]);
   return (a[at] ?? 0) - (b[at] ?? 0);
 }
 
@@ -149,16 +153,16 @@ function seriesOf(
   omitsFailedRuns: boolean,
 ): TaskActivity {
   const figures = buckets.map((bucket) => bucket.get(task.task));
-  const column = (place: number) => figures.map((one) => one?.[0][place] ?? 0);
+  const column = (index: number) => figures.map((one) => one?.[0][index] ?? 0);
   return {
     ...task,
-    enqueued: column(places.enqueued),
-    succeeded: column(places.succeeded),
-    failed: column(places.failed),
-    attempts: column(places.attempts),
-    failedAttempts: column(places.failedAttempts),
-    deferrals: column(places.deferrals),
-    backlog: column(places.backlog).with(-1, task.unfinished.ready),
+    enqueued: column(counterIndex.enqueued),
+    succeeded: column(counterIndex.succeeded),
+    failed: column(counterIndex.failed),
+    attempts: column(counterIndex.attempts),
+    failedAttempts: column(counterIndex.failedAttempts),
+    deferrals: column(counterIndex.deferrals),
+    backlog: column(counterIndex.backlog).with(-1, task.unfinished.ready),
     wait: timesOf(figures.map((one) => one?.[1] ?? [])),
     run: timesOf(
       figures.map((one) => (one && omitsFailedRuns ? withoutFailures(one) : (one?.[2] ?? []))),

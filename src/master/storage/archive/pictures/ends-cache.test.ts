@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { EndsCache, rowsMax, type EndsPlace, type EndsReader } from "./ends-cache.ts";
+import { EndsCache, rowsMax, type EndsCursor, type EndsReader } from "./ends-cache.ts";
 import type { Ends, PictureBuilder } from "./ends.ts";
 
 /** One job, whose tasks 0 … count - 1 have ended; `read` counts the rows that were taken. */
@@ -9,15 +9,15 @@ class Recorded implements EndsReader {
   /** The most rows that were read without a pause. */
   longest = 0;
 
-  endsAfter(_job: number, place: EndsPlace, ends: number): Ends {
-    this.longest = Math.max(this.longest, Math.min(ends, this.count - place.attempt));
+  endsAfter(_job: number, cursor: EndsCursor, ends: number): Ends {
+    this.longest = Math.max(this.longest, Math.min(ends, this.count - cursor.attempt));
     return {
       each: (take) => {
-        for (let left = ends; left > 0 && place.attempt < this.count; left--) {
+        for (let left = ends; left > 0 && cursor.attempt < this.count; left--) {
           this.read++;
-          take("w1", place.attempt++, 1, 1_000, 2_000, 0, true);
+          take("w1", cursor.attempt++, 1, 1_000, 2_000, 0, true);
         }
-        place.isEnd = place.attempt >= this.count;
+        cursor.isEnd = cursor.attempt >= this.count;
       },
     };
   }

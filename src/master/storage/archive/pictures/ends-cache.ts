@@ -10,21 +10,21 @@ import type { Position } from "../../../../protocol/outcome-stream.ts";
 import type { Ends, PictureBuilder } from "./ends.ts";
 import { EndColumns } from "./ends.ts";
 
-export interface EndsPlace {
+export interface EndsCursor {
   block: Position;
   attempt: number;
-  /** True if the last read found nothing after this place. */
+  /** True if the last read found nothing after this cursor. */
   isEnd: boolean;
 }
 
 export interface EndsReader {
   /**
-   * Reads about `ends` outcomes and as many attempt rows after `place`, and advances `place` past them. Skips
+   * Reads about `ends` outcomes and as many attempt rows after `cursor`, and advances `cursor` past them. Skips
    * the outcomes of workers that `wants` rejects.
    */
   endsAfter(
     job: number,
-    place: EndsPlace,
+    cursor: EndsCursor,
     ends: number,
     wants?: PictureBuilder<unknown>["wants"],
   ): Ends;
@@ -41,7 +41,7 @@ const shownAtOnce = 65_536;
 interface CacheEntry {
   readonly columns: EndColumns;
   /** Where the next read continues. */
-  readonly place: EndsPlace;
+  readonly cursor: EndsCursor;
 }
 
 export class EndsCache {
@@ -87,7 +87,7 @@ export class EndsCache {
 
   /** Feeds the job's ends to a picture. Returns false if a `drop` made the picture stale. */
   async #show(job: number, { take, wants }: PictureBuilder<unknown>): Promise<boolean> {
-    const kept = this.#kept.get(job) ?? { columns: new EndColumns(), place: beginning() };
+    const kept = this.#kept.get(job) ?? { columns: new EndColumns(), cursor: beginning() };
     this.#kept.delete(job);
     this.#kept.set(job, kept);
     const { columns } = kept;
@@ -95,19 +95,19 @@ export class EndsCache {
       await this.#pause();
       return this.#kept.get(job) === kept;
     };
-    kept.place.isEnd = false;
-    while (!kept.place.isEnd && columns.count < rowsMax) {
-      this.#reader.endsAfter(job, kept.place, readAtOnce).each(columns.add);
-      if (!kept.place.isEnd && !(await isOngoing())) return false;
+    kept.cursor.isEnd = false;
+    while (!kept.cursor.isEnd && columns.count < rowsMax) {
+      this.#reader.endsAfter(job, kept.cursor, readAtOnce).each(columns.add);
+      if (!kept.cursor.isEnd && !(await isOngoing())) return false;
     }
     for (let at = 0; at < columns.count; at += shownAtOnce) {
       if (at > 0 && !(await isOngoing())) return false;
       columns.each(take, at, Math.min(at + shownAtOnce, columns.count));
     }
-    const place = { ...kept.place };
-    while (!place.isEnd) {
+    const cursor = { ...kept.cursor };
+    while (!cursor.isEnd) {
       if (!(await isOngoing())) return false;
-      this.#reader.endsAfter(job, place, readAtOnce, wants).each(take);
+      this.#reader.endsAfter(job, cursor, readAtOnce, wants).each(take);
     }
     return true;
   }
@@ -130,4 +130,4 @@ export class EndsCache {
   }
 }
 
-const beginning = (): EndsPlace => ({ block: { index: 0, n: 0 }, attempt: 0, isEnd: false });
+const beginning = (): EndsCursor => ({ block: { index: 0, n: 0 }, attempt: 0, isEnd: false });

@@ -31,7 +31,7 @@ export function inLanes(runs: EndColumns, slots: ReadonlyMap<string, number>): S
   const lane = new Uint32Array(runs.count);
   let at = 0;
   for (const { worker, rows } of byWorker(runs)) {
-    const own = place(runs, rows, slots.get(worker) ?? lanesMax);
+    const own = assignLanes(runs, rows, slots.get(worker) ?? lanesMax);
     for (const [slot, bars] of own.entries()) {
       for (const row of bars) {
         lane[at] = lanes.length;
@@ -55,7 +55,11 @@ function byWorker({ count, workers, worker, end }: EndColumns) {
 }
 
 /** Assigns one worker's bars to lanes, working backward from the last bar. */
-function place({ start, end }: EndColumns, rows: readonly number[], slots: number): number[][] {
+function assignLanes(
+  { start, end }: EndColumns,
+  rows: readonly number[],
+  slots: number,
+): number[][] {
   /** The start of the earliest bar placed in each lane so far. */
   const begins: number[] = [];
   const lanes: number[][] = [];

@@ -115,11 +115,11 @@ function createOrCheck(db: DatabaseSync, options: ArchiveOptions): void {
   db.exec("BEGIN IMMEDIATE");
   try {
     const version = Number(single(db, "PRAGMA user_version"));
-    for (const [place, sql] of layouts.entries()) {
-      if (place < version) continue;
+    for (const [index, sql] of layouts.entries()) {
+      if (index < version) continue;
       db.exec(sql);
       // Later layouts read the rows of `meta`, so insert them now.
-      if (place === 0) initialize(db, options.journalId);
+      if (index === 0) initialize(db, options.journalId);
     }
     const hasAudit = single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'timeline_principal'");
     if (!hasAudit) db.exec(auditColumn);

@@ -7,7 +7,7 @@ import { hashOfCallerId, hashOfId, hashOfValue } from "./job-hashes.ts";
 import { inHashes, numberOfKey, spanJobs } from "./job-hashes.ts";
 import { storedStates } from "./job-row.ts";
 
-/** The places of fields in the text of a group. `replaced` shares that of `retried`. */
+/** The positions of fields in the text of a group. `replaced` shares that of `retried`. */
 const groupFields = ["queue", "task", "by", "child", "app", "retried", "replaced"];
 
 /** The paths of traits in a job's own fields. */

@@ -83,19 +83,19 @@ export class JobHashes {
   add({ number, id, labels, own, created }: Row): void {
     const span = this.#spanOf(number);
     const entries = this.#touch(span);
-    const place = number % spanJobs;
-    entries.push(hashOfId(id) * spanJobs + place);
+    const index = number % spanJobs;
+    entries.push(hashOfId(id) * spanJobs + index);
     // The feed wrote this JSON.
     for (const value of Object.values(JSON.parse(labels) as Labels)) {
-      entries.push(hashOfValue(value) * spanJobs + place);
+      entries.push(hashOfValue(value) * spanJobs + index);
     }
     const { callerId, parent, undoOf, unique, tenant, schedule } = ownTraits(own);
     const retryOf = retryOfIn(own);
     for (const value of [parent, undoOf, unique, tenant, schedule, retryOf]) {
-      if (value !== undefined) entries.push(hashOfValue(value) * spanJobs + place);
+      if (value !== undefined) entries.push(hashOfValue(value) * spanJobs + index);
     }
     for (const link of [parent, undoOf, retryOf]) if (link !== undefined) this.#newLinks.add(link);
-    if (callerId !== undefined) entries.push(hashOfCallerId(callerId) * spanJobs + place);
+    if (callerId !== undefined) entries.push(hashOfCallerId(callerId) * spanJobs + index);
     span.jobs++;
     widen(span.times.created, created);
   }

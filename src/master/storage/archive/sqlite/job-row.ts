@@ -36,7 +36,7 @@ export interface Row {
   block: Uint8Array | null;
 }
 
-/** The columns `state` and `n0` … `n3` refer to the places in this list. */
+/** The columns `state` and `n0` … `n3` refer to the positions in this list. */
 export const storedStates = ["unfinished", "succeeded", "failed", "cancelled"] as const;
 
 export function newRow(number: number, group: number, facts: Omit<JobFacts, "spec">): Row {

@@ -16,18 +16,18 @@ import type {
   TaskSpan,
 } from "../archive.ts";
 import type { ResultsQuery, TaskOutcomes, TaskRecord } from "../archive.ts";
-import { newestPlace, pageOfAttempts } from "../ended-attempts.ts";
+import { newestCursor, pageOfAttempts } from "../ended-attempts.ts";
 import type {
   AttemptBlock,
   AttemptRow,
-  AttemptsPlace,
+  AttemptsCursor,
   AttemptsQuery,
   EndedAttempts,
 } from "../ended-attempts.ts";
 import { binsOver } from "./bins.ts";
 import { bitOf, stateBit } from "../block-scan.ts";
 import { endsOf, type EndRows, type Ends } from "../pictures/ends.ts";
-import type { EndsPlace } from "../pictures/ends-cache.ts";
+import type { EndsCursor } from "../pictures/ends-cache.ts";
 import { isBefore } from "../timeline/timeline-order.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { firstBlockOf, type Row, type StoredBlock } from "./job-row.ts";
@@ -81,12 +81,12 @@ export class TaskReads {
     for (const { block } of this.#over(job, query.from, query.from + count - 1)) {
       const columns = decodeOutcomes(block);
       for (let i = 0; i < columns.count; i++) {
-        const place = (columns.tasks[i] ?? 0) - query.from;
+        const position = (columns.tasks[i] ?? 0) - query.from;
         // If a task appears in two blocks, the outcome that was recorded first wins (K3).
-        if (place < 0 || place >= count || found[place]) continue;
+        if (position < 0 || position >= count || found[position]) continue;
         const item = outcomeItem(columns, i);
-        found[place] = query.values === false ? { ...item, value: nothing } : item;
-        bytes += found[place].value.length;
+        found[position] = query.values === false ? { ...item, value: nothing } : item;
+        bytes += found[position].value.length;
       }
       // The values are too large to hold at once, so retry with half as many tasks.
       if (bytes > pageBytesMax && count > 1) {
@@ -112,9 +112,9 @@ export class TaskReads {
     const attempts = this.#statements.attempts.all(job, task) as unknown as StoredAttempt[];
     for (const { block, idx, n, wall, worker } of this.#over(job, task, task)) {
       const columns = decodeOutcomes(block);
-      const place = columns.tasks.indexOf(task);
-      if (place < 0) continue;
-      const item = outcomeItem(columns, place);
+      const position = columns.tasks.indexOf(task);
+      if (position < 0) continue;
+      const item = outcomeItem(columns, position);
       // Copy the value, so that the whole block is not sent to the main thread with it.
       const outcome = { ...item, value: item.value.slice(), index: idx, n, wall, worker };
       return { outcome, attempts: attempts.map(toAttempt) };
@@ -129,9 +129,9 @@ export class TaskReads {
     for (const next of open) {
       for (const { block } of this.#over(job, next, next)) {
         const columns = decodeOutcomes(block);
-        for (const [place, task] of columns.tasks.entries()) {
+        for (const [position, task] of columns.tasks.entries()) {
           if (!open.delete(task)) continue;
-          const item = outcomeItem(columns, place);
+          const item = outcomeItem(columns, position);
           found.set(task, { ...item, value: item.value.slice() });
         }
       }
@@ -180,35 +180,40 @@ export class TaskReads {
     return row?.input ? { first: 0, count: row.lines, bytes: row.input } : undefined;
   }
 
-  /** Reads a job's attempt ends after `place`, and advances `place` past them. See `EndsReader`. */
-  endsAfter(job: number, place: EndsPlace, ends: number, wants = (_worker: string) => true): Ends {
+  /** Reads a job's attempt ends after `cursor`, and advances `cursor` past them. See `EndsReader`. */
+  endsAfter(
+    job: number,
+    cursor: EndsCursor,
+    ends: number,
+    wants = (_worker: string) => true,
+  ): Ends {
     const { blocksAfter, attemptsAfter } = this.#statements;
-    const later = () => this.#after(blocksAfter, job, place.block);
-    place.isEnd = true;
+    const later = () => this.#after(blocksAfter, job, cursor.block);
+    cursor.isEnd = true;
     return endsOf({
       *blocks() {
         let left = ends;
         for (const block of later()) {
-          place.block = { index: block.idx, n: block.n };
+          cursor.block = { index: block.idx, n: block.n };
           const isWanted = wants(block.worker);
           if (isWanted) yield block;
           left -= isWanted ? outcomeCount(block.block) : endsSkipped;
           if (left > 0) continue;
-          place.isEnd = false;
+          cursor.isEnd = false;
           return;
         }
       },
       *attempts() {
         let left = ends;
-        for (const row of attemptsAfter.iterate(job, place.attempt)) {
+        for (const row of attemptsAfter.iterate(job, cursor.attempt)) {
           const stored = row as unknown as StoredAttempt & {
             readonly seq: number;
             readonly task: number;
           };
-          place.attempt = stored.seq;
+          cursor.attempt = stored.seq;
           yield { task: stored.task, ...toAttempt(stored) };
           if (--left > 0) continue;
-          place.isEnd = false;
+          cursor.isEnd = false;
           return;
         }
       },
@@ -247,7 +252,7 @@ export class TaskReads {
   }
 
   endedAttempts(query: AttemptsQuery): EndedAttempts {
-    const { before = newestPlace } = query;
+    const { before = newestCursor } = query;
     return pageOfAttempts(query, {
       blocks: this.#blocksDown(query, before),
       rows: this.#rowsDown(query, before.seq),
@@ -256,8 +261,8 @@ export class TaskReads {
   }
 
   /** Reads in pages, because a driver iterator that is left open would block writes. */
-  *#blocksDown(query: AttemptsQuery, before: AttemptsPlace): Generator<AttemptBlock> {
-    for (let upTo: Position = before.index === newestPlace.index ? end : before; ;) {
+  *#blocksDown(query: AttemptsQuery, before: AttemptsCursor): Generator<AttemptBlock> {
+    for (let upTo: Position = before.index === newestCursor.index ? end : before; ;) {
       const rows = this.#blocksUpTo(query, upTo)
         .sort((a, b) => b.idx - a.idx || b.n - a.n)
         .slice(0, blocksAtOnce);
@@ -341,8 +346,8 @@ function page(found: readonly (OutcomeItem | undefined)[], query: ResultsQuery):
   const items: OutcomeItem[] = [];
   const missing: TaskSpan[] = [];
   let bytes = 0;
-  for (const [place, item] of found.entries()) {
-    const task = query.from + place;
+  for (const [position, item] of found.entries()) {
+    const task = query.from + position;
     if (item) {
       bytes += item.value.length;
       if (items.length > 0 && bytes > bytesMax) return { items, missing, next: task };

@@ -89,9 +89,9 @@ function pointerMap(fd: number): PointerMap {
   const bytes = Buffer.alloc(pageBytes);
   let loaded = 0;
   return (page) => {
-    const place = (page - 2) % pagesPerMap;
-    if (loaded !== page - place) readPage(fd, (loaded = page - place), bytes);
-    const at = 5 * (place - 1);
+    const index = (page - 2) % pagesPerMap;
+    if (loaded !== page - index) readPage(fd, (loaded = page - index), bytes);
+    const at = 5 * (index - 1);
     return { kind: bytes.readUInt8(at), parent: bytes.readUInt32BE(at + 1) };
   };
 }

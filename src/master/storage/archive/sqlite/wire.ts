@@ -4,7 +4,7 @@
 //
 //   batch   varints for index, wall and event count, then the events
 //   event   a kind byte, then its fields: varints, length-prefixed bytes, and the lengths of texts
-//   spec    its place in the list of specs that both sides keep, and its text, which is empty if it is known
+//   spec    its position in the list of specs that both sides keep, and its text, which is empty if it is known
 
 import type { LateCancel } from "../../../../core/ids/entries.ts";
 import type { EndState } from "../../../../protocol/model.ts";
@@ -395,15 +395,15 @@ export class PackReader {
   }
 
   #spec(): string {
-    const place = this.#in.varint();
+    const ordinal = this.#in.varint();
     const text = this.#string();
     if (text !== "") {
       // A slice would keep the whole text of its pack alive, so keep a copy.
-      this.#specs[place] = Buffer.from(text).toString();
-      this.#specs.length = place + 1;
+      this.#specs[ordinal] = Buffer.from(text).toString();
+      this.#specs.length = ordinal + 1;
     }
-    const spec = this.#specs[place];
-    if (spec === undefined) throw new RangeError(`spec ${place} was never sent`);
+    const spec = this.#specs[ordinal];
+    if (spec === undefined) throw new RangeError(`spec ${ordinal} was never sent`);
     return spec;
   }
 
@@ -418,8 +418,8 @@ export class PackReader {
   }
 }
 
-export function endStateAt(place: number): EndState {
-  const state = endStates[place];
-  if (!state) throw new RangeError(`unknown final state ${place}`);
+export function endStateAt(ordinal: number): EndState {
+  const state = endStates[ordinal];
+  if (!state) throw new RangeError(`unknown final state ${ordinal}`);
   return state;
 }

@@ -74,7 +74,7 @@ export function tokenMadeWords(token: Token) {
 function madeText(token: Token): string {
   const { name, role, by, invitation, untilWall } = token;
   if (token.from !== null) {
-    return `${name} joined as ${role}${placeOf(token)}, invited by ${whom(by)}`;
+    return `${name} joined as ${role}${locationOf(token)}, invited by ${whom(by)}`;
   }
   const until = untilWall === 0 ? "" : `, until ${dateOf(untilWall)}`;
   if (!invitation)
@@ -86,13 +86,13 @@ function madeText(token: Token): string {
 export function tokenEndedWords(token: Token, by: string) {
   const { name, invitation } = token;
   const invited = invitation?.named ? `the invitation for ${name}` : name;
-  const what = invitation ? invited : `the token for ${name}${placeOf(token)}`;
+  const what = invitation ? invited : `the token for ${name}${locationOf(token)}`;
   const did = token.ended?.why === "replaced" ? "A new token replaced" : `${who(by)} revoked`;
   return { text: `${did} ${what}`, by, ...machineOf(token) };
 }
 
-/** The machine that joins names its place, so the text must not reach a terminal as it is. */
-function placeOf({ on }: Token): string {
+/** The machine that joins names its location, so the text must not reach a terminal as it is. */
+function locationOf({ on }: Token): string {
   return on === "" ? "" : ` on ${on.replaceAll(/\p{Cc}/gu, "?")}`;
 }
 

@@ -45,7 +45,7 @@ describe("a hosted worker's agent", () => {
     expect([host.jobs, host.alive.length]).toEqual([[[1, 2, 3]], 1]);
   });
 
-  test("gives back a recalled attempt that waits for a place, but not one that runs", () => {
+  test("gives back a recalled attempt that waits for a permit, but not one that runs", () => {
     const host = new Host({ queues: { mail: 1 } });
     for (const number of [1, 2, 3]) host.send(number, mail);
     for (const job of [1, 2]) host.tell(1, { kind: "recall", term: 1, job, count: 1 });
@@ -54,7 +54,7 @@ describe("a hosted worker's agent", () => {
     expect([host.jobs, host.returned.length]).toEqual([[[3]], 1]);
   });
 
-  test("starts a borrower past the line, and gives its place to nobody afterward", () => {
+  test("starts a borrower past the line, and gives its permit to nobody afterward", () => {
     const host = new Host({ queues: { mail: 1 } });
     for (const number of [1, 2]) host.send(number, mail);
     host.send(3, mail, { borrows: true });
@@ -81,10 +81,10 @@ describe("a hosted worker's agent", () => {
     expect(host.jobs).toEqual([[1]]);
   });
 
-  test("lets an order that has crossed a lowered limit wait, without holding up other places", () => {
+  test("lets an order that has crossed a lowered limit wait, without holding up other permits", () => {
     const host = new Host({ queues: { mail: 5 }, tasks: { urgent: 1 } });
     host.send(1, mail);
-    host.agent.setPlaces({ queues: { mail: 1 }, tasks: { urgent: 1 } });
+    host.agent.setConcurrency({ queues: { mail: 1 }, tasks: { urgent: 1 } });
     host.send(2, mail);
     host.send(3, { queue: "search" });
     host.send(4, { ...mail, task: "urgent" });
@@ -102,7 +102,7 @@ describe("a hosted worker's agent", () => {
     expect([host.jobs, host.returned]).toEqual([[], ["1/0#1", "2/0#1", "3/0#1", "4/0#1"]]);
   });
 
-  test("lends the place of a parent that waits, which may exceed the limit when it wakes", () => {
+  test("lends the permit of a parent that waits, which may exceed the limit when it wakes", () => {
     const host = new Host({ queues: { mail: 1 } });
     const parent = { job: 1, first: 0, count: 1, attempt: 1 };
     host.send(1, mail);
@@ -116,7 +116,7 @@ describe("a hosted worker's agent", () => {
     expect(host.jobs).toEqual([[3]]);
   });
 
-  test("gives the place of an overdue attempt to the next, even if it was asleep and wakes", () => {
+  test("gives the permit of an overdue attempt to the next, even if it was asleep and wakes", () => {
     const host = new Host({ queues: { mail: 1 } });
     const ranges = [{ job: 1, first: 0, count: 1, attempt: 1 }];
     host.send(1, mail);

@@ -1,12 +1,12 @@
-// Counts the attempts of a hosted worker, which has places instead of amounts (S15).
+// Counts the attempts of a hosted worker, which has permits instead of amounts (S15).
 //
-// - Each attempt that is awake takes one place. One that sleeps lends it, and may exceed the limit when it wakes (F5).
-// - An attempt that has long ignored its abort lends its place too (overdue.ts).
-// - An attempt that borrows the place of one that waits for it is counted too, even beyond the limit (F15).
-// - Very short attempts are sent ahead, and wait for the next of their places that is free.
-// - The counts are derived. A registration may change the limits, and with them the place that an attempt takes.
+// - Each attempt that is awake takes one permit. One that sleeps lends it, and may exceed the limit when it wakes (F5).
+// - An attempt that has long ignored its abort lends its permit too (overdue.ts).
+// - An attempt that borrows the permit of one that waits for it is counted too, even beyond the limit (F15).
+// - Very short attempts are sent ahead, and wait for the next of their permits that is free.
+// - The counts are derived. A registration may change the limits, and with them the permit that an attempt takes.
 
-import { placesFor, type Places } from "../../protocol/apps/places.ts";
+import { permitsFor, type Permits } from "../../protocol/apps/permits.ts";
 import { workerOf } from "../columns.ts";
 import { isAsleep } from "../flows/families.ts";
 import { isOnAny } from "../on-worker.ts";
@@ -35,31 +35,31 @@ export function hostingApp({ definitions }: State, job: Job): string | undefined
   return version.isHosted || isDeclared(version) ? app.name : undefined;
 }
 
-export function placesOf({ limits, placesByTask }: HostedUse, { spec }: Job): Places {
-  const known = placesByTask.get(spec.task);
-  if (known?.queue === spec.queue) return known.places;
-  const places = placesFor(limits, spec);
-  placesByTask.set(spec.task, { queue: spec.queue, places });
-  return places;
+export function permitsOf({ limits, permitsByTask }: HostedUse, { spec }: Job): Permits {
+  const known = permitsByTask.get(spec.task);
+  if (known?.queue === spec.queue) return known.permits;
+  const permits = permitsFor(limits, spec);
+  permitsByTask.set(spec.task, { queue: spec.queue, permits });
+  return permits;
 }
 
 /** Changes the number of the job's attempts that are awake on the worker. */
-export function usePlaces(hosted: HostedUse, job: Job, change: number): void {
-  const { key } = placesOf(hosted, job);
+export function usePermits(hosted: HostedUse, job: Job, change: number): void {
+  const { key } = permitsOf(hosted, job);
   const count = (hosted.taken.get(key) ?? 0) + change;
   if (count === 0) hosted.taken.delete(key);
   else hosted.taken.set(key, count);
 }
 
-/** The places that are free for the job's queue or task. */
-export function freePlaces(hosted: HostedUse, job: Job): number {
-  const { key, limit } = placesOf(hosted, job);
+/** The permits that are free for the job's queue or task. */
+export function freePermits(hosted: HostedUse, job: Job): number {
+  const { key, limit } = permitsOf(hosted, job);
   return Math.max(0, limit - (hosted.taken.get(key) ?? 0));
 }
 
-/** How many of the job's ready tasks may start on the worker. A suspect needs a place like any other task. */
+/** How many of the job's ready tasks may start on the worker. A suspect needs a permit like any other task. */
 export function roomOnHosted(worker: Worker, hosted: HostedUse, job: Job): number {
-  const free = freePlaces(hosted, job);
+  const free = freePermits(hosted, job);
   if (free === 0 || !waitsAsSuspect(job)) return free;
   return runningSuspect(worker, hosted) ? 0 : 1;
 }
@@ -80,28 +80,28 @@ export function runningSuspect(
   return undefined;
 }
 
-export interface PlacesInUse extends Places {
+export interface PermitsInUse extends Permits {
   readonly used: number;
 }
 
-/** The places of the worker's tasks and of its running jobs, which an enqueue or a hook may put in another queue. */
-export function placesInUse(
+/** The permits of the worker's tasks and of its running jobs, which an enqueue or a hook may put in another queue. */
+export function permitsInUse(
   { apps, jobs }: State,
   { info, hosted, active }: Worker,
-): PlacesInUse[] {
+): PermitsInUse[] {
   if (!hosted) return [];
   const version = info.app && apps.get(info.app.name)?.versions.get(info.app.version);
   const defined = [...(version?.byName ?? [])].map(([task, { queue }]) => ({ task, queue }));
   const running = [...active.keys()].flatMap((number) => jobs.get(number)?.spec ?? []);
-  const all = [...defined, ...running].map((one) => placesFor(hosted.limits, one));
-  return [...new Map(all.map((places) => [places.key, places])).values()].map((places) => ({
-    ...places,
-    used: hosted.taken.get(places.key) ?? 0,
+  const all = [...defined, ...running].map((one) => permitsFor(hosted.limits, one));
+  return [...new Map(all.map((permits) => [permits.key, permits])).values()].map((permits) => ({
+    ...permits,
+    used: hosted.taken.get(permits.key) ?? 0,
   }));
 }
 
 /** Whether the two jobs wait for the same capacity of the worker. */
 export function competeOn({ hosted }: Worker, a: Job, b: Job): boolean {
   if (!hosted) return true;
-  return placesOf(hosted, a).key === placesOf(hosted, b).key;
+  return permitsOf(hosted, a).key === permitsOf(hosted, b).key;
 }

@@ -8,7 +8,7 @@ import { parseToken } from "../../protocol/access/token.ts";
 import { listeningUrls } from "../connection/invitation.ts";
 import { usageError } from "../text/errors.ts";
 
-export interface TokenPlace {
+export interface TokenEndpoints {
   readonly urls: readonly string[];
   readonly isPinned: boolean;
   /** What the person must know about them. */
@@ -27,11 +27,11 @@ interface Dialled {
 }
 
 /** @throws SkeinError `usage` if a producer can use no address */
-export function tokenPlace(
+export function tokenEndpoints(
   { role, via, shared }: Pick<WhoamiView, "role" | "shared"> & { readonly via?: string },
   cluster: Cluster,
   dialled: Dialled,
-): TokenPlace {
+): TokenEndpoints {
   const isDaemon = role === "worker" || role === "gateway";
   const proxy = via ?? (isDaemon ? undefined : cluster.publicUrl);
   if (proxy !== undefined) {
@@ -40,7 +40,8 @@ export function tokenPlace(
     const isLimited = role === "app" && cluster.publicUrl === undefined;
     return { urls: [proxy], isPinned: false, note: isLimited ? note : undefined };
   }
-  if (role === "producer") return { ...producerPlace(cluster, dialled.masters), isPinned: false };
+  if (role === "producer")
+    return { ...producerEndpoints(cluster, dialled.masters), isPinned: false };
   const listening = listeningUrls(cluster);
   if (listening.length === 0) {
     const note = "It works only on this machine, because the cluster was started without --listen.";
@@ -67,7 +68,10 @@ function hasName(url: string): boolean {
 }
 
 /** A producer has only `fetch`, which checks no pin. So it needs a certificate that it trusts, or plain HTTP on this machine. */
-function producerPlace(cluster: Cluster, dialled: readonly string[]): Omit<TokenPlace, "isPinned"> {
+function producerEndpoints(
+  cluster: Cluster,
+  dialled: readonly string[],
+): Omit<TokenEndpoints, "isPinned"> {
   const urls = listeningUrls(cluster);
   // A master that listens needs the fixed name only if it has a certificate of its own.
   if (urls.length > 0 && cluster.pin !== null && cluster.package?.needsFixedName) {

@@ -1,4 +1,4 @@
-// A job that a task awaits runs in that task's place, whichever connection makes the wait (F15).
+// A job that a task awaits runs with that task's permit, whichever connection makes the wait (F15).
 
 import { expect, test } from "vitest";
 import { createProducer } from "../../src/producer/producer.ts";
@@ -17,7 +17,7 @@ const ways = [
 ] as const;
 type Way = (typeof ways)[number];
 
-test("chains of waits finish in one place, and no other chain starts meanwhile", async () => {
+test("chains of waits finish with one permit, and no other chain starts meanwhile", async () => {
   const log: string[] = [];
   const link = defineTask({
     name: "link",

@@ -9,7 +9,7 @@ import { mastersDir } from "../../locations/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { workerFiles } from "../../sdk/locate.ts";
 
-export async function checkMasterPlace(
+export async function checkMasterDir(
   dataDir: string,
   journalId: string,
   invitation: "unused" | "used" = "unused",

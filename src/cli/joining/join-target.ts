@@ -31,10 +31,10 @@ export interface JoinTarget {
 
 type JoinIdentity = Pick<Joined, "name" | "role" | "token" | "url" | "journalId">;
 
-export async function fileFor(newcomer: JoinIdentity, place: JoinTarget): Promise<string> {
-  if (newcomer.role === "worker") return fileOfWorker(newcomer, place);
-  refuseForPerson(place.machineFlag);
-  return fileOfPerson(newcomer, place);
+export async function fileFor(newcomer: JoinIdentity, target: JoinTarget): Promise<string> {
+  if (newcomer.role === "worker") return fileOfWorker(newcomer, target);
+  refuseForPerson(target.machineFlag);
+  return fileOfPerson(newcomer, target);
 }
 
 export function refuseForPerson(machineFlag: string | undefined): void {
@@ -45,8 +45,8 @@ export function refuseForPerson(machineFlag: string | undefined): void {
   );
 }
 
-async function fileOfWorker(newcomer: JoinIdentity, place: JoinTarget): Promise<string> {
-  const { dataDir, env, as, chosenFile } = place;
+async function fileOfWorker(newcomer: JoinIdentity, target: JoinTarget): Promise<string> {
+  const { dataDir, env, as, chosenFile } = target;
   if (as !== undefined) {
     throw usageError(
       "--as applies only to user invitations, but this one is for a worker.",

@@ -1,12 +1,12 @@
-// The places of a hosted worker's attempts (protocol/apps/places.ts). The leader counts them in the same way. An
+// The permits of a hosted worker's attempts (protocol/apps/permits.ts). The leader counts them in the same way. An
 // attempt waits here if it was sent ahead, if its order has crossed a lowered limit, or if an attempt that the leader
-// has given up still runs. It then holds up no attempt of other places.
+// has given up still runs. It then holds up no attempt of other permits.
 
-import { placesFor } from "../../protocol/apps/places.ts";
+import { permitsFor } from "../../protocol/apps/permits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Hosted } from "../../protocol/model/workers.ts";
 
-/** More than any worker has places. */
+/** More than any worker has permits. */
 const everyAttempt = 2 ** 30;
 const noNeeds = { amounts: {}, required: {}, preferred: {} };
 
@@ -16,11 +16,11 @@ export function asHosted(job: JobDescriptor, app: string): JobDescriptor {
   return { ...job, code, needs: noNeeds, perSlot: everyAttempt, depth: 0 };
 }
 
-export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
+export class PermitBookings<Attempt extends { readonly job: JobDescriptor }> {
   #limits: Hosted;
-  /** By the key of their places, in the order sent. */
+  /** By the key of their permits, in the order sent. */
   readonly #waiting = new Map<string, Set<Attempt>>();
-  /** The attempts that are awake, each with the key of its place. */
+  /** The attempts that are awake, each with the key of its permit. */
   readonly #awake = new Map<Attempt, string>();
   readonly #taken = new Map<string, number>();
 
@@ -38,22 +38,22 @@ export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
     for (const attempt of waiting) this.add(attempt);
   }
 
-  /** The attempt gets a place from one of the next calls of `admit`. */
+  /** The attempt gets a permit from one of the next calls of `admit`. */
   add(attempt: Attempt): void {
-    const { key } = this.#placesOf(attempt);
+    const { key } = this.#permitsOf(attempt);
     this.#waiting.set(key, (this.#waiting.get(key) ?? new Set<Attempt>()).add(attempt));
   }
 
-  /** The attempts that have no place yet. */
+  /** The attempts that have no permit yet. */
   waiting(): Attempt[] {
     return [...this.#waiting.values()].flatMap((line) => Array.from(line));
   }
 
-  /** Hands out free places in order. `onClosed` gets the attempts whose limit is 0, which could wait forever. */
+  /** Hands out free permits in order. `onClosed` gets the attempts whose limit is 0, which could wait forever. */
   admit(onPlaced: (attempt: Attempt) => void, onClosed: (attempt: Attempt) => void): void {
     for (const [key, line] of this.#waiting) {
       for (const attempt of line) {
-        const { limit } = this.#placesOf(attempt);
+        const { limit } = this.#permitsOf(attempt);
         if (limit > 0 && (this.#taken.get(key) ?? 0) >= limit) break;
         line.delete(attempt);
         if (limit === 0) onClosed(attempt);
@@ -66,15 +66,15 @@ export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
     }
   }
 
-  /** An attempt that wakes takes its place even beyond the limit (F5). */
-  take(attempt: Attempt, key = this.#placesOf(attempt).key): void {
+  /** An attempt that wakes takes its permit even beyond the limit (F5). */
+  take(attempt: Attempt, key = this.#permitsOf(attempt).key): void {
     this.#awake.set(attempt, key);
     this.#taken.set(key, (this.#taken.get(key) ?? 0) + 1);
   }
 
-  /** Takes a place beyond the limit of a queue (F15). Returns false for a task's limit, and for a limit of 0. */
+  /** Takes a permit beyond the limit of a queue (F15). Returns false for a task's limit, and for a limit of 0. */
   borrow(attempt: Attempt): boolean {
-    const { of, key, limit } = this.#placesOf(attempt);
+    const { of, key, limit } = this.#permitsOf(attempt);
     if (of === "task" || limit === 0) return false;
     this.take(attempt, key);
     return true;
@@ -84,14 +84,14 @@ export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
   free(attempt: Attempt): void {
     const key = this.#awake.get(attempt);
     if (key === undefined)
-      return void this.#waiting.get(this.#placesOf(attempt).key)?.delete(attempt);
+      return void this.#waiting.get(this.#permitsOf(attempt).key)?.delete(attempt);
     this.#awake.delete(attempt);
     const left = (this.#taken.get(key) ?? 0) - 1;
     if (left > 0) this.#taken.set(key, left);
     else this.#taken.delete(key);
   }
 
-  #placesOf({ job: { task, queue } }: Attempt) {
-    return placesFor(this.#limits, { task, queue });
+  #permitsOf({ job: { task, queue } }: Attempt) {
+    return permitsFor(this.#limits, { task, queue });
   }
 }

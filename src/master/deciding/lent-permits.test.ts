@@ -70,13 +70,13 @@ const named = <const Names extends string[]>(...names: Names) =>
 const submit = (spec: Partial<JobSpec> = {}) => cluster.submit({ spec });
 
 describe("on a hosted worker", () => {
-  test("only the awaited job runs in the place of the attempt that waits for it", () => {
+  test("only the awaited job runs with the permit of the attempt that waits for it", () => {
     const worker = cluster.host();
     const [waiter, other, awaited] = named("mail", "mail", "pdf");
     cluster.awaits(waiter, awaited);
     expect(cluster.all(waiter, other, awaited)).toBe("ara");
     const said = (job: Job) => JSON.stringify(explain(cluster.state, job, 0, cluster.time));
-    expect(said(awaited)).toContain(`started in the place of job ${waiter.id}`);
+    expect(said(awaited)).toContain(`started with the capacity of job ${waiter.id}`);
     expect(said(other)).toContain("runs 2 jobs of queue default with a limit of 1, because");
     // An order that is resent after a registration must say so too.
     const start = { job: awaited.number, first: 0, count: 1, attempt: 1, fence: 1 };
@@ -86,7 +86,7 @@ describe("on a hosted worker", () => {
     expect(cluster.all(waiter, other, awaited)).toBe("arS");
   });
 
-  test("a borrower keeps the place when its lender is cancelled", () => {
+  test("a borrower keeps the permit when its lender is cancelled", () => {
     cluster.host();
     const [waiter, other, awaited] = named("mail", "mail", "pdf");
     cluster.awaits(waiter, awaited);
@@ -97,7 +97,7 @@ describe("on a hosted worker", () => {
     expect(cluster.all(other)).toBe("a");
   });
 
-  test("a place has one borrower at a time, also for a new leader", () => {
+  test("a permit has one borrower at a time, also for a new leader", () => {
     cluster.host();
     const [waiter, a, b] = named("mail", "pdf", "pdf");
     cluster.awaits(waiter, a, b);
@@ -108,7 +108,7 @@ describe("on a hosted worker", () => {
     expect(cluster.all(a, b)).toBe("Sa");
   });
 
-  test("a borrower lends the place on, also to a job of a full queue", () => {
+  test("a borrower lends the permit on, also to a job of a full queue", () => {
     cluster.host();
     const [a, b, busy, c] = named("mail", "pdf", "scan", "scan");
     cluster.awaits(a, b);
@@ -206,7 +206,7 @@ describe("on a worker with amounts", () => {
     expect(cluster.all(other, awaited)).toBe("rS");
   });
 
-  test("the undo that blocks the awaited job borrows the place first", () => {
+  test("the undo that blocks the awaited job borrows the permit first", () => {
     cluster.machine(1);
     const failed = submit({ ...undoable, unique: "u" });
     const waiter = submit({ priority: 1 });
@@ -330,7 +330,7 @@ describe("chains of waits", () => {
 });
 
 describe("an awaited job that has not started on its worker", () => {
-  test("is not recalled from a place of its own", () => {
+  test("is not recalled from a permit of its own", () => {
     cluster.machine(3);
     const [a, b, busy, borrower] = [submit(), submit(), submit(), submit()];
     cluster.awaits(a, borrower);
@@ -341,7 +341,7 @@ describe("an awaited job that has not started on its worker", () => {
     expect([cluster.all(awaited), cluster.recalls]).toEqual(["a", []]);
   });
 
-  test("is recalled if a sleeper has woken in its place, and again until it returns", () => {
+  test("is recalled if a sleeper has woken in its permit, and again until it returns", () => {
     const worker = cluster.machine(1);
     const parent = submit();
     const child = cluster.child(parent, { spec: needs({ cpu: 2_000 }) });

@@ -15,7 +15,7 @@ const caller = {
 };
 
 /** @throws SkeinError `invalid`, `unauthorized` */
-export function findPlace(options: ClusterSettings): ClusterAddress {
+export function findAddress(options: ClusterSettings): ClusterAddress {
   const { masters: origins, token } = resolveCluster(options, { variable }, caller);
   const { hasPin, isPass } = tokenTraits(token);
   // The address of a command's pass is a tunnel of its worker, which checks the pin.

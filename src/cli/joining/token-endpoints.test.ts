@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { newToken } from "../../protocol/access/token.ts";
-import { tokenPlace } from "./token-place.ts";
+import { tokenEndpoints } from "./token-endpoints.ts";
 
 const here = ["http://127.0.0.1:7420"];
 const listening = (masters: string[], needsFixedName: boolean) => ({
@@ -10,18 +10,18 @@ const listening = (masters: string[], needsFixedName: boolean) => ({
 });
 
 const token = newToken("ab".repeat(16));
-const producerPlace = (cluster: Parameters<typeof tokenPlace>[1], masters: string[]) =>
-  tokenPlace({ role: "producer" }, cluster, { masters, token });
+const producerEndpoints = (cluster: Parameters<typeof tokenEndpoints>[1], masters: string[]) =>
+  tokenEndpoints({ role: "producer" }, cluster, { masters, token });
 const pods = listening(["https://10.0.0.1:7420"], false);
 
 test("an app gets the public address and no pin, but a worker does not", () => {
   const cluster = { ...pods, publicUrl: "https://jobs.example" };
   const dialled = { masters: here, token };
-  expect(tokenPlace({ role: "app" }, cluster, dialled)).toEqual({
+  expect(tokenEndpoints({ role: "app" }, cluster, dialled)).toEqual({
     urls: [cluster.publicUrl],
     isPinned: false,
   });
-  expect(tokenPlace({ role: "worker" }, cluster, dialled)).toEqual({
+  expect(tokenEndpoints({ role: "worker" }, cluster, dialled)).toEqual({
     urls: pods.masters,
     isPinned: true,
   });
@@ -29,26 +29,32 @@ test("an app gets the public address and no pin, but a worker does not", () => {
 
 test("the name that was dialled replaces the addresses of pods, unless it may be a proxy", () => {
   const masters = ["https://skein-master:7420"];
-  expect(tokenPlace({ role: "app" }, pods, { masters, token })).toEqual({
+  expect(tokenEndpoints({ role: "app" }, pods, { masters, token })).toEqual({
     urls: masters,
     isPinned: true,
   });
-  const { urls, note } = tokenPlace({ role: "app" }, pods, { masters, token: newToken(undefined) });
+  const { urls, note } = tokenEndpoints({ role: "app" }, pods, {
+    masters,
+    token: newToken(undefined),
+  });
   expect(urls).toEqual(pods.masters);
   expect(note).toContain("host name");
 });
 
 test("with --cert, a producer gets the address of every master", () => {
   const masters = ["https://a.example:7420", "https://b.example:7420"];
-  expect(producerPlace(listening(masters, true), here)).toEqual({ urls: masters, isPinned: false });
-  const { note } = producerPlace(listening(["https://10.0.0.1:7420"], true), here);
+  expect(producerEndpoints(listening(masters, true), here)).toEqual({
+    urls: masters,
+    isPinned: false,
+  });
+  const { note } = producerEndpoints(listening(["https://10.0.0.1:7420"], true), here);
   expect(note).toContain("must be valid for 10.0.0.1");
 });
 
 test("without --cert, a producer gets loopback, and is told the ways to other machines", () => {
   const alone = { masters: here, pin: null, package: { needsFixedName: true } };
   for (const cluster of [alone, listening(["https://10.0.0.1:7420"], false)]) {
-    const { urls, note } = producerPlace(cluster, here);
+    const { urls, note } = producerEndpoints(cluster, here);
     expect(urls).toEqual(here);
     expect(note).toMatch(/only on this machine.*--cert.*--via/);
   }
@@ -56,5 +62,5 @@ test("without --cert, a producer gets loopback, and is told the ways to other ma
 
 test("no address is made up where a producer could use none", () => {
   const masters = ["https://10.0.0.1:7420"];
-  expect(() => producerPlace(listening(masters, false), masters)).toThrow(/could not reach/);
+  expect(() => producerEndpoints(listening(masters, false), masters)).toThrow(/could not reach/);
 });

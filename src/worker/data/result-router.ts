@@ -15,7 +15,7 @@ import type { Blobs, SecureOutcome } from "./blobs.ts";
 import type { BlobRef } from "./ports.ts";
 import type { DataThread } from "./thread.ts";
 
-export interface ResultPlacesOptions {
+export interface ResultRouterOptions {
   readonly blobs: Blobs;
   readonly thread: Pick<DataThread, "put">;
   readonly uploads: Results;
@@ -25,13 +25,13 @@ export interface ResultPlacesOptions {
   readonly signal: AbortSignal;
 }
 
-export class ResultPlaces implements ResultKeeper {
-  readonly #o: ResultPlacesOptions;
+export class ResultRouter implements ResultKeeper {
+  readonly #o: ResultRouterOptions;
   /** The references that `uploads` does not count. Those with a claim come first, so that they go last. */
   readonly #references = new Map<string, ((() => void) | undefined)[]>();
   #puttingBytes = 0;
 
-  constructor(options: ResultPlacesOptions) {
+  constructor(options: ResultRouterOptions) {
     this.#o = options;
     const { blobs, uploads, inherited } = options;
     for (const hash of inherited) {

@@ -20,7 +20,7 @@ function specOf({ state }: HostedCluster, task: string): JobSpec {
   return named.spec;
 }
 
-test("an attempt takes a place of its task if that has a limit, and otherwise of its queue", () => {
+test("an attempt takes a permit of its task if that has a limit, and otherwise of its queue", () => {
   const cluster = new HostedCluster();
   cluster.host({ queues: { mail: 2 }, tasks: { digest: 1 } });
   const [sends, digests] = [cluster.enqueue("send", 3), cluster.enqueue("digest", 2)];
@@ -65,14 +65,14 @@ test("new limits apply to the attempts that already run", () => {
   expect(seen).toEqual(["Sarr", "SSar"]);
 });
 
-test("a parent lends its only place to its child, and takes it back beyond the limit", () => {
+test("a parent lends its only permit to its child, and takes it back beyond the limit", () => {
   const cluster = new HostedCluster();
   const worker = cluster.host({ queues: { mail: 1 } });
   const [parent, other] = [enqueue(cluster, "digest"), enqueue(cluster, "send", { priority: -1 })];
   const spec = { ...specOf(cluster, "send"), queue: "default" };
   const child = cluster.child(parent, { spec });
   expect(cluster.all([parent, child, other])).toBe("aaa");
-  expect(cluster.why(parent)).toContain("has released its place");
+  expect(cluster.why(parent)).toContain("has released its capacity");
   cluster.end(child);
   expect(cluster.workerOf(worker).hosted?.taken.get("queue mail")).toBe(2);
   const inSameQueue = cluster.child(other, { spec: specOf(cluster, "send") });
@@ -113,7 +113,7 @@ describe("very short jobs", () => {
     return { cluster, worker, jobs, counts };
   }
 
-  test("are sent ahead, and take the places in order", () => {
+  test("are sent ahead, and take the permits in order", () => {
     const { cluster, worker, jobs, counts } = withBacklog(3);
     expect([cluster.all(jobs), counts()]).toEqual(["aaaaa", [2, 3]]);
     for (const job of jobs.slice(1, 2)) cluster.report(worker, job, [{ task: 0, micros: 100 }]);
@@ -121,18 +121,18 @@ describe("very short jobs", () => {
     expect(jobs.map(({ number }) => active.has(number))).toEqual([true, false, true, false, false]);
   });
 
-  test("hold up no job of other places", () => {
+  test("hold up no job of other permits", () => {
     const { cluster, counts } = withBacklog(3);
     expect([cluster.all(cluster.enqueue("resize", 2)), counts()]).toEqual(["ar", [3, 3]]);
   });
 
-  test("let a job of unknown length in the same places go next", () => {
+  test("let a job of unknown length in the same permits go next", () => {
     const { cluster } = withBacklog(3);
     const jobs = [...cluster.enqueue("digest"), ...cluster.enqueue("send")];
     expect(cluster.all(jobs)).toBe("rr");
   });
 
-  test("take the places that a raised limit adds", () => {
+  test("take the permits that a raised limit adds", () => {
     const { cluster, counts } = withBacklog(3);
     cluster.host({ queues: { mail: 4 } }, shop, "shop-1");
     expect(counts()).toEqual([4, 1]);
@@ -213,7 +213,7 @@ test("why names the limit that a job waits for, and the change that would start 
   ]);
   expect(outlookOf(cluster, send)).toMatchObject({
     change: [{ kind: "concurrency", of: "queue", name: "mail", to: 3 }],
-    forecast: { ms: 2_000, text: expect.stringContaining("2 places") },
+    forecast: { ms: 2_000, text: expect.stringContaining("2 permits") },
   });
   expect(outlookOf(cluster, resize)).toMatchObject({
     change: [{ kind: "concurrency", of: "task", name: "resize", to: 1 }],
