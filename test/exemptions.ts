@@ -192,7 +192,7 @@ export const exemptions = {
     "If it jumps back, schedules skip the times that have already come due.",
   ],
   "one copy": [
-    "large-files.md",
+    "files-and-environments.md",
     "If there is no second location, one copy is accepted, and `skein status` reports that.",
   ],
   "lost worker": [
@@ -201,8 +201,8 @@ export const exemptions = {
   ],
   "stop first": ["services.md", "The service is then unavailable until the new version is ready."],
   "no room for a replica": [
-    "services.md",
-    "If a new replica fits nowhere, an old one stops early to make room, unless it is the last healthy one and its worker is staying.",
+    "reference/services.md",
+    "If a new replica fits nowhere, an old one stops early to make room. The last healthy replica does so only if its worker is draining or unresponsive.",
   ],
 } as const satisfies Record<string, Quote>;
 

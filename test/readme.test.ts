@@ -15,8 +15,8 @@ test("the README has at most 900 words", () => {
   expect(countWords(readme)).toBeLessThanOrEqual(900);
 });
 
-test("the README's compute example is a line of docs/compute-examples.md, whose tests run it with ffmpeg", async () => {
-  const lines = (await read("docs/compute-examples.md")).split("\n");
+test("the README's compute example is a line of docs/files-and-environments.md, whose tests run it with ffmpeg", async () => {
+  const lines = (await read("docs/files-and-environments.md")).split("\n");
   const [command] = commandsIn(readme, "Run batch compute");
   expect(lines).toContain(command?.replace(/^npx /, ""));
 });

@@ -48,7 +48,10 @@ describe("saves", { timeout: 120_000 }, () => {
     skein.run(defineCommand({ name: "sh", argv: ["sh", "-c", script] }), null, { retry });
 
   test("work with curl as the manual shows", async () => {
-    const manual = readFileSync(new URL("../../docs/checkpoints.md", import.meta.url), "utf8");
+    const manual = readFileSync(
+      new URL("../../docs/reference/checkpoints-and-gangs.md", import.meta.url),
+      "utf8",
+    );
     const [, script = ""] = /```sh\n(saves=[^]*?)```/.exec(manual) ?? [];
     const fails = script.replace(
       "done",

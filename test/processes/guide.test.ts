@@ -1,5 +1,6 @@
 // The guide's programs compile, and they behave on a cluster as the guide describes.
 
+import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { expect, test } from "vitest";
 import { programsIn, projectOf } from "../tools/document-programs.ts";
@@ -7,16 +8,22 @@ import { ProcessCluster } from "./process-cluster.ts";
 
 test("the programs in the guide compile and run as they stand there", async () => {
   const guide = new URL("../../docs/scripts.md", import.meta.url);
-  await using project = await projectOf(programsIn(await readFile(guide, "utf8")));
+  const programs = programsIn(await readFile(guide, "utf8"));
+  await using project = await projectOf(programs);
   expect(await project.compile()).toBe("");
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2 });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
   expect(await project.run("duplicates.ts", env)).toBe("8 files, 8 unique\n");
-  expect(await project.run("follow.ts", env)).toBe("0 Gans\n1 swan\n");
+  const sha256 = createHash("sha256")
+    .update(programs.get("tasks.ts") ?? "")
+    .digest("hex");
+  expect(await project.run("follow.ts", env)).toMatch(
+    new RegExp(`^0 ${sha256}\n1 failed ENOENT.*missing\\.txt'\n$`),
+  );
   expect(await project.run("retry.ts", env)).toBe("failed 1\n3 true\n");
-  expect(await project.run("files.ts", env)).toMatch(/^0 \d+\n$/);
-  expect(await project.run("tasks.test.ts", {})).toMatch(/^[#ℹ] pass 1$/m);
-  expect(await project.run("count.test.ts", {})).toBe("");
+  expect(await project.run("shrink.ts", env)).toMatch(/^0 \d+\n$/);
+  expect(await project.run("identify.test.ts", {})).toMatch(/^[#ℹ] pass 1$/m);
+  expect(await project.run("helper.test.ts", {})).toBe("");
 });
 
 test("the compiler's error for a misspelled task or event lists the valid names", async () => {

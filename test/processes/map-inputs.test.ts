@@ -48,7 +48,7 @@ test("an index lies beside its file in each task of a grid, and a folder can be 
 });
 
 test("a failure without the file that a line names suggests --send, which sends it", async () => {
-  const stdin = "docs/cache.md\n";
+  const stdin = "docs/commands.md\n";
   const { stderr } = await skein("map --input - -- head -c 1", { code: 1, stdin });
   expect(stderr).toMatch(/send: +--send/);
   const [, task] = /skein why (\S+\/0)/.exec(stderr) ?? [];

@@ -1,4 +1,4 @@
-// The table of commands in docs/services.md, typed as it stands there, with the real frameworks.
+// The commands of docs/services.md and its reference page, typed as they stand there, with the real frameworks.
 // The Next.js app is in test/operations/long-next.test.ts.
 
 import { readFile } from "node:fs/promises";
@@ -7,7 +7,8 @@ import { afterAll, expect, test } from "vitest";
 import { hasUvicorn, installApp } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
 
-const manual = await readFile(new URL("../../docs/services.md", import.meta.url), "utf8");
+const read = (page: string) => readFile(new URL(`../../docs/${page}`, import.meta.url), "utf8");
+const manual = (await read("services.md")) + (await read("reference/services.md"));
 const terminal = await Terminal.open();
 afterAll(() => terminal[Symbol.asyncDispose]());
 const installed = await installApp(terminal, "servers");
@@ -94,9 +95,7 @@ withNpm(
 test.skipIf(!hasUvicorn())(
   "a Python server runs with uvicorn (needs uvicorn on PATH)",
   async () => {
-    await terminal.ok(
-      shown("skein serve --name ml --dir . -- sh -c 'uvicorn app:api --port $PORT'"),
-    );
+    await terminal.ok(shown("skein serve --name ml --dir . --bash 'uvicorn app:api --port $PORT'"));
     expect((await terminal.ok("skein call ml /guess goose")).stdout).toBe("POST /guess goose");
   },
 );

@@ -1,4 +1,4 @@
-// The commands of docs/compute-examples.md run on a worker that has only a shell's tools and the installers.
+// The manual's examples of environments run on a worker that has only a shell's tools and the installers.
 
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -14,14 +14,16 @@ import { cli, ProcessCluster } from "../process-cluster.ts";
 const micromamba = findConda("micromamba");
 const uv = findConda("uv");
 const whySkipped = micromamba.whySkipped || uv.whySkipped;
-const manual = readFileSync(new URL("../../../docs/compute-examples.md", import.meta.url), "utf8");
+const sections = ["files-and-environments.md", "reference/environments.md"].flatMap((page) =>
+  readFileSync(new URL(`../../../docs/${page}`, import.meta.url), "utf8").split(/\n##+ /),
+);
 const wheel = "wheels/units-1.0-py3-none-any.whl";
 
 let root: string;
 let cluster: ProcessCluster;
 
 function blocks(heading: string, language = "sh"): string[] {
-  const section = manual.split("\n## ").find((text) => text.startsWith(heading)) ?? "";
+  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? "";
   const found = [...section.matchAll(/```(\w+)\n(.*?)```/gs)].filter(
     ([, kind]) => kind === language,
   );
@@ -116,7 +118,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
 
   test("converts a video in segments without losing a frame, and then only the changed segment", async () => {
     await typed("ffmpeg -f lavfi -i testsrc=duration=40:rate=2:size=160x90 -g 10 film.mp4");
-    const [commands = ""] = blocks("Convert videos");
+    const [commands = ""] = blocks("Convert a video");
     expect((await typed(commands)).stderr).toContain(
       "version changes in unpinned packages: ffmpeg",
     );
@@ -128,8 +130,8 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
   });
 
   test("renders the frames that POV-Ray renders by hand", async () => {
-    write("scene.pov", blocks("Render an animation", "c")[0]);
-    await typed(blocks("Render an animation")[0]);
+    write("scene.pov", blocks("Example: render an animation", "c")[0]);
+    await typed(blocks("Example: render an animation")[0]);
     await typed("mkdir own; povray scene.pov -D +W320 +H240 +KFF6 +Oown/frame.png");
     // A PNG of POV-Ray has the time in it, so this compares the pixels.
     const pixels = async (folder: string) =>
@@ -145,7 +147,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
       "fit.py",
       "import numpy, units\nprint(round(numpy.polyfit([0, 1, 2], [1, 4, 7], 1)[0] * units.metre))",
     );
-    expect((await typed(blocks("Run a Python script")[1])).stdout).toBe("300\n");
+    expect((await typed(blocks("Python")[2])).stdout).toBe("300\n");
   });
 
   test("installs from a conda file, and gives tasks the variables of activation alone", async () => {
@@ -166,7 +168,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
       stderr: expect.stringContaining("No interpreter found"),
     });
     symlinkSync(join(root, "by-hand/bin/python3"), join(root, "tools/python3"));
-    expect((await typed(blocks("Run a Python script")[0])).stdout).toBe("100\n");
+    expect((await typed(blocks("Python")[1])).stdout).toBe("100\n");
     const project = `[project]\nname = "fit"\nversion = "1"\nrequires-python = ">=3.9"\ndependencies = ["units"]\n`;
     write(
       "project/pyproject.toml",

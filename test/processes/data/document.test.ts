@@ -1,4 +1,4 @@
-// The program in docs/large-files.md works as it is printed there.
+// The program in docs/files-and-environments.md works as it is printed there.
 
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
@@ -7,7 +7,7 @@ import { programsIn, projectOf } from "../../tools/document-programs.ts";
 
 test("the manual's program compiles, compresses its files, and prints their size", async () => {
   const files = programsIn(
-    readFileSync(new URL("../../../docs/large-files.md", import.meta.url), "utf8"),
+    readFileSync(new URL("../../../docs/files-and-environments.md", import.meta.url), "utf8"),
   );
   await using project = await projectOf(files);
   expect(await project.compile()).toBe("");
