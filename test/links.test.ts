@@ -633,7 +633,7 @@ test("heartbeats keep an idle link open at both ends, until it has been unused f
   onTestFinished(() => void vi.useRealTimers());
   const [pool, closed] = [openPool(), vi.spyOn(Link.prototype, "close")];
   await pool.send(enqueueRequest());
-  for (let beats = 0; beats < 10; beats++) {
+  for (let heartbeats = 0; heartbeats < 10; heartbeats++) {
     const { pings } = relay.seen;
     while (relay.seen.pings < pings + 2 && closed.mock.calls.length === 0) {
       if (relay.seen.pings === pings) vi.advanceTimersToNextTimer();

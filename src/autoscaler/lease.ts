@@ -1,9 +1,9 @@
 // Decides which command serves a pool. The lease is not journaled: it lives in the leader's memory.
 //
-// The leader counts it from the arrival of a beat, and the command from its sending, so the command's ends first.
+// The leader counts it from the arrival of a heartbeat, and the command from its sending, so the command's ends first.
 // A new leader believes a command that says that it serves. All others wait until an old lease must have ended.
 
-import type { PoolBeat } from "../protocol/services/pool-routes.ts";
+import type { PoolHeartbeat } from "../protocol/services/pool-routes.ts";
 
 export class Lease {
   readonly #leaseMs: number;
@@ -21,7 +21,7 @@ export class Lease {
   }
 
   /** Returns whether this command may serve the pool. */
-  take(now: number, { command, state }: Pick<PoolBeat, "command" | "state">): boolean {
+  take(now: number, { command, state }: Pick<PoolHeartbeat, "command" | "state">): boolean {
     const isOwn = this.#holder === undefined ? state !== "waiting" : this.#holder === command;
     if (!isOwn && now < this.#until) return false;
     this.#holder = command;

@@ -10,7 +10,7 @@
 
 import { exponentialMs } from "../lib/backoff.ts";
 import { limits } from "../protocol/limits.ts";
-import type { PoolBeat, PoolOrders } from "../protocol/services/pool-routes.ts";
+import type { PoolHeartbeat, PoolOrders } from "../protocol/services/pool-routes.ts";
 import type { ScalingTimes } from "./times.ts";
 
 export interface Script {
@@ -49,7 +49,7 @@ export class MachineReconciler {
   /** The machines in a row that did not come. */
   #failures = 0;
   #addAt = -Infinity;
-  #trouble: PoolBeat["trouble"] = null;
+  #trouble: PoolHeartbeat["trouble"] = null;
   #listed = new Map<number, PoolOrders["workers"][number]>();
 
   constructor(max: number, times: ScalingTimes) {
@@ -59,8 +59,8 @@ export class MachineReconciler {
       this.#names.set(machine, unwanted("check", true));
   }
 
-  /** What the next beat says. */
-  report(): Pick<PoolBeat, "adding" | "asked" | "removed" | "trouble"> {
+  /** What the next heartbeat says. */
+  report(): Pick<PoolHeartbeat, "adding" | "asked" | "removed" | "trouble"> {
     const removed = [...this.#listed.values()].filter((one) => this.#isRemoved(one));
     const [stuck] =
       [...this.#names].find(([, name]) => "failures" in name && name.failures > 0) ?? [];

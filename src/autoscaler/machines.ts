@@ -1,5 +1,5 @@
 // Decides how many machines a pool should have, and which one leaves. It has no clock and does no I/O. The leader
-// shows it the pool with each beat of `skein autoscale`, and machine-reconciler.ts turns the answer into scripts to run.
+// shows it the pool with each heartbeat of `skein autoscale`, and machine-reconciler.ts turns the answer into scripts to run.
 //
 // The policy never asks for fewer machines than there are. A machine leaves only by a drain, which the journal
 // records. So a new leader, whose policy knows no past, cannot cause the removal of a busy machine.

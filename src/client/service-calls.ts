@@ -1,6 +1,6 @@
 // The calls that deploy and read services. Calls to a service itself go to a gateway, not here.
 
-import type { Beat, GatewaysView, Table } from "../protocol/services/gateway-views.ts";
+import type { Heartbeat, GatewaysView, Table } from "../protocol/services/gateway-views.ts";
 import type { ServiceChangeInput } from "../protocol/services/service-routes.ts";
 import type { ServiceChangedView, ServiceDetailView } from "../protocol/services/service-views.ts";
 import type { ServiceView, ServiceWhyView } from "../protocol/services/service-views.ts";
@@ -29,7 +29,7 @@ export interface ServiceClient {
   /** A gateway's heartbeat, sent every second. The table is null if the gateway has the newest. */
   gatewayBeat(
     gateway: string,
-    beat: Beat,
+    heartbeat: Heartbeat,
     options?: WaitOptions,
   ): Promise<{ readonly table: Table | null }>;
 }

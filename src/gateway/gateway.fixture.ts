@@ -9,9 +9,9 @@ import type { AddressInfo, Server, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, vi } from "vitest";
 import { delay, linkAbortController } from "../lib/abort.ts";
-import { beatSchema, type Beat, type Table } from "../protocol/services/gateway-views.ts";
+import { heartbeatSchema, type Heartbeat, type Table } from "../protocol/services/gateway-views.ts";
 import { tableOf, type ServiceShape } from "./balancing/tables.fixture.ts";
-import type { BeatClient } from "./heartbeats.ts";
+import type { HeartbeatClient } from "./heartbeats.ts";
 import { startGateway, type GatewayOptions } from "./gateway.ts";
 
 /** Waits until the assertions hold. */
@@ -19,25 +19,25 @@ export function until<T>(check: () => T | Promise<T>): Promise<T> {
   return vi.waitFor(check, { timeout: 20_000, interval: 5 });
 }
 
-export class FakeLeader implements BeatClient {
-  readonly beats: Beat[] = [];
+export class FakeLeader implements HeartbeatClient {
+  readonly heartbeats: Heartbeat[] = [];
   table: Table | undefined;
-  /** While this is set, every beat fails with it. */
+  /** While this is set, every heartbeat fails with it. */
   error: Error | undefined;
-  /** If true, a beat is held until a new table comes, so that any further beat must be news. */
+  /** If true, a heartbeat is held until a new table comes, so that any further heartbeat must be news. */
   holdsForEver = false;
   #changed = new AbortController();
 
-  get last(): Beat | undefined {
-    return this.beats.at(-1);
+  get last(): Heartbeat | undefined {
+    return this.heartbeats.at(-1);
   }
 
   readonly masters = () => Promise.reject(new Error("this leader names no masters"));
 
-  readonly gatewayBeat: BeatClient["gatewayBeat"] = async (_id, beat, options) => {
+  readonly gatewayBeat: HeartbeatClient["gatewayBeat"] = async (_id, heartbeat, options) => {
     if (this.error) throw this.error;
-    this.beats.push(beatSchema.parse(beat));
-    const isNewer = () => (this.table?.index ?? 0) > beat.have;
+    this.heartbeats.push(heartbeatSchema.parse(heartbeat));
+    const isNewer = () => (this.table?.index ?? 0) > heartbeat.have;
     if (!isNewer() && options?.waitMs) {
       const held = linkAbortController(options.signal);
       this.#changed.signal.addEventListener("abort", () => held.abort(), { signal: held.signal });

@@ -1,4 +1,4 @@
-// A gateway's start, its beats and its end.
+// A gateway's start, its heartbeats and its end.
 
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";

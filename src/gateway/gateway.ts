@@ -2,7 +2,7 @@
 //
 //   client ─▶ front ─▶ auth ─▶ proxy ─▶ connections ─▶ dial ─▶ replica
 //                                │
-//                             balancer ◀─ tables ─ beats ─ counts ─▶ leader
+//                             balancer ◀─ tables ─ heartbeats ─ counts ─▶ leader
 
 import { randomUUID } from "node:crypto";
 import { delay, unlessAborted } from "../lib/abort.ts";
@@ -12,9 +12,9 @@ import { networkId } from "../lib/network-id.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Beat, Table } from "../protocol/services/gateway-views.ts";
+import type { Heartbeat, Table } from "../protocol/services/gateway-views.ts";
 import { Balancer } from "./balancing/balancer.ts";
-import { Heartbeats, type BeatClient } from "./heartbeats.ts";
+import { Heartbeats, type HeartbeatClient } from "./heartbeats.ts";
 import { Connections } from "./connections.ts";
 import { ReplicaDialer } from "./dial.ts";
 import { AuthCheck } from "./auth.ts";
@@ -25,7 +25,7 @@ import { Peers } from "./peers.ts";
 export interface GatewayOptions extends ListenOptions {
   readonly id: string;
   /** A client of the cluster, from `createClient`. The gateway starts even if no master answers. */
-  readonly client: BeatClient;
+  readonly client: HeartbeatClient;
   /** The addresses or networks of load balancers, whose `X-Forwarded-` fields are believed. */
   readonly trust?: readonly string[] | undefined;
   readonly log?: Log | undefined;
@@ -76,8 +76,8 @@ class RunningGateway implements Gateway {
   /** Aborts when the gateway no longer waits for its calls. */
   readonly #giveUp = new AbortController();
   #listening: Listening | undefined;
-  #beats: Heartbeats | undefined;
-  #state: Beat["state"] = "serving";
+  #heartbeats: Heartbeats | undefined;
+  #state: Heartbeat["state"] = "serving";
   #onReady = () => {};
   #end: (reason: SkeinError | undefined) => void = () => {};
 
@@ -89,7 +89,7 @@ class RunningGateway implements Gateway {
     this.#balancer = new Balancer({
       clock,
       random: Math.random,
-      onNews: () => this.#beats?.hurry(),
+      onNews: () => this.#heartbeats?.hurry(),
     });
     this.#connections = new Connections(new ReplicaDialer(this.#network), clock, log);
     this.#front = new IngressServer({
@@ -118,7 +118,7 @@ class RunningGateway implements Gateway {
     this.#listening = listening;
     this.#auth.addOwnNames(listening.names);
     const own = { incarnation: randomUUID(), network: this.#network, ...listening.address };
-    this.#beats = new Heartbeats({
+    this.#heartbeats = new Heartbeats({
       id: this.#options.id,
       client: this.#options.client,
       log: this.#log,
@@ -161,7 +161,7 @@ class RunningGateway implements Gateway {
   async #shutDown(): Promise<void> {
     this.#state = "stopping";
     const { signal } = this.#giveUp;
-    if (!signal.aborted) this.#beats?.hurry();
+    if (!signal.aborted) this.#heartbeats?.hurry();
     const cancel = this.#clock.after(limits.gatewayDrainMs, () => this.#giveUp.abort());
     // These waits reject only when the grace period is over, and the calls that are left are then cut off.
     await unlessAborted(this.#front.idle(), signal).catch(() => {});
@@ -173,6 +173,6 @@ class RunningGateway implements Gateway {
     await this.#listening?.close();
     this.#connections.close();
     this.#state = "gone";
-    await this.#beats?.close();
+    await this.#heartbeats?.close();
   }
 }

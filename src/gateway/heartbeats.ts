@@ -11,28 +11,28 @@ import { asError } from "../lib/as-error.ts";
 import type { Log } from "../lib/log.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import type { Beat, Table } from "../protocol/services/gateway-views.ts";
+import type { Heartbeat, Table } from "../protocol/services/gateway-views.ts";
 
-export type BeatClient = Pick<Client, "gatewayBeat" | "masters">;
+export type HeartbeatClient = Pick<Client, "gatewayBeat" | "masters">;
 
-export interface BeatsOptions {
+export interface HeartbeatsOptions {
   readonly id: string;
-  readonly client: BeatClient;
+  readonly client: HeartbeatClient;
   readonly log: Log;
-  readonly describe: () => Omit<Beat, "n">;
+  readonly describe: () => Omit<Heartbeat, "n">;
   readonly onTable: (table: Table) => void;
   /** The gateway's token has ended, so it will never get a table again. */
   readonly onShutOut: (error: SkeinError) => void;
 }
 
-/** The least time between two beats that bring nothing new, in case a master answers at once. */
+/** The least time between two heartbeats that bring nothing new, in case a master answers at once. */
 const pauseMs = 100;
 /** How often the gateway asks which masters there are, so that it can find the next leader. */
 const mastersMs = 30_000;
-const lastBeatMs = 1_000;
+const lastHeartbeatMs = 1_000;
 
 export class Heartbeats {
-  readonly #options: BeatsOptions;
+  readonly #options: HeartbeatsOptions;
   readonly #stop = new AbortController();
   readonly #loop: Promise<void>;
   #n = 0;
@@ -40,33 +40,33 @@ export class Heartbeats {
   #hasNews = false;
   #learning: Promise<unknown> | undefined;
   #learnedAt = -Infinity;
-  /** The code of the error that was last logged, while beats fail. */
+  /** The code of the error that was last logged, while heartbeats fail. */
   #failure: string | undefined;
 
-  constructor(options: BeatsOptions) {
+  constructor(options: HeartbeatsOptions) {
     this.#options = options;
     this.#loop = this.#run();
   }
 
-  /** Sends a beat now. News that comes meanwhile shares the next one. */
+  /** Sends a heartbeat now. News that comes meanwhile shares the next one. */
   hurry(): void {
     this.#hasNews = true;
     this.#news ??= this.#tellNews();
   }
 
-  /** Sends a last beat, so that the leader need not wait for this gateway's confirmations. */
+  /** Sends a last heartbeat, so that the leader need not wait for this gateway's confirmations. */
   async close(): Promise<void> {
     this.#stop.abort();
     await Promise.all([this.#loop, this.#news, this.#learning]);
     // If it is lost, the leader forgets the gateway after a minute.
-    await this.#send(0, AbortSignal.timeout(lastBeatMs)).catch(() => {});
+    await this.#send(0, AbortSignal.timeout(lastHeartbeatMs)).catch(() => {});
   }
 
   async #run(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       const begin = performance.now();
-      const hasNewTable = await this.#beat(limits.gatewayBeatMs);
+      const hasNewTable = await this.#heartbeat(limits.gatewayBeatMs);
       const leftMs = hasNewTable ? 0 : begin + pauseMs - performance.now();
       // Only the abort rejects, and it ends the loop.
       if (leftMs > 0) await delay(leftMs, signal).catch(() => {});
@@ -78,13 +78,13 @@ export class Heartbeats {
     await Promise.resolve();
     while (this.#hasNews && !this.#stop.signal.aborted) {
       this.#hasNews = false;
-      if (await this.#beat(0)) this.#hasNews = true;
+      if (await this.#heartbeat(0)) this.#hasNews = true;
     }
     this.#news = undefined;
   }
 
   /** Returns whether a table came that has to be confirmed. */
-  async #beat(waitMs: number): Promise<boolean> {
+  async #heartbeat(waitMs: number): Promise<boolean> {
     const { signal } = this.#stop;
     let answer;
     try {
@@ -97,19 +97,19 @@ export class Heartbeats {
     if (this.#failure !== undefined) this.#options.log.info("connection to the leader restored");
     this.#failure = undefined;
     this.#learnMasters();
-    const { beat, table } = answer;
+    const { heartbeat, table } = answer;
     if (!table) return false;
     this.#options.onTable(table);
-    return table.journalId !== beat.journalId || table.index > beat.have;
+    return table.journalId !== heartbeat.journalId || table.index > heartbeat.have;
   }
 
   async #send(waitMs: number, signal: AbortSignal) {
     const { client, id, describe } = this.#options;
-    const beat = { ...describe(), n: ++this.#n };
+    const heartbeat = { ...describe(), n: ++this.#n };
     // The client repeats the same words, so it may do so only while they are fresh.
     const retryMs = limits.gatewayBeatMs;
-    const { table } = await client.gatewayBeat(id, beat, { waitMs, retryMs, signal });
-    return { beat, table };
+    const { table } = await client.gatewayBeat(id, heartbeat, { waitMs, retryMs, signal });
+    return { heartbeat, table };
   }
 
   #noteFailure(error: Error): void {

@@ -21,7 +21,7 @@ async function getByPin(port: number, pin: string | undefined): Promise<string> 
   return text(socket);
 }
 
-test("one port takes plain HTTP, and TLS by the pin in the beat", async () => {
+test("one port takes plain HTTP, and TLS by the pin in the heartbeat", async () => {
   const { port, leader } = await listening();
   expect(leader.last).toMatchObject({ listens: "pinned", advertise: `127.0.0.1:${port}` });
   expect((await ask(port)).body).toContain('"x-forwarded-proto":"http"');

@@ -15,7 +15,7 @@ import { certificateFor, newKey, pinOf } from "../lib/tls/certificate.ts";
 import { SkeinError, withSkeinCode } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { gatewayPort } from "../protocol/services/calls.ts";
-import type { Beat } from "../protocol/services/gateway-views.ts";
+import type { Heartbeat } from "../protocol/services/gateway-views.ts";
 
 export interface ListenOptions extends Omit<PortOptions, "host" | "nextPort"> {
   /** 0 takes any free port. If this is omitted, the gateway takes 7480 or the next free one. */
@@ -24,7 +24,7 @@ export interface ListenOptions extends Omit<PortOptions, "host" | "nextPort"> {
 
 export interface Listening {
   /** What the leader is told. */
-  readonly address: Pick<Beat, "port" | "listens" | "pin" | "advertise">;
+  readonly address: Pick<Heartbeat, "port" | "listens" | "pin" | "advertise">;
   /** The host names, in lower case, for which routes without a host count. */
   readonly names: readonly string[];
   /** Accepts no more connections. Those that are open stay so. */
@@ -65,7 +65,7 @@ export async function planGateway(options: ListenOptions, log: Log): Promise<Lis
 
 async function listenForAll(http: Server, plan: ListenPlan, log: Log): Promise<Listening> {
   const key = newKey();
-  // Unless an address is named, the leader uses the one that the beats come from, and so follows a move.
+  // Unless an address is named, the leader uses the one that the heartbeats come from, and so follows a move.
   const options = { http, plan, log, onMoved() {}, silentMs: limits.callHeadMs };
   const pair = { key, certificate: certificateFor(key) };
   const shared = await openShared({ ...options, isPlainForAll: true }, pair);

@@ -285,8 +285,8 @@ describe("what a client can make the gateway hold", () => {
       });
       await Promise.all(clients);
     }
-    const { length } = leader.beats;
-    await until(() => expect(leader.beats.length).toBeGreaterThan(length));
+    const { length } = leader.heartbeats;
+    await until(() => expect(leader.heartbeats.length).toBeGreaterThan(length));
     await until(() => expect(leader.last?.services["web"]).toMatchObject({ calls: 0, waiting: 0 }));
     await until(() => expect(replica.sockets.size).toBe(0));
     expect((await ask(port)).status).toBe(200);

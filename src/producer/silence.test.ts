@@ -136,7 +136,7 @@ describe.each<[string, (masters: string[]) => Pick<Producer, "enqueue" | "job">]
       const [job, stop] = [jobsOf([a]).job("t", "7"), new AbortController()];
       const { signal } = stop;
       const reading = call === "result" ? job.result({ signal }) : job.stream({ signal }).next();
-      for (let beats = 0; beats < 8; beats++) {
+      for (let heartbeats = 0; heartbeats < 8; heartbeats++) {
         await vi.advanceTimersByTimeAsync(pulseMs);
         opened[0]?.enqueue(Buffer.from(" "));
       }

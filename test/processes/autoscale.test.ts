@@ -194,7 +194,7 @@ describe
       await second.says(/is managing pool gpu\. This one is on standby/);
       // A command takes the first name that it knows to be free, and its checks may end in any order.
       const [dud] = cloud.machines();
-      // The leader learns of it from the first command's next beat.
+      // The leader learns of it from the first command's next heartbeat.
       await expect
         .poll(async () => (await cloud.client.why(job, 0)).verdict)
         .toContain(`Pool gpu has requested 1 machine (${dud})`);

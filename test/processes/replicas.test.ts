@@ -115,7 +115,7 @@ test("a worker that keeps no blobs opens its port for its replicas", async () =>
   await using skein = await cluster.connect();
   await deploy(cluster);
   await ready(skein, 1);
-  const beat = {
+  const heartbeat = {
     incarnation: "a",
     n: 1,
     journalId: null,
@@ -127,8 +127,8 @@ test("a worker that keeps no blobs opens its port for its replicas", async () =>
   };
   await until(async () => {
     const { table } = await skein.client.gatewayBeat("g", {
-      ...beat,
-      n: ++beat.n,
+      ...heartbeat,
+      n: ++heartbeat.n,
       listens: "loopback",
       state: "serving",
     });

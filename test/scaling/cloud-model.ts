@@ -9,7 +9,7 @@ import { isAway } from "../../src/core/workers/worker.ts";
 import { assert } from "../../src/core/invariants.ts";
 import { tasksOn } from "../../src/core/on-worker.ts";
 import type { Pools } from "../../src/master/controllers/scaling/pools.ts";
-import { beatOf, elect, poolsOf } from "../../src/master/controllers/scaling/pools.fixture.ts";
+import { heartbeatOf, elect, poolsOf } from "../../src/master/controllers/scaling/pools.fixture.ts";
 import type { PoolAnswer } from "../../src/protocol/services/pool-routes.ts";
 import type { Random } from "../simulator/random.ts";
 
@@ -148,7 +148,7 @@ export class CloudModel {
 
   #step(command: Command): Command {
     for (const phase of [
-      () => this.#beat(command),
+      () => this.#heartbeat(command),
       () => this.#act(command),
       () => this.#reap(command),
     ]) {
@@ -160,7 +160,7 @@ export class CloudModel {
     return command;
   }
 
-  #beat(command: Command): void {
+  #heartbeat(command: Command): void {
     if (this.#happens("a command that is cut off", 0.005))
       command.cutUntil = this.#now + this.#random.between(1, 60) * 1_000;
     if (this.#now < command.cutUntil) return;
@@ -171,7 +171,7 @@ export class CloudModel {
       max: this.max,
       state: keeper ? "serving" : "waiting",
     } as const;
-    const answer: PoolAnswer = beatOf(this.#pools, { ...said, ...keeper?.report() });
+    const answer: PoolAnswer = heartbeatOf(this.#pools, { ...said, ...keeper?.report() });
     if (this.#happens("a lost answer", 0.05)) return;
     if (answer.kind === "waiting") return this.#endLease(command);
     command.until = this.#now + answer.leaseMs;

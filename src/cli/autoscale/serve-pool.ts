@@ -11,7 +11,7 @@ import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import {
   machineName,
-  type PoolBeat,
+  type PoolHeartbeat,
   type PoolOrders,
 } from "../../protocol/services/pool-routes.ts";
 import { makeInvitation } from "../connection/invitation.ts";
@@ -22,7 +22,7 @@ import { withoutSecrets } from "../../sdk/secret-names.ts";
 
 export interface PoolOptions {
   readonly pool: string;
-  readonly terms: Pick<PoolBeat, "min" | "max" | "amounts" | "labels">;
+  readonly terms: Pick<PoolHeartbeat, "min" | "max" | "amounts" | "labels">;
   readonly scripts: Readonly<Record<Script["kind"], string>>;
   readonly client: Client;
   readonly env: Io["env"];
@@ -74,7 +74,7 @@ export class PoolServer {
       await this.#endTenure();
       // Without a goodbye, the next command only has to wait for the lease.
       if (keeper)
-        await this.#beat("stopping", keeper, AbortSignal.timeout(goodbyeMs)).catch(() => {});
+        await this.#heartbeat("stopping", keeper, AbortSignal.timeout(goodbyeMs)).catch(() => {});
     }
   }
 
@@ -84,7 +84,7 @@ export class PoolServer {
     const keeper = this.#tenure?.keeper;
     const sentAt = performance.now();
     try {
-      const answer = await this.#beat(keeper ? "serving" : "waiting", keeper, signal);
+      const answer = await this.#heartbeat(keeper ? "serving" : "waiting", keeper, signal);
       if (answer.kind === "serving") return this.#follow(answer, sentAt);
       await this.#endTenure();
       const other =
@@ -99,12 +99,22 @@ export class PoolServer {
     }
   }
 
-  #beat(state: PoolBeat["state"], keeper: MachineReconciler | undefined, signal: AbortSignal) {
+  #heartbeat(
+    state: PoolHeartbeat["state"],
+    keeper: MachineReconciler | undefined,
+    signal: AbortSignal,
+  ) {
     const { client, pool, terms, times } = this.#options;
-    const beat = { command: this.#command, on: idOfHost(), state, ...terms, ...keeper?.report() };
-    // A beat says that its command still has the lease, so it must not be repeated for long.
+    const heartbeat = {
+      command: this.#command,
+      on: idOfHost(),
+      state,
+      ...terms,
+      ...keeper?.report(),
+    };
+    // A heartbeat says that its command still has the lease, so it must not be repeated for long.
     const retryMs = Math.min(times.poolLeaseMs / 4, goodbyeMs);
-    return unlessAborted(client.poolBeat(pool, beat, { signal, retryMs }), signal);
+    return unlessAborted(client.poolBeat(pool, heartbeat, { signal, retryMs }), signal);
   }
 
   #follow(orders: PoolOrders, sentAt: number): void {

@@ -63,8 +63,8 @@ export async function mapSubmit(cli: Cli, work: MapWork, flags: SubmitFlags): Pr
         labels: { ...settings.labels, ...allowing, [resumeLabel]: label },
         onJob: (job) => {
           // The requests that send the inputs report any lasting error.
-          const beat = () => void job.view({ signal: sent.signal }).catch(() => {});
-          timer = setInterval(beat, heartbeatMs);
+          const heartbeat = () => void job.view({ signal: sent.signal }).catch(() => {});
+          timer = setInterval(heartbeat, heartbeatMs);
           settings.onJob?.(job);
         },
       });

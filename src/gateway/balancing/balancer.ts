@@ -16,7 +16,7 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { CallOutcome } from "../../protocol/services/calls.ts";
-import type { Beat, Table } from "../../protocol/services/gateway-views.ts";
+import type { Heartbeat, Table } from "../../protocol/services/gateway-views.ts";
 import { badResponse, callBroken, callTimeout, clientStalled } from "./call-errors.ts";
 import { serviceDown, serviceFull, serviceRemoved } from "./call-errors.ts";
 import type { Call, Replica } from "./call.ts";
@@ -38,7 +38,7 @@ export type Failure =
   | { readonly kind: "unreached" | "refused" | "broken" }
   | { readonly kind: "malformed"; readonly fault: string };
 
-export type Report = Pick<Beat, "journalId" | "have" | "calls" | "progressing" | "services">;
+export type Report = Pick<Heartbeat, "journalId" | "have" | "calls" | "progressing" | "services">;
 
 /** How often a line is looked at, and how long a call stays away from a replica at which it failed. */
 const tickMs = 50;

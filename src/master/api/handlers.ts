@@ -5,7 +5,7 @@ import { handleBeginDrill, handleEndDrill } from "./cluster/drills.ts";
 import { handleMasters, handleStepDown } from "./cluster/masters.ts";
 import { handleOverview, handleSeries, type Overview } from "./cluster/overview.ts";
 import { handleQueue, handleQueues, handleSetQueue } from "./cluster/queues.ts";
-import { handleDemand, handlePoolBeat } from "./cluster/pools.ts";
+import { handleDemand, handlePoolHeartbeat } from "./cluster/pools.ts";
 import { handleProbe } from "./cluster/packet-probe.ts";
 import { handleStatus, handleVersion } from "./cluster/status.ts";
 import {
@@ -69,7 +69,7 @@ import {
   handleSetSchedule,
 } from "./schedules/change.ts";
 import { handleSchedule, handleSchedules } from "./schedules/get.ts";
-import { handleGatewayBeat, handleGateways } from "./services/gateways.ts";
+import { handleGatewayHeartbeat, handleGateways } from "./services/gateways.ts";
 import { handleService, handleServices } from "./services/get.ts";
 import { handleRemoveService } from "./services/remove.ts";
 import { handleSetService } from "./services/set.ts";
@@ -220,9 +220,9 @@ const handlers = {
   setService: handleSetService,
   removeService: handleRemoveService,
   gateways: handleGateways,
-  gatewayBeat: handleGatewayBeat,
+  gatewayBeat: handleGatewayHeartbeat,
   demand: handleDemand,
-  poolBeat: handlePoolBeat,
+  poolBeat: handlePoolHeartbeat,
   beginDrill: handleBeginDrill,
   endDrill: handleEndDrill,
   apps: handleApps,

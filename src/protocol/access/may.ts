@@ -23,6 +23,6 @@ export const may = {
   operate: ["operator", "admin"],
   administer: ["admin"],
   work: ["worker", "master"],
-  beat: ["gateway", "master"],
+  heartbeat: ["gateway", "master"],
   replicate: ["master"],
 } as const satisfies Record<string, May>;

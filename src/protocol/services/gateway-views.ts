@@ -7,7 +7,7 @@ import { callBucketsMs, callOutcomes } from "./calls.ts";
 
 const count = z.int().min(0);
 
-/** Counters run from the start of the gateway's process, so a beat that is lost or repeated does no harm. */
+/** Counters run from the start of the gateway's process, so a heartbeat that is lost or repeated does no harm. */
 export const serviceLoadSchema = z.object({
   /** The calls at replicas now, without WebSockets. */
   calls: count,
@@ -24,24 +24,24 @@ export const serviceLoadSchema = z.object({
 });
 export type ServiceLoad = z.infer<typeof serviceLoadSchema>;
 
-export const beatSchema = z.object({
+export const heartbeatSchema = z.object({
   incarnation: z.string().min(1).max(64),
-  /** It rises with each beat of an incarnation. The leader ignores an older one. */
+  /** It rises with each heartbeat of an incarnation. The leader ignores an older one. */
   n: count,
-  /** The time since its start by its own clock. With it, a delayed beat does not look like a burst of calls. */
+  /** The time since its start by its own clock. With it, a delayed heartbeat does not look like a burst of calls. */
   uptimeMs: z.number().min(0).optional(),
   /** The table that the gateway uses. Null and 0 before the first. */
   journalId: z.string().max(256).nullable(),
   have: count,
   port: z.int().min(1).max(65_535),
-  /** The host, or host:port, that others dial. The default is the host that the beat comes from. */
+  /** The host, or host:port, that others dial. The default is the host that the heartbeat comes from. */
   advertise: z.string().max(300).optional(),
   /** `loopback`: plain HTTP on its machine only. `pinned`: also TLS by `pin`. `trusted`: also TLS by --cert. */
   listens: z.enum(["loopback", "pinned", "trusted"]),
   pin: z.string().max(64).optional(),
   /** Its kernel and network (lib/network-id.ts). */
   network: z.string().max(512),
-  /** `stopping`: programs must not be sent here anymore. `gone`: its last beat, with no call left. */
+  /** `stopping`: programs must not be sent here anymore. `gone`: its last heartbeat, with no call left. */
   state: z.enum(["serving", "stopping", "gone"]),
   /** By `replicaId`: the calls that a replica has now, without WebSockets. Replicas without any are left out. */
   calls: z.record(z.string().max(64), count),
@@ -52,7 +52,7 @@ export const beatSchema = z.object({
     .record(z.string().max(128), serviceLoadSchema)
     .refine((all) => Object.keys(all).length <= 2 * limits.servicesMax, "too many services"),
 });
-export type Beat = z.infer<typeof beatSchema>;
+export type Heartbeat = z.infer<typeof heartbeatSchema>;
 
 const tableReplicaSchema = lazyObject(() => ({
   /** See `replicaId`. */

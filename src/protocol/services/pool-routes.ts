@@ -1,4 +1,4 @@
-// What `skein autoscale` says to the leader each second, and what it learns. Each beat is complete, so one that
+// What `skein autoscale` says to the leader each second, and what it learns. Each heartbeat is complete, so one that
 // is lost or repeated does no harm, and a new leader needs nothing from the old one.
 
 import { z } from "zod";
@@ -18,12 +18,12 @@ const machine = count.min(1);
 const some = <T extends z.ZodType>(item: T) =>
   z.array(item).max(limits.poolMachinesMax).default([]);
 
-const poolBeatSchema = z
+const poolHeartbeatSchema = z
   .strictObject({
     /** Tells one run of the command from another, and `on` is its host. */
     command: name,
     on: name,
-    /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last beat. */
+    /** `serving`: a leader has let it serve the pool, less than a lease ago. `stopping`: its last heartbeat. */
     state: z.enum(["waiting", "serving", "stopping"]).default("waiting"),
     min: count,
     max: count,
@@ -44,7 +44,7 @@ const poolBeatSchema = z
       .default(null),
   })
   .refine(({ min, max }) => min <= max, "min must not exceed max");
-export type PoolBeat = z.output<typeof poolBeatSchema>;
+export type PoolHeartbeat = z.output<typeof poolHeartbeatSchema>;
 
 /** A `closed` worker is drained or cordoned. An `away` one may return, and an `ended` one is to be removed. */
 export const memberStates = ["up", "closed", "away", "ended"] as const;
@@ -52,7 +52,7 @@ export type MemberState = (typeof memberStates)[number];
 
 const servingSchema = lazyObject(() => ({
   kind: z.literal("serving"),
-  /** How long after sending this beat the command may run scripts. */
+  /** How long after sending this heartbeat the command may run scripts. */
   leaseMs: z.int(),
   /** How many machines should be up or on their way. */
   wanted: z.int(),
@@ -125,7 +125,7 @@ export const poolRoutes = {
     params: z.object({
       pool: z.string().regex(poolNamePattern, "letters, digits and _ . -, at most 48"),
     }),
-    body: poolBeatSchema,
+    body: poolHeartbeatSchema,
     answer: poolAnswerSchema,
   },
 } as const satisfies Partial<RouteSpecs>;

@@ -6,7 +6,7 @@ import { labels, milliseconds, name } from "../fields.ts";
 import { codeSchema, environmentSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { RouteSpecs } from "../route.ts";
-import { beatSchema, gatewaysSchema, tableSchema } from "./gateway-views.ts";
+import { heartbeatSchema, gatewaysSchema, tableSchema } from "./gateway-views.ts";
 import { envNamePattern } from "./names.ts";
 import { serviceChangedSchema, serviceDetailSchema } from "./service-views.ts";
 import { serviceSchema, serviceWhySchema } from "./service-views.ts";
@@ -106,12 +106,12 @@ export const serviceRoutes = {
     answer: gatewaysSchema,
   },
   gatewayBeat: {
-    may: may.beat,
+    may: may.heartbeat,
     only: "A gateway token is valid only for the gateway that it was issued to.",
     summary: "Report a gateway's status; ?wait=MS waits up to that long for a newer table",
     params: z.object({ gateway: name }),
     query: z.strictObject({ wait }),
-    body: beatSchema,
+    body: heartbeatSchema,
     /** Null if the gateway has the newest table. */
     answer: z.object({ table: tableSchema.nullable() }),
   },

@@ -6,7 +6,10 @@ import type { LogFields, LogLevel } from "../../lib/log.ts";
 import type { DatabaseBinding } from "../../lib/tls/dialer.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
-import { beatWhileInspected, type InspectorBeats } from "../slots/child/inspector-beats.ts";
+import {
+  heartbeatWhileInspected,
+  type InspectorHeartbeats,
+} from "../slots/child/inspector-heartbeats.ts";
 import { type AttemptWatcher, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
 import { serveProducers } from "../slots/child/slot-producers.ts";
 import { SlotOutbox } from "../slots/child/slot-outbox.ts";
@@ -36,7 +39,7 @@ export class HostedRunner {
   readonly rows = new RowBuffer();
   readonly runner: SharedRunner;
   readonly #watcher: RunnerWatcher | undefined;
-  readonly #inspector: InspectorBeats;
+  readonly #inspector: InspectorHeartbeats;
   readonly #stopServing: () => void;
   readonly #stopRefusing: () => void;
   readonly #transports: AttemptTransports;
@@ -65,7 +68,7 @@ export class HostedRunner {
       wake() {},
       isUsedUp: () => false,
     });
-    this.#inspector = beatWhileInspected(outbox, () => this.runner.isIdle);
+    this.#inspector = heartbeatWhileInspected(outbox, () => this.runner.isIdle);
     this.#stopServing = serveProducers(this.runner);
     this.#stopRefusing = refuseAbortedEnqueues(this.runner);
   }

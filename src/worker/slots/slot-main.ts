@@ -16,7 +16,7 @@ import { isAttemptOver, SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { cleanUp, hasCleanUp, withholdSignals } from "./child/app-clean-up.ts";
 import { AppProducer } from "./child/app-producer.ts";
-import { reportInspector } from "./child/inspector-beats.ts";
+import { reportInspector } from "./child/inspector-heartbeats.ts";
 import { killSlot } from "./common/kill-slot.ts";
 import { MemoryHeadroom } from "./child/memory-headroom.ts";
 import { refusalIfOutdated } from "./child/outdated-worker.ts";

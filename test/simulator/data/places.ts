@@ -5,7 +5,7 @@ import { scalingTimes } from "../../../src/autoscaler/times.ts";
 import { isAway, shownState } from "../../../src/core/workers/worker.ts";
 import type { Entry } from "../../../src/core/entry.ts";
 import { Pools } from "../../../src/master/controllers/scaling/pools.ts";
-import type { PoolBeat } from "../../../src/protocol/services/pool-routes.ts";
+import type { PoolHeartbeat } from "../../../src/protocol/services/pool-routes.ts";
 import type { MasterLife } from "../master-life.ts";
 import type { SimWorker } from "../worker.ts";
 import type { SimData } from "../world.ts";
@@ -37,7 +37,7 @@ export class SimPlaces {
   #steady: Set<string>[] = [];
   /** A machine has been replaced, and the cluster has not yet said that all is well again. */
   #isReplacing = false;
-  #removed: PoolBeat["removed"] = [];
+  #removed: PoolHeartbeat["removed"] = [];
 
   constructor(data: SimData) {
     this.#data = data;
@@ -91,7 +91,7 @@ export class SimPlaces {
     world.timeline.after(1_000, "places", () => {
       if (world.calm) return;
       this.#readStatus();
-      if (!this.#isReplacing) this.#beat();
+      if (!this.#isReplacing) this.#heartbeat();
       this.#everySecond();
     });
   }
@@ -114,7 +114,7 @@ export class SimPlaces {
     if (random.chance(0.6)) world.timeline.after(random.pick([0, ms / 2]), "power cut", restart);
   }
 
-  #beat(): void {
+  #heartbeat(): void {
     const { world } = this.#data;
     const life = world.leader?.life;
     const { loop, blobs } = life?.parts ?? {};
@@ -125,8 +125,8 @@ export class SimPlaces {
     this.#pools.set(life, pools);
     const terms = { min: 0, max: world.workers.length, amounts: { cpu: 1_000 }, labels: {} };
     const news = { adding: [], asked: [], removed: this.#removed, trouble: null };
-    const beat = { command: "c", on: "c", state: "serving", ...terms, ...news } as const;
-    pools.beat(poolName, { ...beat, ...news }, { name: "pool" }, (said) => {
+    const heartbeat = { command: "c", on: "c", state: "serving", ...terms, ...news } as const;
+    pools.heartbeat(poolName, { ...heartbeat, ...news }, { name: "pool" }, (said) => {
       // The real route answers only in a leader that the journal has just confirmed.
       if (!said.ok || said.answer.kind !== "serving" || world.leader?.life !== life) return;
       const { workers, warnings } = said.answer;

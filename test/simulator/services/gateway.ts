@@ -1,10 +1,14 @@
-// One process of a gateway: the real balancer, with simulated beats around it. The beats follow
+// One process of a gateway: the real balancer, with simulated heartbeats around it. The heartbeats follow
 // src/gateway/heartbeats.ts, which needs promises: one is always under way, and news goes in another beside it.
 
 import { Balancer } from "../../../src/gateway/balancing/balancer.ts";
-import type { BeatAnswer } from "../../../src/master/controllers/services/service-term.ts";
+import type { HeartbeatAnswer } from "../../../src/master/controllers/services/service-term.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import type { Beat, Table, TableService } from "../../../src/protocol/services/gateway-views.ts";
+import type {
+  Heartbeat,
+  Table,
+  TableService,
+} from "../../../src/protocol/services/gateway-views.ts";
 import { SimApi } from "../api.ts";
 import { Process } from "../process.ts";
 import type { SimServices } from "../world.ts";
@@ -24,8 +28,8 @@ export class SimGateway {
   readonly process: Process;
   readonly balancer: Balancer;
   readonly calls = new Set<OpenCall>();
-  state: Beat["state"] = "serving";
-  /** When a rightful leader last got its newest beat. */
+  state: Heartbeat["state"] = "serving";
+  /** When a rightful leader last got its newest heartbeat. */
   heardAt = -Infinity;
   /** The services for which it has had a ready replica. */
   readonly served = new Set<string>();
@@ -53,7 +57,7 @@ export class SimGateway {
       onNews: () => this.#hurry(),
     });
     world.timeline.trace(`${this.process.name} starts`);
-    this.#keepBeating();
+    this.#sendHeartbeats();
   }
 
   entryOf(service: string): TableService | undefined {
@@ -86,21 +90,21 @@ export class SimGateway {
     const look = () => {
       if (this.calls.size > 0 && clock.now() < until) return void clock.after(200, look);
       this.state = "gone";
-      this.#beat(0, () => {});
+      this.#heartbeat(0, () => {});
       this.kill();
     };
     clock.after(0, look);
   }
 
-  // ── beats ──────────────────────────────────────────────────────────────────────────────
+  // ── heartbeats ──────────────────────────────────────────────────────────────────────────────
 
-  #keepBeating(): void {
+  #sendHeartbeats(): void {
     const { clock } = this.process;
     const began = clock.now();
-    this.#beat(limits.gatewayBeatMs, (hasNewTable) => {
+    this.#heartbeat(limits.gatewayBeatMs, (hasNewTable) => {
       const leftMs = hasNewTable ? 0 : began + pauseMs - clock.now();
-      if (leftMs > 0) clock.after(leftMs, () => this.#keepBeating());
-      else this.#keepBeating();
+      if (leftMs > 0) clock.after(leftMs, () => this.#sendHeartbeats());
+      else this.#sendHeartbeats();
     });
   }
 
@@ -110,44 +114,44 @@ export class SimGateway {
     this.#isTellingNews = true;
     this.process.later(0, "news", () => {
       this.#hasNews = false;
-      this.#beat(0, (hasNewTable) => {
+      this.#heartbeat(0, (hasNewTable) => {
         this.#isTellingNews = false;
         if (hasNewTable || this.#hasNews) this.#hurry();
       });
     });
   }
 
-  #beat(waitMs: number, done: (hasNewTable: boolean) => void): void {
+  #heartbeat(waitMs: number, done: (hasNewTable: boolean) => void): void {
     const own = { incarnation: this.#incarnation, n: ++this.#n, state: this.state };
     const place = { port: 7480, listens: "pinned", network: this.node } as const;
     const uptimeMs = this.process.clock.now();
-    const beat: Beat = { ...own, ...place, uptimeMs, ...this.balancer.report() };
-    this.#onTheWay("beat", () => this.#send(beat, waitMs, done));
+    const heartbeat: Heartbeat = { ...own, ...place, uptimeMs, ...this.balancer.report() };
+    this.#onTheWay("heartbeat", () => this.#send(heartbeat, waitMs, done));
   }
 
-  /** Each beat has a connection of its own. One that loses packets is overtaken by the next. */
+  /** Each heartbeat has a connection of its own. One that loses packets is overtaken by the next. */
   #onTheWay(label: string, arrive: () => void): void {
     const { world, random, knobs } = this.#services;
-    if (world.calm || !random.chance(knobs.lateBeats)) return arrive();
+    if (world.calm || !random.chance(knobs.lateHeartbeats)) return arrive();
     world.timeline.after(random.float() * 3_000, `late ${label}`, arrive);
   }
 
-  #send(beat: Beat, waitMs: number, done: (hasNewTable: boolean) => void): void {
+  #send(heartbeat: Heartbeat, waitMs: number, done: (hasNewTable: boolean) => void): void {
     const { world } = this.#services;
-    const heard = { id: this.node, beat, url: null };
+    const heard = { id: this.node, heartbeat, url: null };
     const answered = (table: Table | null) => {
       if (table) this.#take(table);
-      done(table !== null && table.index > beat.have);
+      done(table !== null && table.index > heartbeat.have);
     };
-    this.#api.ask<BeatAnswer>(
+    this.#api.ask<HeartbeatAnswer>(
       ({ life, services, loop }, reply) => {
         const { term } = services ?? {};
         if (!term) return reply(loop.peek(({ leader }) => notLeading(leader?.addresses[0])));
-        if (life.master === world.leader && beat.n > this.#heardN) {
-          this.#heardN = beat.n;
+        if (life.master === world.leader && heartbeat.n > this.#heardN) {
+          this.#heardN = heartbeat.n;
           this.heardAt = world.timeline.now;
         }
-        term.beat(heard, waitMs, reply);
+        term.heartbeat(heard, waitMs, reply);
       },
       (answer) =>
         this.#onTheWay("answer", () =>
@@ -171,6 +175,6 @@ export class SimGateway {
   }
 }
 
-function notLeading(leader: string | undefined): BeatAnswer {
+function notLeading(leader: string | undefined): HeartbeatAnswer {
   return { ok: false, code: "not_leading", message: "", ...(leader !== undefined && { leader }) };
 }

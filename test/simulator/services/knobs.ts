@@ -21,8 +21,8 @@ export interface ServiceKnobs {
   readonly gatewayFaultMs: number;
   readonly replicaFaultMs: number;
   readonly zoneCutMs: number;
-  /** The share of the beats, and of their answers, that are seconds late. */
-  readonly lateBeats: number;
+  /** The share of the heartbeats, and of their answers, that are seconds late. */
+  readonly lateHeartbeats: number;
   /** The shares of the versions that are bad, that stop first, and that need a scarce card. */
   readonly badShare: number;
   readonly stopFirstShare: number;
@@ -45,7 +45,7 @@ export function drawServiceKnobs(random: Random, { profile }: Knobs): ServiceKno
     gatewayFaultMs: rough([0, 10_000, 40_000]),
     replicaFaultMs: rough([0, 5_000, 20_000]),
     zoneCutMs: mayLoseWorkers ? random.pick([0, 40_000]) : 0,
-    lateBeats: random.pick([0, 0.1, 0.3]),
+    lateHeartbeats: random.pick([0, 0.1, 0.3]),
     badShare: rough([0.1, 0.3, 0.6]),
     stopFirstShare: rough([0, 0.1, 0.5]),
     cardShare: rough([0, 0, 0.3, 0.9]),

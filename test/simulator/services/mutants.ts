@@ -13,7 +13,7 @@ export const serviceMutants: readonly Mutant[] = [
   one(
     "a replica is stopped while it has calls",
     "src/master/controllers/services/service-term.ts",
-    "confirmed >= index && !beat.calls[id]",
+    "confirmed >= index && !heartbeat.calls[id]",
     "confirmed >= index",
     2_000_003,
   ),

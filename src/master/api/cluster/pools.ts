@@ -1,4 +1,4 @@
-// POST /v1/pools/:pool: the beat of `skein autoscale`. GET /v1/demand: the number that other scalers read.
+// POST /v1/pools/:pool: the heartbeat of `skein autoscale`. GET /v1/demand: the number that other scalers read.
 
 import type { DemandView, PoolAnswer } from "../../../protocol/services/pool-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
@@ -13,14 +13,14 @@ export async function handleDemand(
   return readState(master, (state, time) => master.pools.demand(query, state, time));
 }
 
-export async function handlePoolBeat(
+export async function handlePoolHeartbeat(
   { master, reads }: ApiContext,
   { bearer, params, body }: Call<"poolBeat">,
 ): Promise<PoolAnswer> {
   // A leader that was deposed without noticing would not list new workers, and their machines would be removed.
   await reads.ready({ strong: true });
   return new Promise((resolve, reject) => {
-    master.pools.beat(params.pool, body, bearer, (said) =>
+    master.pools.heartbeat(params.pool, body, bearer, (said) =>
       said.ok ? resolve(said.answer) : reject(toError(said)),
     );
   });

@@ -63,10 +63,10 @@ export function linesOverHttp(context: ApiContext, reply: FastifyReply, status =
 
 /** Sends heartbeats until the response is over. */
 export function withPulses({ clock }: ApiContext, body: LineSink): LineSink {
-  const beat = () => {
+  const heartbeat = () => {
     if (body.waiting === 0) body.pushText(" ");
   };
-  body.onStop(onInterval(clock, pulseMs, beat));
+  body.onStop(onInterval(clock, pulseMs, heartbeat));
   return body;
 }
 

@@ -69,7 +69,7 @@ export async function handleOutcomes(
       isStuck,
       onWait: () => body.begin(),
     });
-    const stopPulse = onInterval(context.clock, pulseMs, () => beat(body, format));
+    const stopPulse = onInterval(context.clock, pulseMs, () => heartbeat(body, format));
     body.onStop(() => feed.stop());
     try {
       await copy(feed, format, body);
@@ -108,7 +108,7 @@ async function copy(feed: OutcomeFeed, format: Format, body: BodyStream): Promis
   }
 }
 
-function beat(body: BodyStream, format: Format): void {
+function heartbeat(body: BodyStream, format: Format): void {
   // Every write holds whole records, so a heartbeat never splits one.
   if (!format.pulse || body.over || !body.hasBegun || body.waiting > 0) return;
   // If the reader has just disconnected, the next write notices.

@@ -150,7 +150,7 @@ test("status and why say when the leader hears from no gateway", async () => {
   expect((await why())["reasons"]).toContain(sentence);
   expect((await why())["change"]).toMatchObject([{ command: "skein gateway" }]);
   expect((await world.get("/v1/status")).json["verdict"]).toContain(sentence);
-  await new FakeGateway(world).beat();
+  await new FakeGateway(world).heartbeat();
   expect((await why())["reasons"]).not.toContain(sentence);
 }, 20_000);
 

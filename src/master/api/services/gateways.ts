@@ -1,14 +1,14 @@
-// GET /v1/gateways tells programs where to send calls. POST /v1/gateways/:gateway takes a gateway's beat and
+// GET /v1/gateways tells programs where to send calls. POST /v1/gateways/:gateway takes a gateway's heartbeat and
 // answers with the table. Only the leader knows gateways, so a standby sends both to it.
 
 import { isIP } from "node:net";
 import { isLoopback } from "../../../lib/tls/dialer.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { Beat, GatewaysView } from "../../../protocol/services/gateway-views.ts";
+import type { Heartbeat, GatewaysView } from "../../../protocol/services/gateway-views.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { isSilent } from "../../controllers/services/gateways.ts";
-import type { BeatAnswer, ServiceTerm } from "../../controllers/services/service-term.ts";
+import type { HeartbeatAnswer, ServiceTerm } from "../../controllers/services/service-term.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { isPublic } from "../http/proxied.ts";
@@ -32,9 +32,9 @@ export async function handleGateways(
   return { key: isPublic(request.raw) ? "" : master.services.key, items };
 }
 
-export async function handleGatewayBeat(
+export async function handleGatewayHeartbeat(
   { master, open }: ApiContext,
-  { bearer, params, query, body: beat, request }: Call<"gatewayBeat">,
+  { bearer, params, query, body: heartbeat, request }: Call<"gatewayBeat">,
 ): Promise<RouteResponse<"gatewayBeat">> {
   const id = params.gateway;
   if (bearer.party !== "master" && !master.loop.peek((state) => idsFor(state, bearer.hash)(id))) {
@@ -44,12 +44,16 @@ export async function handleGatewayBeat(
         : `Start the gateway with --id ${bearer.name}.`,
     });
   }
-  const heard = { id, beat, url: urlOf(master, beat, request.socket.remoteAddress ?? "") };
+  const heard = {
+    id,
+    heartbeat,
+    url: urlOf(master, heartbeat, request.socket.remoteAddress ?? ""),
+  };
   const term = termOf(master);
   let leave = () => {};
-  const answer = await new Promise<BeatAnswer>((resolve) => {
+  const answer = await new Promise<HeartbeatAnswer>((resolve) => {
     leave = open.add(() => resolve({ ok: true, table: null }));
-    term.beat(heard, query.wait ?? 0, resolve);
+    term.heartbeat(heard, query.wait ?? 0, resolve);
   });
   leave();
   if (answer.ok) return { table: answer.table };
@@ -65,7 +69,7 @@ function termOf(master: Master): ServiceTerm {
 const addressPattern = /^(\[[\da-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?$/i;
 
 /** @throws SkeinError `invalid` */
-function urlOf({ identity }: Master, { listens, advertise, port }: Beat, remote: string) {
+function urlOf({ identity }: Master, { listens, advertise, port }: Heartbeat, remote: string) {
   if (listens === "loopback") return null;
   const from = remote.replace(/^::ffff:(?=\d+\.)/, "").replace(/%.*/, "");
   // Other machines reach a gateway beside this master as they reach the master.

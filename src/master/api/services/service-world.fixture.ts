@@ -1,12 +1,12 @@
-// Deploys, replicas and gateways for API tests. Requests to the loop stand for workers, and beats over HTTP for
+// Deploys, replicas and gateways for API tests. Requests to the loop stand for workers, and heartbeats over HTTP for
 // gateways.
 
 import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { Beat, Table } from "../../../protocol/services/gateway-views.ts";
+import type { Heartbeat, Table } from "../../../protocol/services/gateway-views.ts";
 import type { ServiceChangeInput } from "../../../protocol/services/service-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { firstBeat } from "../../controllers/services/services.fixture.ts";
+import { firstHeartbeat } from "../../controllers/services/services.fixture.ts";
 import { workerInfo, type Answered, type ApiWorld, type Asked } from "../api-world.fixture.ts";
 
 export const server = { code: { kind: "command" as const, argv: ["node", "server.js"] } };
@@ -74,17 +74,21 @@ export class FakeGateway {
     this.#id = id;
   }
 
-  async beat(more: Partial<Beat> = {}, asked: Asked = {}, waitMs = 0): Promise<Answered> {
+  async heartbeat(more: Partial<Heartbeat> = {}, asked: Asked = {}, waitMs = 0): Promise<Answered> {
     const { journalId = null, index: have = 0 } = this.table ?? {};
-    const beat = { ...firstBeat, n: ++this.#n, journalId, have, ...more };
-    const answer = await this.#world.post(`/v1/gateways/${this.#id}?wait=${waitMs}`, beat, asked);
+    const heartbeat = { ...firstHeartbeat, n: ++this.#n, journalId, have, ...more };
+    const answer = await this.#world.post(
+      `/v1/gateways/${this.#id}?wait=${waitMs}`,
+      heartbeat,
+      asked,
+    );
     // The route's schema describes the answer.
     this.table = (answer.json["table"] as Table | null | undefined) ?? this.table;
     return answer;
   }
 
   /** Takes the newest table and confirms it. */
-  async catchUp(more: Partial<Beat> = {}): Promise<void> {
-    while ((await this.beat(more)).json["table"]);
+  async catchUp(more: Partial<Heartbeat> = {}): Promise<void> {
+    while ((await this.heartbeat(more)).json["table"]);
   }
 }

@@ -60,7 +60,7 @@ describe("a deploy", () => {
     const gateway = new FakeGateway(world);
     await patch(world, "web", server);
     await becomeReady(world);
-    await gateway.beat();
+    await gateway.heartbeat();
     expect(gateway.table?.services[0]?.replicas).toHaveLength(1);
     expect((await patch(world, "web?for=1", {})).json).toMatchObject({ done: false });
     const waiting = patch(world, "web?for=1&wait=60000", {});
@@ -199,7 +199,7 @@ describe("secrets", () => {
       const path = route.slice(4).replace(/\/:(\w+)/g, (_, key: string) => `/${params[key]}`);
       texts.push((await world.get(path)).text);
     }
-    texts.push((await new FakeGateway(world).beat()).text);
+    texts.push((await new FakeGateway(world).heartbeat()).text);
     expect(texts[0]).toContain('"env":["A","B"]');
     expect(texts.filter((text) => /hunter2|sealed1/.test(text))).toEqual([]);
     const batches = await world.journal.readAfter(0);
@@ -230,7 +230,7 @@ describe("secrets", () => {
 describe("a gateway", () => {
   test("gets a table whose grants open the workers' ports to it", async () => {
     await using world = await running({ routes: ["/"] });
-    const { json } = await new FakeGateway(world).beat();
+    const { json } = await new FakeGateway(world).heartbeat();
     const table = tableSchema.parse(json["table"]);
     const key = workerKey(token, "w1", "aaaaaaaaaaaaaaaa");
     expect(checkGrant(key, table.workers[0]?.grant ?? "", Infinity)).toEqual({
@@ -261,9 +261,9 @@ describe("a gateway", () => {
       { url: "https://a.example:443", pin: null },
     ],
     [{ listens: "trusted", advertise: "fd00::1" }, { url: "https://[fd00::1]:7480" }],
-  ] as const)("that says %j is listed with %j", async (beat, listed) => {
+  ] as const)("that says %j is listed with %j", async (heartbeat, listed) => {
     await using world = await ApiWorld.open();
-    await new FakeGateway(world).beat(beat);
+    await new FakeGateway(world).heartbeat(heartbeat);
     expect((await world.get("/v1/gateways")).json["items"]).toMatchObject([listed]);
   });
 
@@ -271,7 +271,7 @@ describe("a gateway", () => {
     "cannot advertise %s",
     async (advertise) => {
       await using world = await ApiWorld.open();
-      const answer = await new FakeGateway(world).beat({ listens: "pinned", advertise });
+      const answer = await new FakeGateway(world).heartbeat({ listens: "pinned", advertise });
       expect(said(answer)).toContain("neither HOST nor HOST:PORT");
     },
   );
@@ -279,13 +279,13 @@ describe("a gateway", () => {
   test("cannot speak for another one", async () => {
     await using world = await ApiWorld.open();
     const g1 = await holder(world, "gateway", "g1");
-    expect((await new FakeGateway(world, "g1").beat({}, g1)).status).toBe(200);
-    expect(said(await new FakeGateway(world, "g2").beat({}, g1))).toContain(
+    expect((await new FakeGateway(world, "g1").heartbeat({}, g1)).status).toBe(200);
+    expect(said(await new FakeGateway(world, "g2").heartbeat({}, g1))).toContain(
       "not valid for gateway g2",
     );
     const shared = await holder(world, "gateway", "all", { shared: true });
-    expect((await new FakeGateway(world, "g2").beat({}, shared)).status).toBe(200);
-    expect((await new FakeGateway(world, "g1").beat({}, shared)).status).toBe(403);
+    expect((await new FakeGateway(world, "g2").heartbeat({}, shared)).status).toBe(200);
+    expect((await new FakeGateway(world, "g1").heartbeat({}, shared)).status).toBe(403);
   });
 
   test("is sent to the leader by a standby, which shows services without their calls", async () => {
@@ -293,7 +293,7 @@ describe("a gateway", () => {
     await using leader = await ApiWorld.open({}, "m1", store);
     await patch(leader, "web", server);
     await using standby = await ApiWorld.open({}, "m2", store);
-    expect((await new FakeGateway(standby).beat()).json["code"]).toBe("not_leading");
+    expect((await new FakeGateway(standby).heartbeat()).json["code"]).toBe("not_leading");
     expect((await standby.get("/v1/gateways")).json["code"]).toBe("not_leading");
     expect((await patch(standby, "web?for=1", {})).json["code"]).toBe("not_leading");
     expect((await standby.get("/v1/services")).json["items"]).toMatchObject([{ calls: null }]);
@@ -304,7 +304,7 @@ describe("a gateway", () => {
     const gateway = new FakeGateway(world);
     await gateway.catchUp();
     const web = load({ waiting: 2, outcomes: { ok: 7, full: 1 }, buckets: [0, 0, 7], sumMs: 5 });
-    await gateway.beat({ services: { web } });
+    await gateway.heartbeat({ services: { web } });
     expect((await world.get("/metrics")).text.split("\n")).toEqual(
       expect.arrayContaining([
         'skein_calls_total{service="web",outcome="ok"} 7',

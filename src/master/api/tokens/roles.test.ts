@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { socketsOf } from "../serve.ts";
-import { firstBeat } from "../../controllers/services/services.fixture.ts";
+import { firstHeartbeat } from "../../controllers/services/services.fixture.ts";
 import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
 import { patch, server } from "../services/service-world.fixture.ts";
 import { browserOf, endName, holder, invitation, stateOf } from "./holders.fixture.ts";
@@ -344,7 +344,7 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "POST /v1/schedules/:schedule/run": json({}),
     "PUT /v1/hooks/:hook": json(chat),
     "PATCH /v1/hooks/:hook": json({ paused: true }),
-    "POST /v1/gateways/:gateway": json(firstBeat),
+    "POST /v1/gateways/:gateway": json(firstHeartbeat),
     "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
     "POST /v1/pools/:pool": json({ command: "c", on: "atlas", min: 0, max: 0, amounts: {} }),
     "PUT /v1/drills/:drill": json({ argv: ["true"] }),

@@ -3,8 +3,8 @@
 import { keyRoom, queueRoom } from "../../../core/placement/filters.ts";
 import { isAllowed } from "../../../core/placement/gang-room.ts";
 import type { Job, State } from "../../../core/state.ts";
-import { machineName, type PoolBeat } from "../../../protocol/services/pool-routes.ts";
 import { listed, plural } from "../../../text/format.ts";
+import { machineName, type PoolHeartbeat } from "../../../protocol/services/pool-routes.ts";
 import { fits, roomWithPool, failsToBuild } from "./pool-demand.ts";
 import { keptText, type Pool } from "./pool.ts";
 
@@ -25,7 +25,7 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
   const queue = state.queues.get(job.spec.queue);
   if (!queue || queueRoom(queue) === 0 || keyRoom(state, job) === 0) return [];
   if (state.waiters.jobs.has(job.number) || (job.gang && !isAllowed(state, job))) return [];
-  const { name, beat } = pool;
+  const { name, heartbeat } = pool;
   const members = pool.members(state, time);
   const bad = (text: string) => ({ text, helps: false });
   if (!fits(state, job, pool.shape)) return isServed ? pool.warnings(members).map(bad) : [];
@@ -38,14 +38,14 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
         `Pool ${name} is not adding machines for it, because its environment builds are failing.`,
       ),
     ];
-  const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: beat.max });
+  const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: heartbeat.max });
   if (room !== undefined && room < job.tasks.count) {
-    const most = plural(beat.max, "machine");
+    const most = plural(heartbeat.max, "machine");
     return [
       bad(`Pool ${name} is not adding machines for it: its maximum of ${most} is not enough.`),
     ];
   }
-  const news = beat.trouble ? [bad(failureText(name, beat.trouble))] : [];
+  const news = heartbeat.trouble ? [bad(failureText(name, heartbeat.trouble))] : [];
   const coming = pool.coming(members).map((machine) => machineName(name, machine));
   if (coming.length > 0) {
     const what = `${plural(coming.length, "machine")} (${listed(coming)})`;
@@ -53,16 +53,19 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainCont
     return [...news, { text, helps: true }];
   }
   if (news.length > 0) return news;
-  if (members.length >= beat.max) {
+  if (members.length >= heartbeat.max) {
     return [
-      `Pool ${name} has reached its maximum of ${plural(beat.max, "machine")}.`,
+      `Pool ${name} has reached its maximum of ${plural(heartbeat.max, "machine")}.`,
       ...keptText(members),
     ].map(bad);
   }
   return [{ text: `Pool ${name} will add machines if the work keeps waiting.`, helps: true }];
 }
 
-function failureText(pool: string, { kind, machine }: NonNullable<PoolBeat["trouble"]>): string {
+function failureText(
+  pool: string,
+  { kind, machine }: NonNullable<PoolHeartbeat["trouble"]>,
+): string {
   const name = machineName(pool, machine);
   return kind === "join"
     ? `Pool ${pool} requested ${name}, but it did not join, so it is being replaced.`

@@ -10,8 +10,8 @@ import { isAway } from "../../../core/workers/worker.ts";
 import type { Request } from "../../../core/machine.ts";
 import { words } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
-import type { PoolBeat, PoolOrders } from "../../../protocol/services/pool-routes.ts";
 import { listed } from "../../../text/format.ts";
+import type { PoolHeartbeat, PoolOrders } from "../../../protocol/services/pool-routes.ts";
 import { demandOf, shapeOf, type Shape, type DemandQuery } from "./pool-demand.ts";
 import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
 
@@ -33,7 +33,7 @@ export interface PoolPorts {
 
 export class Pool {
   readonly name: string;
-  beat: PoolBeat;
+  heartbeat: PoolHeartbeat;
   /** What the command says that a machine offers, until one has joined and shows it. */
   shape: Shape;
   readonly #times: ScalingTimes;
@@ -46,14 +46,14 @@ export class Pool {
   #newest: { readonly time: number; readonly warning: string[] } | undefined;
   #reports = 0;
 
-  constructor(name: string, beat: PoolBeat, time: number, ports: PoolPorts) {
+  constructor(name: string, heartbeat: PoolHeartbeat, time: number, ports: PoolPorts) {
     const { times, lastCopiesOn } = ports;
     this.#lastCopiesOn = lastCopiesOn;
     this.#isBuilding = ports.isBuilding;
     this.name = name;
-    this.beat = beat;
-    const total = new Map(Object.entries({ memory: Infinity, ...beat.amounts }));
-    this.shape = { total, labels: beat.labels };
+    this.heartbeat = heartbeat;
+    const total = new Map(Object.entries({ memory: Infinity, ...heartbeat.amounts }));
+    this.shape = { total, labels: heartbeat.labels };
     this.#times = times;
     this.#policy = new MachinePolicy(time, times);
     this.#since = time;
@@ -76,14 +76,14 @@ export class Pool {
   /** The machines that were asked for and have not joined. */
   coming(members: readonly PoolMember[]): number[] {
     const joined = new Set(members.map(({ machine }) => machine));
-    return [...new Set([...this.beat.asked, ...this.beat.adding])].filter(
+    return [...new Set([...this.heartbeat.asked, ...this.heartbeat.adding])].filter(
       (one) => !joined.has(one),
     );
   }
 
-  hear(beat: PoolBeat, look: PoolContext): { orders: PoolOrders; requests: Request[] } {
+  hear(heartbeat: PoolHeartbeat, look: PoolContext): { orders: PoolOrders; requests: Request[] } {
     const { state, time, actor } = look;
-    this.beat = beat;
+    this.heartbeat = heartbeat;
     const members = this.members(state, time);
     for (const member of members) this.#learn(member);
     for (const { isKept, worker } of members) if (isKept) this.#keptAt.set(worker.number, time);
@@ -92,10 +92,10 @@ export class Pool {
     const numbered = (machine: number | undefined) =>
       members.find((one) => one.machine === machine);
     const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
-    const query = { shape: this.shape, up, max: beat.max, time, times: this.#times };
+    const query = { shape: this.shape, up, max: heartbeat.max, time, times: this.#times };
     const { wanted, drain, undrain } = this.#policy.look(time, {
-      min: beat.min,
-      max: beat.max,
+      min: heartbeat.min,
+      max: heartbeat.max,
       members,
       coming: this.coming(members).length,
       ...(look.isStopped
@@ -106,7 +106,7 @@ export class Pool {
       canLeave: (machine) =>
         members.some((one) => one.machine === machine && canLeave(state, one.worker)),
     });
-    const requests = beat.removed.flatMap(({ machine, incarnation }) => {
+    const requests = heartbeat.removed.flatMap(({ machine, incarnation }) => {
       const member = numbered(machine);
       // Its copy may have become the last one while the script ran, but the disk is gone.
       const isRemoved =
@@ -150,10 +150,10 @@ export class Pool {
     const { id, labels } = worker.info;
     this.shape = shapeOf(worker);
     const lacks = [
-      ...Object.entries(this.beat.amounts)
+      ...Object.entries(this.heartbeat.amounts)
         .filter(([name, amount]) => (worker.total.get(name) ?? 0) < amount)
         .map(([name, amount]) => words(name, amount)),
-      ...Object.entries(this.beat.labels)
+      ...Object.entries(this.heartbeat.labels)
         .filter(([name, value]) => labels[name] !== value)
         .map(([name, value]) => `the label ${name}=${value}`),
     ];
@@ -161,7 +161,7 @@ export class Pool {
     this.#newest = { time: worker.registeredTime, warning: lacks.length > 0 ? [text] : [] };
   }
 
-  /** A short task can begin and end between two beats, but its report is counted. */
+  /** A short task can begin and end between two heartbeats, but its report is counted. */
   #hasReported(members: readonly PoolMember[]): boolean {
     const before = this.#reports;
     this.#reports = members.reduce((sum, { worker }) => sum + worker.reports, 0);

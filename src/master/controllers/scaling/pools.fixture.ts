@@ -2,7 +2,7 @@
 
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
 import type { Cluster } from "../../../core/cluster.fixture.ts";
-import type { PoolAnswer, PoolBeat } from "../../../protocol/services/pool-routes.ts";
+import type { PoolAnswer, PoolHeartbeat } from "../../../protocol/services/pool-routes.ts";
 import { Pools } from "./pools.ts";
 
 export function poolsOf(cluster: Cluster, times: ScalingTimes, isStopped = () => false): Pools {
@@ -19,7 +19,7 @@ export function poolsOf(cluster: Cluster, times: ScalingTimes, isStopped = () =>
   });
 }
 
-const plainBeat: PoolBeat = {
+const plainHeartbeat: PoolHeartbeat = {
   command: "c1",
   on: "atlas",
   state: "serving",
@@ -33,13 +33,17 @@ const plainBeat: PoolBeat = {
   trouble: null,
 };
 
-export function beatOf(pools: Pools, beat: Partial<PoolBeat> = {}, pool = "gpu"): PoolAnswer {
+export function heartbeatOf(
+  pools: Pools,
+  heartbeat: Partial<PoolHeartbeat> = {},
+  pool = "gpu",
+): PoolAnswer {
   let answer: PoolAnswer | undefined;
-  pools.beat(pool, { ...plainBeat, ...beat }, { name: "olga" }, (said) => {
+  pools.heartbeat(pool, { ...plainHeartbeat, ...heartbeat }, { name: "olga" }, (said) => {
     if (!said.ok) throw new Error(said.message);
     answer = said.answer;
   });
-  if (!answer) throw new Error("the beat was not answered");
+  if (!answer) throw new Error("the heartbeat was not answered");
   return answer;
 }
 

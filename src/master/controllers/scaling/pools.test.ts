@@ -6,16 +6,16 @@ import type { Job } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { type Rate } from "../../../protocol/model.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
-import type { PoolBeat } from "../../../protocol/services/pool-routes.ts";
-import { beatOf, elect, poolsOf } from "./pools.fixture.ts";
+import type { PoolHeartbeat } from "../../../protocol/services/pool-routes.ts";
+import { heartbeatOf, elect, poolsOf } from "./pools.fixture.ts";
 import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 
 /** The pool `gpu`, whose machines have two cores. They join only when the test says so. */
-function pool(terms: Partial<PoolBeat> = {}, isStopped = () => false) {
+function pool(terms: Partial<PoolHeartbeat> = {}, isStopped = () => false) {
   const cluster = new ServiceCluster();
   const pools = poolsOf(cluster, scalingTimes(), isStopped);
-  const orders = (beat: Partial<PoolBeat> = {}) => {
-    const answer = beatOf(pools, { ...terms, ...beat });
+  const orders = (heartbeat: Partial<PoolHeartbeat> = {}) => {
+    const answer = heartbeatOf(pools, { ...terms, ...heartbeat });
     if (answer.kind === "waiting") throw new Error("another command serves the pool");
     return answer;
   };
@@ -259,7 +259,7 @@ describe("a pool shrinks", () => {
     }
   });
 
-  test("not while short tasks come and go between its beats", () => {
+  test("not while short tasks come and go between its heartbeats", () => {
     const { cluster, pass, join } = pool();
     const worker = join(1);
     for (let n = 0; n < 5; n++) {
@@ -344,10 +344,10 @@ describe("one command serves a pool", () => {
   test("until it has been silent for the lease", () => {
     const { cluster, pools, orders } = pool();
     cluster.wait(limits.poolLeaseMs - 1);
-    expect(beatOf(pools, second)).toEqual({ kind: "waiting", on: "atlas" });
+    expect(heartbeatOf(pools, second)).toEqual({ kind: "waiting", on: "atlas" });
     cluster.wait(1);
     expect(orders(second).kind).toBe("serving");
-    expect(beatOf(pools)).toEqual({ kind: "waiting", on: "borealis" });
+    expect(heartbeatOf(pools)).toEqual({ kind: "waiting", on: "borealis" });
   });
 
   test("until it says goodbye", () => {
@@ -359,19 +359,19 @@ describe("one command serves a pool", () => {
   test("also under a new leader, even if another command reaches that one first", () => {
     const { cluster, pools } = pool();
     elect(cluster);
-    expect(beatOf(pools, second)).toEqual({ kind: "waiting", on: null });
-    expect(beatOf(pools).kind).toBe("serving");
+    expect(heartbeatOf(pools, second)).toEqual({ kind: "waiting", on: null });
+    expect(heartbeatOf(pools).kind).toBe("serving");
   });
 });
 
 test("a leader knows a limited number of pools, and forgets the silent ones to make room", () => {
   const { cluster, pools } = pool();
-  for (let n = 1; n < limits.poolsMax; n++) beatOf(pools, {}, `pool${n}`);
-  expect(() => beatOf(pools, {}, "more")).toThrow(
+  for (let n = 1; n < limits.poolsMax; n++) heartbeatOf(pools, {}, `pool${n}`);
+  expect(() => heartbeatOf(pools, {}, "more")).toThrow(
     "The cluster has reached its limit of 100 pools.",
   );
   cluster.wait(limits.poolLeaseMs);
-  expect(beatOf(pools, {}, "more").kind).toBe("serving");
+  expect(heartbeatOf(pools, {}, "more").kind).toBe("serving");
 });
 
 test.each([

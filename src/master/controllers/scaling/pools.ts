@@ -1,4 +1,4 @@
-// The pools whose commands this leader hears. It has no timer: everything happens in the beats of those commands,
+// The pools whose commands this leader hears. It has no timer: everything happens in the heartbeats of those commands,
 // so a pool without a command neither grows nor shrinks. Nothing of it is journaled, except for the drains.
 
 import { Lease } from "../../../autoscaler/lease.ts";
@@ -12,7 +12,7 @@ import {
   type DemandAsked,
   type DemandView,
   type PoolAnswer,
-  type PoolBeat,
+  type PoolHeartbeat,
 } from "../../../protocol/services/pool-routes.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { DemandGauge } from "./demand-gauge.ts";
@@ -25,7 +25,7 @@ export interface PoolsPorts extends PoolPorts {
   isStopped(): boolean;
 }
 
-type BeatAnswer = Answer<{ readonly answer: PoolAnswer }>;
+type HeartbeatAnswer = Answer<{ readonly answer: PoolAnswer }>;
 
 interface LeasedPool {
   readonly lease: Lease;
@@ -44,13 +44,18 @@ export class Pools {
   }
 
   /** Only a leader may be asked. */
-  beat(name: string, beat: PoolBeat, actor: Actor, done: (answer: BeatAnswer) => void): void {
+  heartbeat(
+    name: string,
+    heartbeat: PoolHeartbeat,
+    actor: Actor,
+    done: (answer: HeartbeatAnswer) => void,
+  ): void {
     const { loop } = this.#ports;
     const isStopped = this.#ports.isStopped();
     loop.read(
-      (state, time) => this.#hear(name, beat, { state, time, actor, isStopped }),
+      (state, time) => this.#hear(name, heartbeat, { state, time, actor, isStopped }),
       ({ answer, requests = [] }) => {
-        // The next beat finds whatever a refused request has left undone.
+        // The next heartbeat finds whatever a refused request has left undone.
         for (const request of requests) loop.request(request, 256, () => {});
         done(answer);
       },
@@ -95,9 +100,9 @@ export class Pools {
 
   #hear(
     name: string,
-    beat: PoolBeat,
+    heartbeat: PoolHeartbeat,
     look: PoolContext,
-  ): { answer: BeatAnswer; requests?: Request[] } {
+  ): { answer: HeartbeatAnswer; requests?: Request[] } {
     const { state, time } = look;
     if (state.term !== this.#term) this.#known.clear();
     this.#term = state.term;
@@ -113,12 +118,14 @@ export class Pools {
       };
     }
     const before = known.pool;
-    if (!known.lease.take(time, beat)) {
-      return { answer: { ok: true, answer: { kind: "waiting", on: before?.beat.on ?? null } } };
+    if (!known.lease.take(time, heartbeat)) {
+      return {
+        answer: { ok: true, answer: { kind: "waiting", on: before?.heartbeat.on ?? null } },
+      };
     }
-    const isSame = before?.beat.command === beat.command;
-    known.pool = isSame ? before : new Pool(name, beat, time, this.#ports);
-    const { orders, requests } = known.pool.hear(beat, look);
+    const isSame = before?.heartbeat.command === heartbeat.command;
+    known.pool = isSame ? before : new Pool(name, heartbeat, time, this.#ports);
+    const { orders, requests } = known.pool.hear(heartbeat, look);
     return { answer: { ok: true, answer: orders }, requests };
   }
 

@@ -1,26 +1,26 @@
-// The gateways as one term's leader knows them: by their beats alone (G2).
+// The gateways as one term's leader knows them: by their heartbeats alone (G2).
 //
 // - A gateway is one process. After a restart the old one may still finish its calls, so both count.
-// - Beats are numbered and complete, so one that is late or repeated changes nothing.
+// - Heartbeats are numbered and complete, so one that is late or repeated changes nothing.
 // - A gateway has confirmed a table only if this leader has sent it that table. An index from anywhere else
 //   may belong to another history, if an older copy of the journal was put back.
 
 import { refuse, type Answer } from "../../../core/refusal.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { Beat, GatewaysView } from "../../../protocol/services/gateway-views.ts";
+import type { Heartbeat, GatewaysView } from "../../../protocol/services/gateway-views.ts";
 
-export interface ReceivedBeat {
+export interface ReceivedHeartbeat {
   readonly id: string;
-  readonly beat: Beat;
+  readonly heartbeat: Heartbeat;
   /** Where other machines reach the gateway, or null if they do not. */
   readonly url: string | null;
 }
 
 export interface Gateway {
   readonly id: string;
-  /** Its newest beat. */
-  beat: Beat;
+  /** Its newest heartbeat. */
+  heartbeat: Heartbeat;
   url: string | null;
   heardAt: number;
   /** The index of the last table that this leader has sent it, and of the last that it has confirmed, or 0. */
@@ -28,15 +28,15 @@ export interface Gateway {
   confirmed: number;
 }
 
-export type BeatOutcome =
+export type HeartbeatOutcome =
   | { readonly kind: "late" | "repeated"; readonly gateway: Gateway }
-  /** `before` is its previous beat, if this leader has heard one. */
-  | { readonly kind: "new"; readonly gateway: Gateway; readonly before: Beat | undefined };
+  /** `before` is its previous heartbeat, if this leader has heard one. */
+  | { readonly kind: "new"; readonly gateway: Gateway; readonly before: Heartbeat | undefined };
 
 export class Gateways {
   readonly #clock: Clock;
   readonly #journalId: string;
-  /** In the order of their first beats. One that is gone stays, so that a late beat cannot bring it back. */
+  /** In the order of their first heartbeats. One that is gone stays, so that a late heartbeat cannot bring it back. */
   readonly #all = new Map<string, Gateway>();
 
   constructor(clock: Clock, journalId: string) {
@@ -48,32 +48,33 @@ export class Gateways {
     return this.#all.size === 0;
   }
 
-  hear({ id, beat, url }: ReceivedBeat): Answer<BeatOutcome> {
-    const key = `${id} ${beat.incarnation}`;
+  hear({ id, heartbeat, url }: ReceivedHeartbeat): Answer<HeartbeatOutcome> {
+    const key = `${id} ${heartbeat.incarnation}`;
     const heardAt = this.#clock.now();
     const gateway = this.#all.get(key);
     if (!gateway) {
       if (!this.#makeRoom()) return tooMany();
-      const first = { id, beat, url, heardAt, sent: 0, confirmed: 0 };
+      const first = { id, heartbeat, url, heardAt, sent: 0, confirmed: 0 };
       this.#all.set(key, first);
       return { ok: true, kind: "new", gateway: first, before: undefined };
     }
-    const before = gateway.beat;
-    if (beat.n < before.n || before.state === "gone") return { ok: true, kind: "late", gateway };
+    const before = gateway.heartbeat;
+    if (heartbeat.n < before.n || before.state === "gone")
+      return { ok: true, kind: "late", gateway };
     gateway.heardAt = heardAt;
-    if (beat.n === before.n) return { ok: true, kind: "repeated", gateway };
-    Object.assign(gateway, { beat, url });
+    if (heartbeat.n === before.n) return { ok: true, kind: "repeated", gateway };
+    Object.assign(gateway, { heartbeat, url });
     // A gateway may also go back, because it takes a `rewound` table however late that arrives.
-    const isOurs = beat.have === gateway.sent || beat.have === gateway.confirmed;
-    gateway.confirmed = isOurs && beat.journalId === this.#journalId ? beat.have : 0;
+    const isOurs = heartbeat.have === gateway.sent || heartbeat.have === gateway.confirmed;
+    gateway.confirmed = isOurs && heartbeat.journalId === this.#journalId ? heartbeat.have : 0;
     return { ok: true, kind: "new", gateway, before };
   }
 
   /** A silent gateway is never dropped to make room, because it may still send calls. */
   #makeRoom(): boolean {
-    for (const [key, { beat }] of this.#all) {
+    for (const [key, { heartbeat }] of this.#all) {
       if (this.#all.size < limits.gatewaysMax) break;
-      if (beat.state === "gone") this.#all.delete(key);
+      if (heartbeat.state === "gone") this.#all.delete(key);
     }
     return this.#all.size < limits.gatewaysMax;
   }
@@ -84,17 +85,17 @@ export class Gateways {
     for (const [key, gateway] of this.#all) {
       if (this.#silentMs(gateway) < limits.gatewayForgottenMs) continue;
       this.#all.delete(key);
-      if (gateway.beat.state !== "gone") forgotten.push(gateway);
+      if (gateway.heartbeat.state !== "gone") forgotten.push(gateway);
     }
     return forgotten;
   }
 
   /** All that may have calls. */
   known(): Gateway[] {
-    return [...this.#all.values()].filter(({ beat }) => beat.state !== "gone");
+    return [...this.#all.values()].filter(({ heartbeat }) => heartbeat.state !== "gone");
   }
 
-  /** Those whose beats still come. */
+  /** Those whose heartbeats still come. */
   live(): Gateway[] {
     return this.known().filter((one) => this.#silentMs(one) < limits.gatewaySilentMs);
   }
@@ -102,17 +103,17 @@ export class Gateways {
   /** Where programs may send calls. Live gateways come first. */
   listed(tableIndex: number): GatewaysView["items"] {
     // Only one process can listen at an address, so a restarted gateway replaces one that was killed.
-    const serving = this.known().filter(({ beat }) => beat.state === "serving");
+    const serving = this.known().filter(({ heartbeat }) => heartbeat.state === "serving");
     const byAddress = new Map(
-      serving.map((one) => [`${one.beat.network || one.id} ${one.beat.port}`, one]),
+      serving.map((one) => [`${one.heartbeat.network || one.id} ${one.heartbeat.port}`, one]),
     );
     return [...byAddress.values()]
       .map((one) => ({
         id: one.id,
-        localUrl: `http://127.0.0.1:${one.beat.port}`,
-        network: one.beat.network,
+        localUrl: `http://127.0.0.1:${one.heartbeat.port}`,
+        network: one.heartbeat.network,
         url: one.url,
-        pin: one.beat.listens === "pinned" ? (one.beat.pin ?? null) : null,
+        pin: one.heartbeat.listens === "pinned" ? (one.heartbeat.pin ?? null) : null,
         upToDate: one.confirmed >= tableIndex,
         silentMs: Math.round(this.#silentMs(one)),
       }))

@@ -15,6 +15,6 @@ export interface ServicesPorts {
   readonly key: string;
   /** What a gateway shows at the port of a worker. */
   grant(worker: Pick<WorkerInfo, "id" | "incarnation">, gateway: string): string;
-  /** Called for each beat that shows a call of this service waiting for a replica. */
+  /** Called for each heartbeat that shows a call of this service waiting for a replica. */
   onWaiting?(service: string): void;
 }

@@ -44,21 +44,21 @@ describe("a leaving replica stops", () => {
     two.catchUp();
     dismiss();
     one.catchUp();
-    two.beat();
+    two.heartbeat();
     expect(state()).toBe("leaving");
-    two.beat(busy);
+    two.heartbeat(busy);
     expect(state()).toBe("leaving");
-    two.beat();
+    two.heartbeat();
     expect(state()).toBe("stopping");
   });
 
-  test("not because of a late beat from before its last call", () => {
+  test("not because of a late heartbeat from before its last call", () => {
     const { leader, dismiss, state } = serving();
     const gateway = leader.gateway();
     gateway.catchUp();
     dismiss();
     gateway.catchUp(busy);
-    expect(gateway.beat({ n: 2 })).toEqual(noNews);
+    expect(gateway.heartbeat({ n: 2 })).toEqual(noNews);
     expect(state()).toBe("leaving");
   });
 
@@ -69,9 +69,9 @@ describe("a leaving replica stops", () => {
     dismiss();
     leader.gateway("g1", { incarnation: "second" }).catchUp();
     expect(state()).toBe("leaving");
-    old.beat({ state: "gone", n: 100 });
+    old.heartbeat({ state: "gone", n: 100 });
     expect(state()).toBe("stopping");
-    old.beat({ state: "serving", port: 1 });
+    old.heartbeat({ state: "serving", port: 1 });
     expect(leader.term.gateways()).toHaveLength(1);
   });
 
@@ -98,13 +98,13 @@ describe("a leaving replica stops", () => {
   });
 });
 
-describe("a beat that waits", () => {
+describe("a heartbeat that waits", () => {
   function held() {
     const { leader, dismiss } = serving();
     const gateway = leader.gateway();
     gateway.catchUp();
     gateway.answers.length = 0;
-    expect(gateway.beat({}, 60_000)).toBeUndefined();
+    expect(gateway.heartbeat({}, 60_000)).toBeUndefined();
     return { leader, dismiss, gateway };
   }
 
@@ -120,9 +120,9 @@ describe("a beat that waits", () => {
     expect(gateway.answers).toEqual([noNews]);
   });
 
-  test("is answered when its gateway speaks again, so that beats do not pile up", () => {
+  test("is answered when its gateway speaks again, so that heartbeats do not pile up", () => {
     const { leader, gateway } = held();
-    gateway.beat({}, 60_000);
+    gateway.heartbeat({}, 60_000);
     expect(gateway.answers).toEqual([noNews]);
     leader.clock.pass(60_000);
     expect(gateway.answers).toEqual([noNews, noNews]);
@@ -135,11 +135,11 @@ describe("a beat that waits", () => {
   });
 });
 
-test("a beat whose answer was lost gets the table again", () => {
+test("a heartbeat whose answer was lost gets the table again", () => {
   const gateway = serving().leader.gateway();
-  const first = gateway.beat({ n: 1, have: 0, journalId: null });
+  const first = gateway.heartbeat({ n: 1, have: 0, journalId: null });
   expect(first).toMatchObject({ table: { key: "the key" } });
-  expect(gateway.beat({ n: 1, have: 0, journalId: null })).toEqual(first);
+  expect(gateway.heartbeat({ n: 1, have: 0, journalId: null })).toEqual(first);
 });
 
 describe("a gateway that has seen more than the leader", () => {
@@ -148,9 +148,9 @@ describe("a gateway that has seen more than the leader", () => {
   test("gets a rewound table, and has confirmed nothing until it has that one", () => {
     const { leader, dismiss, state } = serving();
     const gateway = leader.gateway();
-    expect(gateway.beat(ahead)).toMatchObject({ table: { rewound: true } });
+    expect(gateway.heartbeat(ahead)).toMatchObject({ table: { rewound: true } });
     dismiss();
-    gateway.beat(ahead);
+    gateway.heartbeat(ahead);
     expect(state()).toBe("leaving");
     gateway.catchUp();
     expect(state()).toBe("stopping");
@@ -159,15 +159,15 @@ describe("a gateway that has seen more than the leader", () => {
   test("gets none from a leader that was deposed without noticing, or that cannot tell", () => {
     const { leader } = serving();
     leader.headTerm = 2;
-    expect(leader.gateway().beat(ahead)).toMatchObject({ code: "not_leading" });
+    expect(leader.gateway().heartbeat(ahead)).toMatchObject({ code: "not_leading" });
     leader.headTerm = new Error("no answer");
-    expect(leader.gateway("g2").beat(ahead)).toMatchObject({ code: "stalled" });
+    expect(leader.gateway("g2").heartbeat(ahead)).toMatchObject({ code: "stalled" });
   });
 
   test("gets the table although its own has the same index, which another history may have given it", () => {
     const { leader } = serving();
     const same = { journalId: "test", have: leader.term.tableIndex };
-    expect(leader.gateway().beat(same)).toMatchObject({ table: { index: same.have } });
+    expect(leader.gateway().heartbeat(same)).toMatchObject({ table: { index: same.have } });
   });
 
   test("gets the newest table again if a late rewound one has replaced it", () => {
@@ -176,13 +176,13 @@ describe("a gateway that has seen more than the leader", () => {
     const { index: older } = gateway.catchUp();
     dismiss();
     const { index } = gateway.catchUp(busy);
-    expect(gateway.beat({ have: older })).toMatchObject({ table: { index } });
+    expect(gateway.heartbeat({ have: older })).toMatchObject({ table: { index } });
   });
 
   test("of another journal gets an ordinary table", () => {
     const { leader } = serving();
     leader.headTerm = new Error("must not be asked");
-    const answer = leader.gateway().beat({ ...ahead, journalId: "before the restore" });
+    const answer = leader.gateway().heartbeat({ ...ahead, journalId: "before the restore" });
     expect(answer).toMatchObject({ table: { journalId: "test" } });
     expect(answer).not.toHaveProperty("table.rewound");
   });
@@ -195,7 +195,7 @@ describe("the list of gateways", () => {
     leader.gateway("silent", { port: 2 }).catchUp();
     leader.clock.pass(limits.gatewaySilentMs);
     leader.gateway("stops", { port: 3, state: "stopping" }).catchUp();
-    leader.gateway("new", { port: 4 }).beat();
+    leader.gateway("new", { port: 4 }).heartbeat();
     leader.gateway("restarted", { port: 1 }).catchUp();
     expect(leader.term.gateways().map(({ id, upToDate }) => [id, upToDate])).toEqual([
       ["restarted", true],
@@ -207,11 +207,11 @@ describe("the list of gateways", () => {
   test("is bounded, and only a gateway that is gone makes room", () => {
     const { leader } = serving();
     const all = Array.from({ length: limits.gatewaysMax }, (_, i) => leader.gateway(`g${i}`));
-    for (const gateway of all) gateway.beat();
+    for (const gateway of all) gateway.heartbeat();
     const late = leader.gateway("late");
-    expect(late.beat()).toMatchObject({ code: "overloaded" });
-    all[7]?.beat({ state: "gone" });
-    expect(late.beat()).toMatchObject({ ok: true });
+    expect(late.heartbeat()).toMatchObject({ code: "overloaded" });
+    all[7]?.heartbeat({ state: "gone" });
+    expect(late.heartbeat()).toMatchObject({ ok: true });
   });
 
   test("is said to be empty only after gateways have had time to find a new leader", () => {
@@ -219,16 +219,16 @@ describe("the list of gateways", () => {
     expect(leader.term.lacksGateway).toBe(false);
     leader.clock.pass(limits.gatewaySilentMs);
     expect(leader.term.lacksGateway).toBe(true);
-    leader.gateway().beat();
+    leader.gateway().heartbeat();
     expect(leader.term.lacksGateway).toBe(false);
   });
 });
 
 test("a deploy does not wait for a gateway that is silent or stopping", () => {
   const { leader } = serving();
-  leader.gateway("g1").beat();
+  leader.gateway("g1").heartbeat();
   expect(leader.term.haveTable(leader.term.tableIndex)).toBe(false);
   leader.clock.pass(limits.gatewaySilentMs);
-  leader.gateway("g2", { state: "stopping" }).beat();
+  leader.gateway("g2", { state: "stopping" }).heartbeat();
   expect(leader.term.haveTable(leader.term.tableIndex)).toBe(true);
 });

@@ -1,4 +1,4 @@
-// One term's work for services: it answers the beats of gateways with the table, and tells the core when a
+// One term's work for services: it answers the heartbeats of gateways with the table, and tells the core when a
 // leaving replica has no calls left (G2).
 //
 // - A gateway learns of a replica only from a leader. One that became ready in this term is therefore known
@@ -16,22 +16,22 @@ import { replicaId } from "../../../protocol/services/calls.ts";
 import type { GatewaysView, Table } from "../../../protocol/services/gateway-views.ts";
 import { redirect } from "../../deciding/loop/inbox.ts";
 import { ReadGate } from "../../deciding/loop/read-gate.ts";
-import { Gateways, type Gateway, type ReceivedBeat } from "./gateways.ts";
+import { Gateways, type Gateway, type ReceivedHeartbeat } from "./gateways.ts";
 import type { ServicesPorts } from "./service-ports.ts";
 import { ServiceTable, type DrainingReplica } from "./table.ts";
 import { Traffic } from "./traffic.ts";
 
 /** The table is null if the gateway has the newest. */
-export type BeatAnswer = Answer<{ readonly table: Table | null }>;
+export type HeartbeatAnswer = Answer<{ readonly table: Table | null }>;
 
-/** A beat that waits for a newer table. */
+/** A heartbeat that waits for a newer table. */
 interface Poll {
-  readonly done: (answer: BeatAnswer) => void;
+  readonly done: (answer: HeartbeatAnswer) => void;
   readonly cancel: CancelTimer;
 }
 
 const tickMs = 1_000;
-const noNews: BeatAnswer = { ok: true, table: null };
+const noNews: HeartbeatAnswer = { ok: true, table: null };
 
 export class ServiceTerm {
   readonly traffic: Traffic;
@@ -47,7 +47,7 @@ export class ServiceTerm {
   #cancelTick: CancelTimer | undefined;
   #hasEnded = false;
 
-  /** `changed` is called after each new table, each beat that brings news of a gateway, and each tick. */
+  /** `changed` is called after each new table, each heartbeat that brings news of a gateway, and each tick. */
   constructor(ports: ServicesPorts, state: State, changed: () => void) {
     this.#ports = ports;
     this.#changed = changed;
@@ -91,45 +91,49 @@ export class ServiceTerm {
     this.#changed();
   }
 
-  #tableFor(gateway: Gateway, more?: Pick<Table, "rewound">): BeatAnswer {
+  #tableFor(gateway: Gateway, more?: Pick<Table, "rewound">): HeartbeatAnswer {
     gateway.sent = this.#table.index;
     return { ok: true, table: { ...this.#table.for(gateway.id, this.#ports), ...more } };
   }
 
-  // ── beats ──────────────────────────────────────────────────────────────────────────────
+  // ── heartbeats ──────────────────────────────────────────────────────────────────────────────
 
   /** Calls `done` once: at once if there is a newer table, and otherwise when one comes or the wait is over. */
-  beat(heard: ReceivedBeat, waitMs: number, done: (answer: BeatAnswer) => void): void {
+  heartbeat(
+    heard: ReceivedHeartbeat,
+    waitMs: number,
+    done: (answer: HeartbeatAnswer) => void,
+  ): void {
     const hearing = this.#gateways.hear(heard);
     if (!hearing.ok) return done(hearing);
     if (hearing.kind === "late") return done(noNews);
     const { gateway } = hearing;
     this.#release(gateway)?.(noNews);
     if (hearing.kind === "new") this.#learn(gateway, hearing.before);
-    if (gateway.beat.state === "gone") return done(noNews);
+    if (gateway.heartbeat.state === "gone") return done(noNews);
     if (gateway.confirmed < this.#table.index) return this.#sendTable(gateway, done);
     if (waitMs === 0) return done(noNews);
-    // A gateway whose beat were held for longer would look silent.
+    // A gateway whose heartbeat were held for longer would look silent.
     const holdMs = Math.min(waitMs, limits.gatewayBeatMs);
     const cancel = this.#ports.clock.after(holdMs, () => this.#release(gateway)?.(noNews));
     this.#polls.set(gateway, { done, cancel });
   }
 
-  #learn(gateway: Gateway, before: ReceivedBeat["beat"] | undefined): void {
-    const { id, beat } = gateway;
-    const isNews = beat.state !== before?.state;
-    if (isNews) this.#ports.log.info(`gateway is ${beat.state}`, { gateway: id });
+  #learn(gateway: Gateway, before: ReceivedHeartbeat["heartbeat"] | undefined): void {
+    const { id, heartbeat } = gateway;
+    const isNews = heartbeat.state !== before?.state;
+    if (isNews) this.#ports.log.info(`gateway is ${heartbeat.state}`, { gateway: id });
     this.traffic.count(gateway, before);
     this.#reportIdle();
     this.#keepTicking();
-    if (isNews || beat.have !== before.have) this.#changed();
-    for (const [service, { waiting }] of Object.entries(beat.services)) {
+    if (isNews || heartbeat.have !== before.have) this.#changed();
+    for (const [service, { waiting }] of Object.entries(heartbeat.services)) {
       if (waiting > 0) this.#ports.onWaiting?.(service);
     }
   }
 
-  #sendTable(gateway: Gateway, done: (answer: BeatAnswer) => void): void {
-    const { journalId, have } = gateway.beat;
+  #sendTable(gateway: Gateway, done: (answer: HeartbeatAnswer) => void): void {
+    const { journalId, have } = gateway.heartbeat;
     const isAhead = journalId === this.#table.journalId && have >= this.#table.index;
     if (!isAhead) return done(this.#tableFor(gateway));
     this.#gate.ready({ strong: true }, (not) => {
@@ -157,7 +161,9 @@ export class ServiceTerm {
     const idle = this.#leaving.filter(({ job, task, attempt, index, readyIndex }) => {
       if (!knowsAll && readyIndex >= 0 && readyIndex <= this.#began.index) return false;
       const id = replicaId(job, task, attempt);
-      return gateways.every(({ confirmed, beat }) => confirmed >= index && !beat.calls[id]);
+      return gateways.every(
+        ({ confirmed, heartbeat }) => confirmed >= index && !heartbeat.calls[id],
+      );
     });
     if (idle.length === 0) return;
     this.#isReporting = true;
@@ -180,26 +186,28 @@ export class ServiceTerm {
 
   /** Whether every live gateway that takes calls has this table or a newer one. */
   haveTable(index: number): boolean {
-    const serving = this.#gateways.live().filter(({ beat }) => beat.state === "serving");
+    const serving = this.#gateways.live().filter(({ heartbeat }) => heartbeat.state === "serving");
     return serving.every(({ confirmed }) => confirmed >= index);
   }
 
   /** What the gateways say about a replica. One that is silent, or not yet known, may have a call there. */
   workAt(replica: string): { readonly hasCalls: boolean; readonly isProgressing: boolean } {
-    const hasCalls = this.#gateways.known().some(({ beat }) => beat.calls[replica]);
+    const hasCalls = this.#gateways.known().some(({ heartbeat }) => heartbeat.calls[replica]);
     return {
       hasCalls: hasCalls || this.#ageMs < limits.gatewayWaitMs,
-      isProgressing: this.#gateways.live().some(({ beat }) => beat.progressing?.includes(replica)),
+      isProgressing: this.#gateways
+        .live()
+        .some(({ heartbeat }) => heartbeat.progressing?.includes(replica)),
     };
   }
 
   /** False in the first moments of a term, when the gateways are still looking for the leader. */
   get lacksGateway(): boolean {
     if (this.#ageMs < limits.gatewaySilentMs) return false;
-    return !this.#gateways.live().some(({ beat }) => beat.state === "serving");
+    return !this.#gateways.live().some(({ heartbeat }) => heartbeat.state === "serving");
   }
 
-  /** Whether a gateway may have calls that its beats do not tell of. */
+  /** Whether a gateway may have calls that its heartbeats do not report. */
   get hasSilentGateway(): boolean {
     return this.#gateways.live().length < this.#gateways.known().length;
   }

@@ -8,11 +8,11 @@ import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
 import { present } from "../../../core/invariants.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
-import type { Beat, ServiceLoad, Table } from "../../../protocol/services/gateway-views.ts";
-import type { BeatAnswer, ServiceTerm } from "./service-term.ts";
+import type { Heartbeat, ServiceLoad, Table } from "../../../protocol/services/gateway-views.ts";
+import type { HeartbeatAnswer, ServiceTerm } from "./service-term.ts";
 import { Services } from "./services.ts";
 
-export const firstBeat: Beat = {
+export const firstHeartbeat: Heartbeat = {
   incarnation: "first",
   n: 0,
   journalId: null,
@@ -136,31 +136,38 @@ export class Leader {
     return replicasOf(state, present(state.services.get(name), name));
   }
 
-  gateway(id = "g1", always: Partial<Beat> = {}): Gateway {
+  gateway(id = "g1", always: Partial<Heartbeat> = {}): Gateway {
     return new Gateway(this, id, always);
   }
 }
 
 class Gateway {
   table: Table | undefined;
-  readonly answers: BeatAnswer[] = [];
+  readonly answers: HeartbeatAnswer[] = [];
   readonly #leader: Leader;
   readonly #id: string;
-  readonly #always: Partial<Beat>;
+  readonly #always: Partial<Heartbeat>;
   #n = 0;
 
-  constructor(leader: Leader, id: string, always: Partial<Beat>) {
+  constructor(leader: Leader, id: string, always: Partial<Heartbeat>) {
     this.#leader = leader;
     this.#id = id;
     this.#always = always;
   }
 
-  /** Returns the answer, or undefined while the beat is held. */
-  beat(more: Partial<Beat> = {}, waitMs = 0): BeatAnswer | undefined {
+  /** Returns the answer, or undefined while the heartbeat is held. */
+  heartbeat(more: Partial<Heartbeat> = {}, waitMs = 0): HeartbeatAnswer | undefined {
     const { journalId = null, index: have = 0 } = this.table ?? {};
-    const beat = { ...firstBeat, n: ++this.#n, journalId, have, ...this.#always, ...more };
-    let own: BeatAnswer | undefined;
-    this.#leader.term.beat({ id: this.#id, beat, url: null }, waitMs, (answer) => {
+    const heartbeat = {
+      ...firstHeartbeat,
+      n: ++this.#n,
+      journalId,
+      have,
+      ...this.#always,
+      ...more,
+    };
+    let own: HeartbeatAnswer | undefined;
+    this.#leader.term.heartbeat({ id: this.#id, heartbeat, url: null }, waitMs, (answer) => {
       this.answers.push((own = answer));
       if (answer.ok && answer.table) this.table = answer.table;
     });
@@ -169,8 +176,9 @@ class Gateway {
   }
 
   /** Takes the newest table and confirms it. */
-  catchUp(more: Partial<Beat> = {}): Table {
-    for (let answer = this.beat(more); answer?.ok && answer.table;) answer = this.beat(more);
+  catchUp(more: Partial<Heartbeat> = {}): Table {
+    for (let answer = this.heartbeat(more); answer?.ok && answer.table;)
+      answer = this.heartbeat(more);
     return present(this.table, "table");
   }
 }

@@ -61,7 +61,7 @@ test("jobs, and workers without replicas, make no new table", () => {
   const idle = leader.worker("w2");
   leader.batch(() => leader.cluster.lose(idle));
   expect(leader.cluster.state.index).toBe(index + 4);
-  expect(gateway.beat()).toEqual({ ok: true, table: null });
+  expect(gateway.heartbeat()).toEqual({ ok: true, table: null });
 });
 
 test("a replica is listed as sick while it is, and no longer once it leaves", () => {

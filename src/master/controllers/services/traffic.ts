@@ -2,13 +2,13 @@
 // people see. None of it is journaled, so each term begins without any.
 
 import type { Clock } from "../../../lib/clock.ts";
-import type { Beat, ServiceLoad } from "../../../protocol/services/gateway-views.ts";
+import type { Heartbeat, ServiceLoad } from "../../../protocol/services/gateway-views.ts";
 import type { ServiceDetailView, ServiceView } from "../../../protocol/services/service-views.ts";
 import { endedIn, noCalls, plus, ratesOf, since, type CallCounts } from "./call-counts.ts";
 import type { Gateway, Gateways } from "./gateways.ts";
 
 export interface Load {
-  /** The average number of calls at replicas or in line, over the latest beats of all live gateways. */
+  /** The average number of calls at replicas or in line, over the latest heartbeats of all live gateways. */
   readonly calls: number;
   readonly waiting: number;
   readonly sockets: number;
@@ -24,13 +24,13 @@ interface Tally {
   readonly series: ServiceDetailView["series"];
 }
 
-/** The average number of calls in one gateway, by service, between two of its beats. */
+/** The average number of calls in one gateway, by service, between two of its heartbeats. */
 interface Averages {
   readonly calls: ReadonlyMap<string, number>;
-  readonly until: { readonly at: number; readonly beat: Beat };
+  readonly until: { readonly at: number; readonly heartbeat: Heartbeat };
 }
 
-/** A gateway beats at once for each new table. An average over so short a time would be noise. */
+/** A gateway sends a heartbeat immediately for each new table. An average over so short a time would be noise. */
 const averageMsMin = 500;
 const ratesTicks = 10;
 const pointTicks = 5;
@@ -59,10 +59,10 @@ export class Traffic {
     }
   }
 
-  /** Counts a gateway's newest beat. The first only sets the base: an earlier leader has counted that much. */
-  count(gateway: Gateway, before: Beat | undefined): void {
-    const { beat } = gateway;
-    for (const [name, load] of Object.entries(beat.services)) {
+  /** Counts a gateway's newest heartbeat. The first only sets the base: an earlier leader has counted that much. */
+  count(gateway: Gateway, before: Heartbeat | undefined): void {
+    const { heartbeat } = gateway;
+    for (const [name, load] of Object.entries(heartbeat.services)) {
       const tally = this.#tallies.get(name);
       if (!tally) continue;
       const gained = before ? since(load, loadIn(before, name) ?? noCalls) : noCalls;
@@ -76,17 +76,17 @@ export class Traffic {
   }
 
   #average(gateway: Gateway): void {
-    const { beat, heardAt } = gateway;
-    // A beat may have been on its way for long, so the gateway's own clock is the better one.
-    const at = beat.uptimeMs ?? heardAt;
+    const { heartbeat, heardAt } = gateway;
+    // A heartbeat may have been on its way for long, so the gateway's own clock is the better one.
+    const at = heartbeat.uptimeMs ?? heardAt;
     const from = this.#averages.get(gateway)?.until;
     if (from && at - from.at < averageMsMin) return;
     const calls = new Map<string, number>();
-    for (const [name, load] of Object.entries(beat.services)) {
-      const busyMs = from && since(load, loadIn(from.beat, name) ?? noCalls).busyMs;
+    for (const [name, load] of Object.entries(heartbeat.services)) {
+      const busyMs = from && since(load, loadIn(from.heartbeat, name) ?? noCalls).busyMs;
       calls.set(name, from ? (busyMs ?? 0) / (at - from.at) : load.calls + load.waiting);
     }
-    this.#averages.set(gateway, { calls, until: { at, beat } });
+    this.#averages.set(gateway, { calls, until: { at, heartbeat } });
   }
 
   /** Called each second, with the number of ready replicas of each service. */
@@ -126,8 +126,8 @@ export class Traffic {
 
   #now(name: string) {
     const sum = { running: 0, waiting: 0, sockets: 0 };
-    for (const { beat } of this.#gateways.live()) {
-      const load = loadIn(beat, name);
+    for (const { heartbeat } of this.#gateways.live()) {
+      const load = loadIn(heartbeat, name);
       sum.running += load?.calls ?? 0;
       sum.waiting += load?.waiting ?? 0;
       sum.sockets += load?.sockets ?? 0;
@@ -137,7 +137,9 @@ export class Traffic {
 
   /** The calls that one replica has now. */
   callsAt(replica: string): number {
-    return this.#gateways.live().reduce((sum, { beat }) => sum + (beat.calls[replica] ?? 0), 0);
+    return this.#gateways
+      .live()
+      .reduce((sum, { heartbeat }) => sum + (heartbeat.calls[replica] ?? 0), 0);
   }
 
   seriesOf(name: string): ServiceDetailView["series"] {
@@ -151,6 +153,6 @@ export class Traffic {
 }
 
 /** A service may be named "constructor". */
-function loadIn({ services }: Beat, name: string): ServiceLoad | undefined {
+function loadIn({ services }: Heartbeat, name: string): ServiceLoad | undefined {
   return Object.hasOwn(services, name) ? services[name] : undefined;
 }

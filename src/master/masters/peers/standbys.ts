@@ -45,7 +45,7 @@ export class Standbys {
   /** The index of this leader's latest batch, if that is a renewal. */
   #renewal: number | undefined;
   #cancelPause: CancelTimer | null = null;
-  #beatAt = 0;
+  #heartbeatAt = 0;
 
   constructor(ports: PeersPorts) {
     this.#ports = ports;
@@ -105,8 +105,8 @@ export class Standbys {
       if (now - session.heardAt > limits.suspectAfterMs)
         this.#drop(session, "it stopped responding");
     }
-    if (now - this.#beatAt < limits.peerBeatMs) return;
-    this.#beatAt = now;
+    if (now - this.#heartbeatAt < limits.peerBeatMs) return;
+    this.#heartbeatAt = now;
     if (this.#leads !== 0) return this.#notifyAll();
     for (const { connection } of this.#byId.values()) connection.send([]);
   }

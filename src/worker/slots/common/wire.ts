@@ -367,7 +367,7 @@ export interface SlotInspector {
   readonly isOpen: boolean;
 }
 
-export const inspectorBeatMs = 250;
+export const inspectorHeartbeatMs = 250;
 
 /** What became of the functions that provisional suspensions have abandoned, by the numbers of their attempts. */
 export interface SlotFollowUps {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
-import { inspectorBeatMs } from "../common/wire.ts";
+import { inspectorHeartbeatMs } from "../common/wire.ts";
 import { PausingClock } from "./pausing-clock.ts";
 
 function world() {
@@ -9,9 +9,9 @@ function world() {
   const timer = { hasFired: false };
   clock.after(10_000, () => (timer.hasFired = true));
   const respondFor = (ms: number) => {
-    for (let passed = 0; passed < ms; passed += inspectorBeatMs) {
+    for (let passed = 0; passed < ms; passed += inspectorHeartbeatMs) {
       clock.heard(true);
-      real.pass(inspectorBeatMs);
+      real.pass(inspectorHeartbeatMs);
     }
   };
   return { real, clock, timer, respondFor };

@@ -2,10 +2,10 @@
 // breakpoint counts toward no timeout (H6). An open inspector alone changes nothing.
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
-import { inspectorBeatMs } from "../common/wire.ts";
+import { inspectorHeartbeatMs } from "../common/wire.ts";
 
 /** This is below `limits.blockedMs`, so a paused slot keeps its place instead of getting a successor. */
-const silenceMs = 2 * inspectorBeatMs;
+const silenceMs = 2 * inspectorHeartbeatMs;
 
 export class PausingClock implements Clock {
   readonly #real: Clock;
@@ -39,7 +39,7 @@ export class PausingClock implements Clock {
       const isPaused = this.#real.now() > this.#stopsAt;
       const leftMs = isPaused || this.#pausedMs > pausedBefore ? dueAt - this.now() : 0;
       if (leftMs <= 0) fire();
-      else cancel = this.#real.after(Math.max(leftMs, isPaused ? inspectorBeatMs : 1), check);
+      else cancel = this.#real.after(Math.max(leftMs, isPaused ? inspectorHeartbeatMs : 1), check);
     };
     let cancel = this.#real.after(delayMs, check);
     return () => cancel();

@@ -3,10 +3,10 @@
 
 import { syncBuiltinESMExports } from "node:module";
 import { clearInterval, setInterval } from "node:timers";
-import { inspectorBeatMs } from "../common/wire.ts";
+import { inspectorHeartbeatMs } from "../common/wire.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 
-export interface InspectorBeats extends Disposable {
+export interface InspectorHeartbeats extends Disposable {
   /** Checks immediately. Call it before user code runs. */
   readonly check: () => void;
   readonly tell: (isOpen: boolean) => void;
@@ -16,10 +16,10 @@ export interface InspectorBeats extends Disposable {
  * This changes nothing in the process. An idle one is woken only once, to find an inspector that was open from its
  * start. One that SIGUSR1 opens later is found with the next attempt, unless the process is at a breakpoint by then.
  */
-export function beatWhileInspected(
+export function heartbeatWhileInspected(
   outbox: Pick<SlotOutbox, "send">,
   isIdle: () => boolean,
-): InspectorBeats {
+): InspectorHeartbeats {
   const inspector = process.features.inspector && process.getBuiltinModule("node:inspector");
   let wasOpen = false;
   const tell = (isOpen: boolean) => {
@@ -29,9 +29,9 @@ export function beatWhileInspected(
   };
   // SIGUSR1 opens it without any event.
   const check = () => tell(inspector && inspector.url() !== undefined);
-  const start = () => setInterval(beat, inspectorBeatMs).unref();
+  const start = () => setInterval(heartbeat, inspectorHeartbeatMs).unref();
   const stop = () => (timer = void clearInterval(timer));
-  const beat = () => {
+  const heartbeat = () => {
     check();
     if (!wasOpen && isIdle()) stop();
   };
@@ -43,7 +43,7 @@ export function beatWhileInspected(
 export function reportInspector(outbox: SlotOutbox, isIdle: () => boolean): () => void {
   if (!process.features.inspector) return () => {};
   const inspector = process.getBuiltinModule("node:inspector");
-  const { check, tell } = beatWhileInspected(outbox, isIdle);
+  const { check, tell } = heartbeatWhileInspected(outbox, isIdle);
   // A task may stop at a breakpoint right after it has opened the inspector, or wait for a debugger inside that call.
   const { open } = inspector;
   const openAndTell: typeof open = (...options) => {
