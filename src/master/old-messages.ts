@@ -16,8 +16,8 @@ type Readers = {
 
 const readers: Readers = {
   WorkerAiling(text) {
-    const ailment = / can start nothing now: (.*?(?:;|(?=\.$)))/s.exec(text)?.[1];
-    return ailment === undefined ? {} : { reason: withoutAdvice(ailment) };
+    const fault = / can start nothing now: (.*?(?:;|(?=\.$)))/s.exec(text)?.[1];
+    return fault === undefined ? {} : { reason: withoutAdvice(fault) };
   },
   WorkerFailing: (text) => ({ isCompared: !text.startsWith("Task") }),
   TaskFailing(text, hint) {
@@ -85,7 +85,7 @@ function numberOf(digits: string): number {
 
 // ── workers and masters of other versions ────────────────────────────────────────────────
 
-/** An ailing worker sends one text, which masters of all versions show. Its advice follows a semicolon. */
-export function withoutAdvice(ailment: string): string {
-  return ailment.split(";", 1)[0] ?? "";
+/** An unhealthy worker sends one text, which masters of all versions show. Its advice follows a semicolon. */
+export function withoutAdvice(fault: string): string {
+  return fault.split(";", 1)[0] ?? "";
 }

@@ -2,7 +2,7 @@ import { beforeEach, expect, test } from "vitest";
 import { HandClock } from "../lib/hand-clock.fixture.ts";
 import { silentLog } from "../lib/log.ts";
 import { jobOf } from "./agent/agent.fixture.ts";
-import { ailmentOf, Health } from "./health.ts";
+import { unhealthyReasonOf, Health } from "./health.ts";
 import type { Slot, SlotHandlers } from "./slots/executor.ts";
 
 let clock: HandClock;
@@ -22,7 +22,7 @@ beforeEach(() => {
       return slot;
     },
   };
-  const onChange = (ails: boolean): void => void changes.push(ails);
+  const onChange = (isUnhealthy: boolean): void => void changes.push(isUnhealthy);
   health = new Health({ clock, executor, log: silentLog, onChange });
 });
 
@@ -39,7 +39,7 @@ function last(): SlotHandlers {
 }
 const trials = (): number => started.filter(({ job }) => job === 0).length;
 const gone = "could not be started: spawn /old/node ENOENT";
-const ailment = "/old/node no longer exists; restart the worker with the installed Node";
+const fault = "/old/node no longer exists; restart the worker with the installed Node";
 
 test("a worker whose slots all fail says why, and is well again by itself", () => {
   start().onExit(gone);
@@ -48,16 +48,16 @@ test("a worker whose slots all fail says why, and is well again by itself", () =
   expect(trials()).toBe(1);
   expect(changes).toEqual([]);
   last().onExit(gone);
-  expect([health.ailing, changes]).toEqual([ailment, [true]]);
+  expect([health.unhealthyReason, changes]).toEqual([fault, [true]]);
   clock.pass(5_000);
   expect(trials()).toBe(2);
   last().onExit(gone);
   clock.pass(5_000);
   last().onReady();
-  expect(health.ailing).toBe(ailment);
+  expect(health.unhealthyReason).toBe(fault);
   last().onOutcomes([]);
   last().onExit("idle");
-  expect([health.ailing, changes]).toEqual([undefined, [true, false]]);
+  expect([health.unhealthyReason, changes]).toEqual([undefined, [true, false]]);
   clock.pass(60_000);
   expect(trials()).toBe(3);
 });
@@ -66,7 +66,7 @@ test("a job whose slots fail alone is no illness of the worker", () => {
   start().onExit("its code could not be fetched");
   start().onExit("its code could not be fetched");
   last().onOutcomes([]);
-  expect([health.ailing, changes, trials()]).toEqual([undefined, [], 1]);
+  expect([health.unhealthyReason, changes, trials()]).toEqual([undefined, [], 1]);
 });
 
 test("a slot that gives back its work, and runs none, is a doubt too", () => {
@@ -111,12 +111,14 @@ test.each([
     "it cannot start more processes (ulimit -u, or memory)",
   ],
 ])("%s", (reason, said) => {
-  expect(ailmentOf(reason)).toBe(said);
+  expect(unhealthyReasonOf(reason)).toBe(said);
 });
 
 test("what is not known is told as it is, alike for every slot", () => {
   const reasonOf = (slot: string) =>
     `EACCES: permission denied, mkdir '/data/slots/${slot}'\n at x`;
-  expect(ailmentOf(reasonOf("-1-0a1b"))).toBe("EACCES: permission denied, mkdir '/data/slots");
-  expect(ailmentOf(reasonOf("-2-ffff"))).toBe(ailmentOf(reasonOf("-1-0a1b")));
+  expect(unhealthyReasonOf(reasonOf("-1-0a1b"))).toBe(
+    "EACCES: permission denied, mkdir '/data/slots",
+  );
+  expect(unhealthyReasonOf(reasonOf("-2-ffff"))).toBe(unhealthyReasonOf(reasonOf("-1-0a1b")));
 });

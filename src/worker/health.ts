@@ -2,8 +2,8 @@
 // or its user has hit the process limit. The agent decides what to do about it.
 //
 // A failing slot does not prove that the worker is unhealthy, because the job may be at fault. Consecutive failures
-// therefore only trigger a probe (a "trial"), which runs a minimal command. The worker is marked as ailing if that
-// fails too. An ailing worker runs no tasks that could show its recovery, so the probe repeats until it succeeds.
+// therefore only trigger a probe (a "trial"), which runs a minimal command. The worker is marked as unhealthy if that
+// fails too. An unhealthy worker runs no tasks that could show its recovery, so the probe repeats until it succeeds.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";
@@ -15,7 +15,7 @@ export interface HealthOptions {
   readonly clock: Clock;
   readonly executor: Executor;
   readonly log: Log;
-  readonly onChange: (ails: boolean) => void;
+  readonly onChange: (isUnhealthy: boolean) => void;
 }
 
 /** A trial starts after this many consecutive slots exit without running anything. */
@@ -49,7 +49,7 @@ export class Health implements Executor {
   #trials = 0;
   #trial: Slot | undefined;
   #timer: CancelTimer | undefined;
-  #ailing: string | undefined;
+  #unhealthyReason: string | undefined;
   #stopped = false;
 
   constructor(options: HealthOptions) {
@@ -57,8 +57,8 @@ export class Health implements Executor {
   }
 
   /** Why no slot can start here, or undefined if the worker is healthy. */
-  get ailing(): string | undefined {
-    return this.#ailing;
+  get unhealthyReason(): string | undefined {
+    return this.#unhealthyReason;
   }
 
   /** Starts a slot and watches whether it runs anything. */
@@ -120,9 +120,9 @@ export class Health implements Executor {
 
   #judge(reason: string | undefined): void {
     const { log, onChange, clock } = this.#o;
-    const before = this.#ailing;
-    this.#ailing = reason === undefined ? undefined : ailmentOf(reason);
-    if (this.#ailing === undefined) {
+    const before = this.#unhealthyReason;
+    this.#unhealthyReason = reason === undefined ? undefined : unhealthyReasonOf(reason);
+    if (this.#unhealthyReason === undefined) {
       this.#doubts = 0;
       this.#trials = 0;
       if (before === undefined) return;
@@ -133,17 +133,17 @@ export class Health implements Executor {
         this.#timer = undefined;
         this.#try();
       });
-      if (before === this.#ailing) return;
+      if (before === this.#unhealthyReason) return;
       log.warn("worker cannot start tasks; returning them until it recovers", { reason });
     }
-    onChange(this.#ailing !== undefined);
+    onChange(this.#unhealthyReason !== undefined);
   }
 }
 
-const ailmentCharsMax = 200;
+const reasonCharsMax = 200;
 
 /** Explains why a slot could not start. The text omits the slot's folder, so it is the same for every slot. */
-export function ailmentOf(reason: string): string {
+export function unhealthyReasonOf(reason: string): string {
   const [, node] = /spawn (\/.*) ENOENT/.exec(reason) ?? [];
   if (node !== undefined)
     return `${node} no longer exists; restart the worker with the installed Node`;
@@ -154,5 +154,5 @@ export function ailmentOf(reason: string): string {
     return "it cannot start more processes (ulimit -u, or memory)";
   }
   const [first = ""] = reason.split("\n", 1);
-  return first.replace(/\/slots\/-?\d+-[0-9a-f]+\S*/, "/slots").slice(0, ailmentCharsMax);
+  return first.replace(/\/slots\/-?\d+-[0-9a-f]+\S*/, "/slots").slice(0, reasonCharsMax);
 }

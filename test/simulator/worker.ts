@@ -144,7 +144,7 @@ export class WorkerLife {
         send,
         close: (session, reason) => this.#sessions.get(session)?.end(reason),
         defer: (fire) => this.process.later(0, "agent turn", fire),
-        machine: () => this.#condition(app?.ailing),
+        machine: () => this.#condition(app?.unhealthyReason),
         position: () => this.#seen.position,
         onExit: (reason) => this.#exited(reason),
       },
@@ -154,11 +154,11 @@ export class WorkerLife {
     for (const master of world.masters) this.#dial(master, 0);
   }
 
-  #condition(ailing: string | undefined) {
+  #condition(unhealthyReason: string | undefined) {
     const unstored = this.#world.apps?.rooms?.waitsIn(this.process) ?? [];
     return {
       ...plenty,
-      ...(ailing !== undefined && { ailing }),
+      ...(unhealthyReason !== undefined && { ailing: unhealthyReason }),
       ...(unstored.length > 0 && { unstored }),
     };
   }
@@ -168,7 +168,7 @@ export class WorkerLife {
     const slots: AppSlots | undefined =
       apps &&
       appSlotsOf(apps, this.executor, {
-        onAiling: () => this.agent.ails(slots?.ailing !== undefined),
+        onHealthChange: () => this.agent.setUnhealthy(slots?.unhealthyReason !== undefined),
         onVersion: () => this.#registerAgain("it has a new version"),
       });
     return slots;
@@ -196,9 +196,9 @@ export class WorkerLife {
 
   /** The application of a hosted worker blocks its event loop. */
   block(ms: number): void {
-    const set = (ailing: string | undefined) => {
-      if (this.host) this.host.ailing = ailing;
-      this.agent.ails(ailing !== undefined);
+    const set = (unhealthyReason: string | undefined) => {
+      if (this.host) this.host.unhealthyReason = unhealthyReason;
+      this.agent.setUnhealthy(unhealthyReason !== undefined);
     };
     this.process.enter("blocks", () => set("its event loop is blocked"));
     this.process.clock.after(ms, () => set(undefined));

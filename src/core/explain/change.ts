@@ -65,7 +65,7 @@ export function smallestChange(
   state: State,
   job: Job,
   line: InLine,
-  ailing: UnhealthyWorkers,
+  unhealthy: UnhealthyWorkers,
 ): readonly Change[] {
   // No change helps until other attempts with the same concurrency key have ended.
   if (keyLimitRoom(state, job) === 0) return [];
@@ -76,12 +76,12 @@ export function smallestChange(
   const running = runningOf(queue);
   const full = runningMax > 0 && running >= runningMax;
   if (full) steps.push({ kind: "runningMax", queue: queue.name, to: running + 1 });
-  const all = refusalsOf(state, job, ailing);
+  const all = refusalsOf(state, job, unhealthy);
   if (all.some(({ by }) => by.length === 0)) return steps;
   // Only some workers would help, and the explanation says which.
   if (all.some(({ by }) => by.includes("version") || by.includes("trial"))) return steps;
   const able = all.filter((one) => isAble(one) && !drains(one.worker));
-  if (able.length === 0) return [...steps, changeOfWorkers(state, job, all, ailing)];
+  if (able.length === 0) return [...steps, changeOfWorkers(state, job, all, unhealthy)];
   if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;
   const ordinary = able.filter(({ worker }) => !worker.hosted);
   if (ordinary.length === 0) return changeOfPermits(job, able, line);
@@ -97,11 +97,11 @@ interface Refused {
   readonly by: readonly string[];
 }
 
-function refusalsOf(state: State, job: Job, ailing: UnhealthyWorkers): Refused[] {
+function refusalsOf(state: State, job: Job, unhealthy: UnhealthyWorkers): Refused[] {
   const own = classFor(state, job);
   return [...state.workers.values()]
     .filter((worker) => worker.state !== "gone" && worker.state !== "lost")
-    .filter((worker) => isOnSameSide(job, worker) && !ailing.has(worker.number))
+    .filter((worker) => isOnSameSide(job, worker) && !unhealthy.has(worker.number))
     .map((worker) => {
       const by = workerFilters.filter((one) => one.refuses(state, job, own, worker) !== undefined);
       return { worker, by: by.map(({ name }) => name) };
@@ -153,7 +153,7 @@ function changeOfWorkers(
   state: State,
   job: Job,
   all: readonly Refused[],
-  ailing: UnhealthyWorkers,
+  unhealthy: UnhealthyWorkers,
 ): Change {
   const idle = all.filter(({ worker }) => worker.activeCount === 0 && worker.aheadCount === 0);
   const drained = idle.find((one) => isAble(one) && drains(one.worker));
@@ -163,10 +163,10 @@ function changeOfWorkers(
   if (app !== undefined) return { kind: "host", app, task, labels: needs.required };
   const unlabelled = idle.find(({ by, worker }) => by.join() === "labels" && !worker.hosted);
   // If the right worker exists but is unhealthy, the labels of the others are not the mistake.
-  const isRightOneAiling = [...state.workers.values()].some(
-    (worker) => ailing.has(worker.number) && couldEverRun(state, job, worker),
+  const isRightOneUnhealthy = [...state.workers.values()].some(
+    (worker) => unhealthy.has(worker.number) && couldEverRun(state, job, worker),
   );
-  if (unlabelled && !isRightOneAiling) {
+  if (unlabelled && !isRightOneUnhealthy) {
     const { info } = unlabelled.worker;
     // A worker finds its tools again by itself.
     const given = Object.entries(info.labels).filter((label) => !toolWords(...label));

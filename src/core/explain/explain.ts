@@ -67,7 +67,7 @@ export interface WorkerFacts extends WaitWords {
   /** Whether the attempt is running. */
   readonly started?: boolean;
   /** Workers that cannot start anything: worker number → reason. */
-  readonly ailing?: ReadonlyMap<number, string>;
+  readonly unhealthy?: ReadonlyMap<number, string>;
   /** The reason that the result of a finished attempt cannot be stored yet. */
   readonly unstored?: string | undefined;
   /** The reason that a running attempt is stalled. */
@@ -171,9 +171,9 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
     const text = `It ${does} on worker ${id}, and its timeouts are paused: ${stalled}.`;
     return [reason("stalled", text, [id])];
   }
-  const ails = said.ailing?.get(worker?.number ?? 0);
-  if (ails !== undefined && started !== true) {
-    const text = `It is assigned to worker ${id}, which cannot start tasks and will return it: ${ails}.`;
+  const unhealthyReason = said.unhealthy?.get(worker?.number ?? 0);
+  if (unhealthyReason !== undefined && started !== true) {
+    const text = `It is assigned to worker ${id}, which cannot start tasks and will return it: ${unhealthyReason}.`;
     return [reason("ailing", text, [id])];
   }
   const silent = worker?.state === "suspect";
@@ -367,7 +367,7 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
   if (filling !== undefined) reasons.push(reason("batch", filling));
   for (const charge of blockersOf(state, job, task, time))
     reasons.push(reason("limit", blockerText(state, charge, time)));
-  const lacking = job.gang && roomText(state, job, time, said.ailing);
+  const lacking = job.gang && roomText(state, job, time, said.unhealthy);
   for (const text of [heldBackText(state, job), lacking]) {
     if (text !== undefined) reasons.push(reason("gang", text));
   }
@@ -390,7 +390,7 @@ function byWorkers(
   time: number,
   said: WorkerFacts,
 ): Reason[] {
-  const { ailing = new Map<number, string>(), isWorkerComing } = said;
+  const { unhealthy = new Map<number, string>(), isWorkerComing } = said;
   const unoffered = unofferedText(state, job, said.wall);
   if (unoffered !== undefined) return [reason("offers", unoffered)];
   const known = [...state.workers.values()].filter((worker) => isOnSameSide(job, worker));
@@ -404,15 +404,17 @@ function byWorkers(
   const refused = new Map<string, { filter: string; workers: string[] }>();
   let takers = 0;
   for (const worker of workers) {
-    const ails = ailing.get(worker.number);
+    const unhealthyReason = unhealthy.get(worker.number);
     // Room that comes free is of no use on a worker that can start nothing.
-    const filters = workerFilters.filter(({ name }) => ails === undefined || rankOf(name) > 0);
+    const filters = workerFilters.filter(
+      ({ name }) => unhealthyReason === undefined || rankOf(name) > 0,
+    );
     const filter = filters.find(
       (one) => one.refuses(state, job, own, worker, time, task) !== undefined,
     );
     const why =
       filter?.refuses(state, job, own, worker, time, task) ??
-      (ails === undefined ? undefined : ailingText(ails));
+      (unhealthyReason === undefined ? undefined : unhealthyText(unhealthyReason));
     if (why === undefined) {
       takers++;
       continue;
@@ -443,7 +445,7 @@ function rankOf(rule: string): number {
 }
 
 /** `why` is empty if the caller has already shown the reason. */
-function ailingText(why: string): string {
+function unhealthyText(why: string): string {
   return why === "" ? "it cannot start tasks" : `it cannot start tasks: ${why}`;
 }
 

@@ -49,9 +49,10 @@ export function roomEver(state: State, job: Job, workers: readonly Worker[]): nu
 }
 
 /** The workers that take work now or are expected to shortly. */
-export function liveWorkers(state: State, ailing?: ReadonlyMap<number, string>): Worker[] {
+export function liveWorkers(state: State, unhealthy?: ReadonlyMap<number, string>): Worker[] {
   return [...state.workers.values()].filter(
-    ({ state: word, number }) => (word === "active" || word === "suspect") && !ailing?.has(number),
+    ({ state: word, number }) =>
+      (word === "active" || word === "suspect") && !unhealthy?.has(number),
   );
 }
 
@@ -76,10 +77,10 @@ export function roomText(
   state: State,
   job: Job,
   time: number,
-  ailing?: ReadonlyMap<number, string>,
+  unhealthy?: ReadonlyMap<number, string>,
 ): string | undefined {
   const size = job.tasks.count;
-  const workers = liveWorkers(state, ailing);
+  const workers = liveWorkers(state, unhealthy);
   const ever = roomEver(state, job, workers);
   const needs = `Its gang needs capacity for ${size} concurrent tasks`;
   if (ever === 0) return undefined;

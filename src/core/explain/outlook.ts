@@ -41,7 +41,7 @@ export function outlook(
   job: Job,
   task: number,
   time: number,
-  { ailing = new Map(), wall }: WorkerFacts = {},
+  { unhealthy = new Map(), wall }: WorkerFacts = {},
 ): Outlook {
   const byte = stateOf(job.tasks, task);
   if (job.stopping !== null || isHeld(job, task) || isSuspended(job, task)) return nothing;
@@ -62,13 +62,13 @@ export function outlook(
   const takers = [...state.workers.values()].filter(
     (worker) =>
       isSuitable(state, job, worker) &&
-      !ailing.has(worker.number) &&
+      !unhealthy.has(worker.number) &&
       !barOf(state, job, task, worker, time),
   );
   // More workers would not help, and the order under a limit depends on calls that have not been made yet.
   if (takers.length > 0 && blockersOf(state, job, task, time).length > 0) return nothing;
   const line = inLine(state, job, task, takers);
-  const change = smallestChange(state, job, line, ailing);
+  const change = smallestChange(state, job, line, unhealthy);
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
   if (held) return { line, change, forecast: null };

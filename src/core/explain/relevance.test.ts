@@ -7,7 +7,7 @@ import { explain } from "./explain.ts";
 import { outlook } from "./outlook.ts";
 
 const gpu = { cpu: 1_000, gpu: 1_000 };
-const ailing = new Map([[1, "its disk is full"]]);
+const unhealthy = new Map([[1, "its disk is full"]]);
 
 type Mishap = (cluster: Cluster, worker: number) => void;
 const mishaps: [string, Mishap][] = [
@@ -58,7 +58,7 @@ test("a worker that can start nothing is not called busy", () => {
   const cluster = new Cluster();
   cluster.worker("w1");
   const job = cluster.submit({ tasks: 2 });
-  expect(explain(cluster.state, job, 1, cluster.time, { ailing }).verdict).toContain(
+  expect(explain(cluster.state, job, 1, cluster.time, { unhealthy }).verdict).toContain(
     "disk is full",
   );
 });
@@ -90,7 +90,7 @@ describe("a task is not said to start at once", () => {
   test("on a worker that can start nothing", () => {
     const cluster = new Cluster();
     cluster.resting = new Set([cluster.worker("w1")]);
-    const seen = outlook(cluster.state, cluster.submit(), 0, cluster.time, { ailing });
+    const seen = outlook(cluster.state, cluster.submit(), 0, cluster.time, { unhealthy });
     expect(seen).toMatchObject({ forecast: null, change: [{ kind: "worker" }] });
   });
 });
@@ -105,7 +105,9 @@ test.each([
   cluster.worker("w2");
   const wanted = { amounts: { cpu: 1_000 }, required: { zone }, preferred: {} };
   const job = cluster.submit({ spec: { needs: wanted } });
-  expect(outlook(cluster.state, job, 0, cluster.time, { ailing }).change).toMatchObject([{ kind }]);
+  expect(outlook(cluster.state, job, 0, cluster.time, { unhealthy }).change).toMatchObject([
+    { kind },
+  ]);
 });
 
 test("a run time is known although a flood of newer jobs has come since", () => {

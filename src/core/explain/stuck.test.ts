@@ -15,7 +15,7 @@ it("puts tasks of equal needs together, whatever their queues and priorities", (
   expect(stuckTasks(cluster.state, none)).toEqual([{ job: first, jobs: 3, tasks: 9 }]);
 });
 
-it("counts workers that ail or were told to rest as none, and silent ones as there", () => {
+it("counts workers that are unhealthy or were told to rest as none, and silent ones as there", () => {
   const cluster = new Cluster();
   const worker = cluster.worker("w");
   const job = cluster.submit({ tasks: 2 });

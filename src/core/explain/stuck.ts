@@ -26,17 +26,17 @@ const classesMax = 50_000;
 const looksMax = 50_000;
 
 /** Whether the job's queue is paused, a loss holds it back, or no worker can take its tasks. */
-export function isStuck(state: State, job: Job, ailing: UnhealthyWorkers): boolean {
+export function isStuck(state: State, job: Job, unhealthy: UnhealthyWorkers): boolean {
   if (blockingLoss(state, job)) return true;
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
-  const workers = liveWorkers(state, ailing);
+  const workers = liveWorkers(state, unhealthy);
   if (job.gang) return paused || isTooLarge(state, job, roomEver(state, job, workers));
   return paused || !workers.some((worker) => couldEverRun(state, job, worker));
 }
 
 /** The tasks in unpaused queues that no worker can take, largest group first. */
-export function stuckTasks(state: State, ailing: UnhealthyWorkers): readonly StuckTasks[] {
-  const workers = liveWorkers(state, ailing);
+export function stuckTasks(state: State, unhealthy: UnhealthyWorkers): readonly StuckTasks[] {
+  const workers = liveWorkers(state, unhealthy);
   const found = new Map<string, StuckTasks | null>();
   const isSelective = anyIsSelective(workers);
   let looks = looksMax;

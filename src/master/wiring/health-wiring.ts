@@ -29,7 +29,7 @@ export function wireHealth(wiring: Wiring): Health {
     signsOf: (...attempt) => parts().sessions.activity.signsOf(...attempt),
     isStarted: (...attempt) => parts().sessions.isStarted(...attempt),
     awaitedBy: (...task) => parts().waits.awaitedBy(...task),
-    ailing: (state) => parts().sessions.conditions.ailing(state),
+    unhealthy: (state) => parts().sessions.conditions.unhealthy(state),
     recallDuration: (task) => archivedDuration(parts().archive, task, clock.wall()),
   });
   const storage = new StorageWatch({ clock, loop, journal: wiring.stores.journal });

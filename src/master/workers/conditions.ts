@@ -17,7 +17,7 @@ import type { SessionsPorts } from "./session-ports.ts";
 interface Condition {
   readonly saidAt: number;
   readonly incarnation: string;
-  readonly ailing: string | undefined;
+  readonly unhealthyReason: string | undefined;
   readonly unstored: readonly UnstoredResult[];
   readonly preparing: WorkerLoad["preparing"];
 }
@@ -38,20 +38,23 @@ export class Conditions {
 
   /** Returns true if the worker has just recovered or stopped its app, so that the caller can wake the loop. */
   take(worker: number, incarnation: string, load: WorkerLoad): boolean {
-    const { ailing, unstored = [], preparing } = load;
+    const { ailing: unhealthyReason, unstored = [], preparing } = load;
     const hadStoppedApp = this.loads.latest(worker, incarnation)?.runsApp === false;
     this.loads.take(worker, incarnation, load);
-    const wasAiling = this.#all.get(worker)?.ailing !== undefined;
-    if (ailing === undefined && unstored.length === 0 && !preparing) this.#all.delete(worker);
+    const wasUnhealthy = this.#all.get(worker)?.unhealthyReason !== undefined;
+    if (unhealthyReason === undefined && unstored.length === 0 && !preparing)
+      this.#all.delete(worker);
     else
       this.#all.set(worker, {
         saidAt: this.#clock.now(),
         incarnation,
-        ailing,
+        unhealthyReason,
         unstored,
         preparing,
       });
-    return (wasAiling && ailing === undefined) || (load.runsApp === false && !hadStoppedApp);
+    return (
+      (wasUnhealthy && unhealthyReason === undefined) || (load.runsApp === false && !hadStoppedApp)
+    );
   }
 
   /** A new leader assumes that an app runs until its worker has reported otherwise. */
@@ -60,19 +63,21 @@ export class Conditions {
     return load ? load.runsApp === true : worker.info.app !== undefined;
   }
 
-  /** Adds the ailing workers to a set of workers that get no tasks for now. */
+  /** Adds the unhealthy workers to a set of workers that get no tasks for now. */
   resting(others: ReadonlySet<number>): ReadonlySet<number> {
     if (this.#all.size === 0) return others;
     const since = this.#clock.now() - wordMs;
-    const own = [...this.#all].filter(([, one]) => one.ailing !== undefined && one.saidAt >= since);
+    const own = [...this.#all].filter(
+      ([, one]) => one.unhealthyReason !== undefined && one.saidAt >= since,
+    );
     return new Set([...others, ...own.map(([worker]) => worker)]);
   }
 
   /** Workers that can start nothing, and why. */
-  ailing(state: State): ReadonlyMap<number, string> {
+  unhealthy(state: State): ReadonlyMap<number, string> {
     const found = new Map<number, string>();
-    for (const [worker, { ailing }] of this.#current(state)) {
-      if (ailing !== undefined) found.set(worker, ailing);
+    for (const [worker, { unhealthyReason }] of this.#current(state)) {
+      if (unhealthyReason !== undefined) found.set(worker, unhealthyReason);
     }
     return found;
   }

@@ -300,7 +300,7 @@ export class World {
       },
     };
     this.devices = new DevicePool(options.devices ?? {}, this.clock, () =>
-      this.agent.ails(this.devices.ailing !== undefined),
+      this.agent.setUnhealthy(this.devices.unhealthyReason !== undefined),
     );
     const ports: AgentPorts = {
       devices: this.devices,

@@ -690,7 +690,7 @@ test("a worker that can start nothing says so first, gives back what has not sta
   world.turn();
   world.slots[0]?.begin();
   world.sent.length = 0;
-  world.agent.ails(true);
+  world.agent.setUnhealthy(true);
   world.turn();
   expect(world.sent[0]?.message.kind).toBe("progress");
   expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toEqual(["1/1#1", "1/2#1"]);
@@ -699,18 +699,18 @@ test("a worker that can start nothing says so first, gives back what has not sta
   expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toContain("1/5#1");
   // The running attempt continues.
   world.slots[0]?.finish();
-  world.agent.ails(false);
+  world.agent.setUnhealthy(false);
   world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 7, 1)));
   world.turn();
   for (const slot of world.alive) slot.begin();
   expect(world.starts).toEqual(["1/0#1", "1/7#1"]);
 });
 
-test("a worker that ails while it is drained stays drained when it is well", () => {
+test("a worker that is unhealthy while it is drained stays drained when it recovers", () => {
   const world = led();
   world.tell(1, drain(1));
-  world.agent.ails(true);
-  world.agent.ails(false);
+  world.agent.setUnhealthy(true);
+  world.agent.setUnhealthy(false);
   world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
   world.turn();
   expect(world.starts).toEqual([]);

@@ -330,9 +330,9 @@ export class Agent {
   }
 
   /** Sets whether the worker is unable to start slots. The leader learns why before work is returned. */
-  ails(on: boolean): void {
+  setUnhealthy(on: boolean): void {
     this.#hints.tell();
-    this.#leaving.ails(on);
+    this.#leaving.setUnhealthy(on);
     this.#turnSoon();
   }
 

@@ -67,16 +67,16 @@ test("a member finds its device kept when its order is late, or its slot dies be
   ]);
 });
 
-test("a process that does not die keeps its device, and the worker ails until it has exited", () => {
+test("a process that does not die keeps its device, and the worker is unhealthy until it has exited", () => {
   const world = worldWith("a");
   start(world, task(1));
   const hung = Object.assign(world.slots[0] ?? expect.unreachable(), { stop: () => {} });
   hung.finish();
   start(world, command(2));
   world.clock.pass(limits.deviceExitMs - 100);
-  expect(world.devices.ailing).toBeUndefined();
+  expect(world.devices.unhealthyReason).toBeUndefined();
   world.clock.pass(200);
-  expect(world.devices.ailing).toContain("still holds gpu a");
+  expect(world.devices.unhealthyReason).toContain("still holds gpu a");
   expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toEqual(["2/0#1"]);
   expect(world.slots).toHaveLength(1);
   hung.die("at last");

@@ -101,7 +101,7 @@ export class DevicePool {
     return held.length === 0 ? {} : { devices: held };
   }
 
-  get ailing(): string | undefined {
+  get unhealthyReason(): string | undefined {
     const stuck = [...this.#leases].flatMap(({ own, isStuck }) => (isStuck ? own : []));
     if (stuck.length === 0) return undefined;
     return `a killed process has not exited and still holds ${devicesText(namesOf(stuck))}; reset the device, or restart the worker without it`;

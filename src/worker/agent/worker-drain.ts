@@ -2,7 +2,7 @@
 //
 // A drain returns unstarted attempts, and lets the rest finish or hands them over between two steps.
 // The leader can start a drain and cancel it. A drain that the worker starts itself (on a signal) cannot be
-// cancelled. An ailing worker also returns unstarted attempts until it recovers, but it does not exit.
+// cancelled. An unhealthy worker also returns unstarted attempts until it recovers, but it does not exit.
 //
 // A worker that exits also waits until the leader has relieved it of its blobs (B11), unless its disk is known to stay.
 //
@@ -86,7 +86,7 @@ export class WorkerDrain {
   #hasGivenUpCopies = false;
   #waits = 0;
   #ended = false;
-  #ails = false;
+  #isUnhealthy = false;
   #isOverdue = false;
 
   constructor(options: LeavingOptions) {
@@ -104,12 +104,12 @@ export class WorkerDrain {
 
   /** Whether the worker has stopped accepting and starting attempts. */
   get rests(): boolean {
-    return this.draining || this.#ails;
+    return this.draining || this.#isUnhealthy;
   }
 
   /** Sets whether the worker is unable to start slots. */
-  ails(on: boolean): void {
-    this.#ails = on;
+  setUnhealthy(on: boolean): void {
+    this.#isUnhealthy = on;
     this.#o.giveBack(this.rests);
   }
 
@@ -170,7 +170,7 @@ export class WorkerDrain {
     if (this.#wish?.own === true) return;
     this.#wish = undefined;
     this.#deadline?.();
-    this.#o.giveBack(this.#ails);
+    this.#o.giveBack(this.#isUnhealthy);
     this.#o.handOver(false);
   }
 

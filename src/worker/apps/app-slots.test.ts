@@ -48,7 +48,7 @@ function world({ watch = false } = {}) {
     first: loaded(),
     watch,
     drainMs: 10_000,
-    onAiling: () => events.push(app.ailing === undefined ? "well" : "ailing"),
+    onHealthChange: () => events.push(app.unhealthyReason === undefined ? "healthy" : "unhealthy"),
     onReload: ignore,
     onVersion: () => events.push(`announce ${app.manifest.version}`),
   });
@@ -78,11 +78,11 @@ test("after a change no slot starts, and the new version is loaded only when the
   start(2, jobOf(2));
   save("v2");
   start(3);
-  expect(await after()).toEqual(["ready 1", "ailing", "stop 1"]);
+  expect(await after()).toEqual(["ready 1", "unhealthy", "stop 1"]);
   expect(processes).toHaveLength(2);
   expect(await after(10_000)).toEqual(["kill 1"]);
   processes[0]?.onExit("killed");
-  expect(await after()).toEqual(["load", "announce v2", "well"]);
+  expect(await after()).toEqual(["load", "announce v2", "healthy"]);
 });
 
 test("a slot during whose load a file was written gets no attempt, even if the file is as before", async () => {
@@ -97,21 +97,23 @@ test("only a worker that watches notices a change without starting a slot", asyn
   for (const watch of [false, true]) {
     const { save, after } = world({ watch });
     save("v2");
-    expect(await after(1_000)).toEqual(watch ? ["ailing", "load", "announce v2", "well"] : []);
+    expect(await after(1_000)).toEqual(
+      watch ? ["unhealthy", "load", "announce v2", "healthy"] : [],
+    );
   }
 });
 
-test("a load that fails for a while makes the worker ailing, and spares the slots that have loaded", async () => {
+test("a load that fails for a while makes the worker unhealthy, and spares the slots that have loaded", async () => {
   const { app, start, after, processes, disk } = world();
   start(1);
   processes[0]?.onReady();
   disk.isBroken = true;
   start(2);
   processes[1]?.onExit("it threw");
-  expect(await after()).toEqual(["ready 1", "load", "ailing"]);
-  expect(app.ailing).toBe("it cannot load the app shop: it threw");
+  expect(await after()).toEqual(["ready 1", "load", "unhealthy"]);
+  expect(app.unhealthyReason).toBe("it cannot load the app shop: it threw");
   disk.isBroken = false;
-  expect(await after(1_000)).toEqual(["load", "well"]);
+  expect(await after(1_000)).toEqual(["load", "healthy"]);
 });
 
 test("a task fails without a process only if its memory limit keeps stopping a module that loads", async () => {

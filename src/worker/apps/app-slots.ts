@@ -4,9 +4,9 @@
 // than the version that the worker has announced. The files are therefore checked both before and after a slot loads
 // them, and the slot gets attempts only if both checks match that version.
 //
-// - All slots of the old version exit before the new one is loaded. The worker is ailing meanwhile, so it returns its
+// - All slots of the old version exit before the new one is loaded. The worker is unhealthy meanwhile, so it returns its
 //   unstarted attempts. Replicas and the running attempts of other jobs keep running.
-// - A module that fails to load does not fail any attempt. The worker stays ailing and retries. The exception is a
+// - A module that fails to load does not fail any attempt. The worker stays unhealthy and retries. The exception is a
 //   task whose own memory limit is too small for the module. It fails, because it would otherwise wait forever.
 // - A module that enqueues at its top level is loaded once more when its version is registered, even if no job comes.
 
@@ -36,8 +36,8 @@ export interface AppSlotsOptions {
   readonly watch: boolean;
   /** How long running attempts may delay a new version. */
   readonly drainMs: number;
-  /** Called when `ailing` has changed. */
-  readonly onAiling: () => void;
+  /** Called when `unhealthyReason` has changed. */
+  readonly onHealthChange: () => void;
   /** Called when `manifest` has changed, and before the worker takes work again. */
   readonly onVersion: () => void;
   /** Called when the worker takes work again, with the same version or a new one. */
@@ -53,20 +53,20 @@ const lookMs = 200;
 const settleMs = 100;
 const retryMs = { first: 1_000, max: 10_000 };
 const misfitsMax = 3;
-const ailmentCharsMax = 300;
+const reasonCharsMax = 300;
 const noAttempts = { onOutcomes() {}, onDropped() {}, onStarted() {}, onProgress() {} };
 
 export class AppSlots implements Executor, AppOffer {
   readonly #o: AppSlotsOptions;
   readonly #slots = new Set<Slot>();
   readonly #ending = new AbortController();
-  /** The consecutive load failures for each memory limit. The counts are reset whenever `ailing` changes. */
+  /** The consecutive load failures for each memory limit. The counts are reset whenever `unhealthyReason` changes. */
   readonly #misfits = new Map<number | undefined, { count: number; readonly reason: string }>();
   /** The versions that reloads have replaced, in the order in which they were first loaded. */
   readonly #pastVersions = new Set<string>();
   #app: LoadedApp;
   #names: ReadonlySet<string>;
-  #ailing: string | undefined;
+  #unhealthyReason: string | undefined;
   #renewing: Promise<void> | undefined;
   /** The version for which `registered` has started a process. */
   #startedVersion: string | undefined;
@@ -92,8 +92,8 @@ export class AppSlots implements Executor, AppOffer {
   }
 
   /** Why the worker takes no work now, or undefined if it does. */
-  get ailing(): string | undefined {
-    return this.#ailing;
+  get unhealthyReason(): string | undefined {
+    return this.#unhealthyReason;
   }
 
   offers(task: string): boolean {
@@ -102,7 +102,7 @@ export class AppSlots implements Executor, AppOffer {
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
     if (job.code.kind !== "app") return this.#o.executor.start(job, id, handlers);
-    if (this.#ailing !== undefined || !this.#app.files.areSame()) {
+    if (this.#unhealthyReason !== undefined || !this.#app.files.areSame()) {
       this.#renewSoon();
       return deadSlot(id, handlers, "the app's files have changed");
     }
@@ -250,8 +250,8 @@ export class AppSlots implements Executor, AppOffer {
     this.#watch();
     this.#names = offeredNames(next.manifest.tasks);
     if (isNew) this.#o.onVersion();
-    if (this.#ailing === undefined) return;
-    this.#ail(undefined);
+    if (this.#unhealthyReason === undefined) return;
+    this.#setUnhealthyReason(undefined);
     this.#o.onReload(next.manifest);
   }
 
@@ -266,7 +266,8 @@ export class AppSlots implements Executor, AppOffer {
   }
 
   async #drain(): Promise<void> {
-    if (this.#ailing === undefined) this.#ail(`it is reloading the app ${this.manifest.app}`);
+    if (this.#unhealthyReason === undefined)
+      this.#setUnhealthyReason(`it is reloading the app ${this.manifest.app}`);
     const isEmpty = () => this.#slots.size === 0;
     for (const slot of this.#slots) slot.stop(false);
     // This wait needs a deadline, because a parent may be waiting for a child that only this worker can run.
@@ -280,19 +281,19 @@ export class AppSlots implements Executor, AppOffer {
 
   #sayFailed({ error: { message, hint } }: FailedApp): void {
     const [line = ""] = message.split("\n", 1);
-    const ailing = `it cannot load the app ${this.manifest.app}: ${line.replace(/\.$/, "")}`;
-    const short = ailing.slice(0, ailmentCharsMax);
-    if (short === this.#ailing) return;
+    const unhealthyReason = `it cannot load the app ${this.manifest.app}: ${line.replace(/\.$/, "")}`;
+    const short = unhealthyReason.slice(0, reasonCharsMax);
+    if (short === this.#unhealthyReason) return;
     const text = "failed to load the app; not starting tasks until it loads";
     this.#o.log.error(text, { reason: message, hint });
-    this.#ail(short);
+    this.#setUnhealthyReason(short);
   }
 
-  #ail(why: string | undefined): void {
-    if (why === this.#ailing) return;
-    this.#ailing = why;
+  #setUnhealthyReason(why: string | undefined): void {
+    if (why === this.#unhealthyReason) return;
+    this.#unhealthyReason = why;
     this.#misfits.clear();
-    this.#o.onAiling();
+    this.#o.onHealthChange();
   }
 
   async #until(isDone: () => boolean, ms: number): Promise<void> {

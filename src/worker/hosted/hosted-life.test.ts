@@ -53,7 +53,7 @@ async function begin(protocol = protocolVersion, source: ClusterSource = "url") 
   return { master, clock, posted, life, until, order };
 }
 
-test("a blocked application is ailing, disconnects after five minutes, and returns when it responds", async () => {
+test("a blocked application is unhealthy, disconnects after five minutes, and returns when it responds", async () => {
   const { master, clock, life, until, order } = await begin();
   await until("accepted");
   await order();

@@ -11,7 +11,7 @@ import type { SimApps } from "../world.ts";
 export function appSlotsOf(
   apps: SimApps,
   executor: SimExecutor,
-  events: Pick<AppSlotsOptions, "onAiling" | "onVersion">,
+  events: Pick<AppSlotsOptions, "onHealthChange" | "onVersion">,
 ): AppSlots | undefined {
   const { process, plan } = executor;
   const first = apps.installed.get(plan.id);

@@ -24,7 +24,7 @@ export class HostProcess implements AppOffer {
   readonly offers: AppOffer["offers"];
   limits: Hosted;
   /** Set while its event loop is blocked. */
-  ailing: string | undefined;
+  unhealthyReason: string | undefined;
   readonly #hosts: SimHosts;
   readonly #node: string;
   readonly #awake = new Set<SlotAttempt>();

@@ -26,7 +26,7 @@ export function injectReplicaFault({ world, random, processes }: SimServices): v
   const ms = random.chance(0.3) ? Infinity : drawMs(world, 500, longMs);
   const what = random.pick(["killed", "killed", "sick", "hung"] as const);
   if (what === "killed") life?.process.enter("kill", () => replica.crash("it is killed"));
-  else replica.ail(what, ms);
+  else replica.degrade(what, ms);
 }
 
 /** Cuts off one zone with its gateway, or the masters from all workers. */

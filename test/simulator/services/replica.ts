@@ -110,11 +110,11 @@ export class SimReplica implements Slot {
     const behavior = behaviorOf(this.job.code);
     if (behavior !== "hangs" && behavior !== "falls sick") return;
     const health = behavior === "hangs" ? "hung" : "sick";
-    this.#after(random.between(500, 25_000), () => this.ail(health, Infinity));
+    this.#after(random.between(500, 25_000), () => this.degrade(health, Infinity));
   }
 
   /** A sick replica answers with errors, and one that hangs does not answer. */
-  ail(health: "sick" | "hung", ms: number): void {
+  degrade(health: "sick" | "hung", ms: number): void {
     if (this.health !== "well" || !this.listens) return;
     this.#services.world.timeline.trace(`replica ${this.name} is ${health} for ${ms} ms`);
     this.#services.checker.factsOf(this.job.number).wasUnwell = true;

@@ -154,7 +154,7 @@ export class SimServices {
     const { lastFault, names } = this.knobs;
     const [replica] = this.processes.values();
     this.#hadLastFault = true;
-    if (lastFault === "a replica hangs") replica?.ail("hung", Infinity);
+    if (lastFault === "a replica hangs") replica?.degrade("hung", Infinity);
     else if (lastFault === "a version has no room") this.#user.overask(this.random.pick(names));
     else if (lastFault === "a worker is lost" && replica) {
       const { masters, network } = this.world;

@@ -26,7 +26,7 @@ export function wireProgress(clock: Clock, sessions: WorkerSessions): ProgressWa
     isStarted: (...attempt) => sessions.isStarted(...attempt),
     // No simulated attempt waits through a producer.
     awaitedBy: () => [],
-    ailing: (state) => sessions.conditions.ailing(state),
+    unhealthy: (state) => sessions.conditions.unhealthy(state),
     recallDuration: async () => null,
   });
 }

@@ -55,8 +55,9 @@ function viewOf(master: Master, state: State, worker: Worker): WorkerView {
   const { number } = worker;
   const connected = sessions.isConnected(state, number);
   const hour = workerEnds.of(number);
-  const ails = sessions.conditions.ailing(state).get(number);
-  const fault = ails === undefined ? hour.fault : `cannot start tasks: ${ails}`;
+  const unhealthyReason = sessions.conditions.unhealthy(state).get(number);
+  const fault =
+    unhealthyReason === undefined ? hour.fault : `cannot start tasks: ${unhealthyReason}`;
   // The worker's own address is on its loopback interface, which says nothing about another machine.
   const remote = sessions.remoteOf(number);
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;

@@ -106,12 +106,12 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const waits = conditions
         .unstored(state)
         .find((one) => one.job === found.number && one.task === task);
-      const [ailing, wall] = [conditions.ailing(state), context.clock.wall()];
+      const [unhealthy, wall] = [conditions.unhealthy(state), context.clock.wall()];
       const known = explain(state, found, task, time, {
         // Only the leader hears which attempts have started.
         ...(master.loop.leads && { started: running }),
         timeText: sentenceTime,
-        ailing,
+        unhealthy,
         wall,
         [waits?.isRunning ? "stalled" : "unstored"]: waits?.why,
         absent: (hash) => absentText(master, { state, job: found, task }, hash),
@@ -127,9 +127,9 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       ];
       const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
       const said = withPools(known, fetches, pools);
-      const ahead = outlook(state, found, task, time, { ailing, wall });
+      const ahead = outlook(state, found, task, time, { unhealthy, wall });
       const cannotBeHelped = said.state === "ready" && !pools.some(({ helps }) => helps);
-      const stuck = cannotBeHelped && isStuck(state, found, ailing);
+      const stuck = cannotBeHelped && isStuck(state, found, unhealthy);
       // A finished step resets the failures, so the attempts do not tell how many are left.
       const isUncounted =
         found.spec.serves ?? stepsOf(found, task) ?? hasUnlimitedAttempts(state, found);

@@ -35,7 +35,10 @@ export function explained(
   );
   const ofEnvironment = [...(waits ? toolReasons(state, waits.job) : []), ...builds.slice(0, 1)];
   const [first, ...more] = [...machines, ...ofEnvironment.map(({ text }) => text)];
-  const facts = { ailing: sessions.conditions.ailing(state), isWorkerComing: machines.length > 0 };
+  const facts = {
+    unhealthy: sessions.conditions.unhealthy(state),
+    isWorkerComing: machines.length > 0,
+  };
   const said = explainService(state, service, time, facts);
   if (first === undefined) return said;
   return { ...said, verdict: `${said.verdict} ${first}`, reasons: [...more, ...said.reasons] };

@@ -48,14 +48,14 @@ function alertOf(master: Master, state: State, service: Service, time: number): 
   const link = `/services/${name}`;
   const lost = lostSecrets(master, state, service);
   if (lost) return { level: "bad", text: lost.text, hint: lost.step.command, link };
-  const ailing = master.sessions.conditions.ailing(state);
-  return shortage(state, service, ailing, () => explained(master, state, service, time).verdict);
+  const unhealthy = master.sessions.conditions.unhealthy(state);
+  return shortage(state, service, unhealthy, () => explained(master, state, service, time).verdict);
 }
 
 function shortage(
   state: State,
   service: Service,
-  ailing: ReadonlyMap<number, string>,
+  unhealthy: ReadonlyMap<number, string>,
   verdictOf: () => string,
 ): Alert | undefined {
   const { name } = service.record;
@@ -65,7 +65,7 @@ function shortage(
   const all = replicasOf(state, service);
   // A start or a deploy needs attention only if no worker could ever run the version.
   const waits = all.findLast(needsRoom);
-  const isUnrecoverable = waits && isStuck(state, waits.job, ailing);
+  const isUnrecoverable = waits && isStuck(state, waits.job, unhealthy);
   if (word !== "failed" && word !== "short" && !isUnrecoverable) return undefined;
   // The verdict on a deploy begins with the version, and every other with the service's name.
   const text = `Service ${word === "deploying" ? `${name} ` : ""}${verdictOf()}`;

@@ -26,26 +26,26 @@ import { workInQueue } from "../../../core/jobs/phases.ts";
 export function checkStuck(
   state: State,
   time: number,
-  ailing: ReadonlyMap<number, string>,
+  unhealthy: ReadonlyMap<number, string>,
   isScaled = false,
 ): Alert[] {
   const workers = regularWorkers(state);
   // A cluster without active workers has already been reported.
   if (!workers.some((worker) => worker.state === "active")) return [];
   const resting = workers.filter(({ state: is }) => is === "draining" || is === "drained");
-  // Omit why the workers are ailing: an earlier alert in the list gives that reason.
-  const said = new Map([...ailing.keys()].map((number) => [number, ""]));
-  return stuckTasks(state, ailing)
+  // Omit why the workers are unhealthy: an earlier alert in the list gives that reason.
+  const said = new Map([...unhealthy.keys()].map((number) => [number, ""]));
+  return stuckTasks(state, unhealthy)
     .slice(0, pastLimits.alertsEachMax)
     .map((stuck) => {
       const { job } = stuck;
       const first = peekFirstReady(job.tasks);
-      const { verdict } = explain(state, job, first, time, { ailing: said });
+      const { verdict } = explain(state, job, first, time, { unhealthy: said });
       const hint = `skein why ${shortId(job.id)}`;
       // One job with wrong needs must not fail a health check of the whole cluster.
       const alert = warn(`${waitsText(stuck)}: ${verdict}`, hint, `/jobs/${job.id}`);
-      // If an ailing worker would fit, that worker's alert is enough.
-      if (ailing.size > 0 && !isStuck(state, job, new Map())) return alert;
+      // If an unhealthy worker would fit, that worker's alert is enough.
+      if (unhealthy.size > 0 && !isStuck(state, job, new Map())) return alert;
       const isPlanned = isScaled || resting.some((worker) => couldEverRun(state, job, worker));
       return raise("NothingFits", alert.text, {
         ...alert,

@@ -149,9 +149,9 @@ function silenceAlert(state: State, silent: readonly string[], isBraked: boolean
 }
 
 /** Reports workers that cannot start anything, grouped by cause. */
-export function checkAiling(state: State, ailing: ReadonlyMap<number, string>): Alert[] {
+export function checkUnhealthy(state: State, unhealthy: ReadonlyMap<number, string>): Alert[] {
   const alike = new Map<string, string[]>();
-  for (const [number, why] of ailing) {
+  for (const [number, why] of unhealthy) {
     const id = state.workers.get(number)?.info.id;
     if (id === undefined || isDrillWorker(id)) continue;
     const ids = alike.get(why) ?? [];

@@ -214,7 +214,7 @@ test("the queue of services has ready tasks and no worker", () => {
   expect(checkStuck(state, time, new Map())).toEqual([]);
 });
 
-test("a drill's tasks fail and wait, and its workers are silent, ailing and lost", () => {
+test("a drill's tasks fail and wait, and its workers are silent, unhealthy and lost", () => {
   const drill = "d".repeat(16);
   cluster.ask({
     kind: "beginDrill",
@@ -231,7 +231,7 @@ test("a drill's tasks fail and wait, and its workers are silent, ailing and lost
   cluster.behaviour = (worker) => (worker === ids[0] ? "fails" : "succeeds");
   cluster.run(40);
   expect(cluster.state.totals.failed).toBe(40);
-  for (const worker of workers) cluster.ailing.set(worker, "its disk is full");
+  for (const worker of workers) cluster.unhealthy.set(worker, "its disk is full");
   allAre(workers, "silent");
   cluster.run(40);
   for (const worker of workers) cluster.lose(worker);

@@ -75,7 +75,7 @@ test("a worker that can start nothing is given nothing, and says why wherever it
   expect(await verdict()).toBe("Healthy: 1 worker, 1 task running.");
 });
 
-test("a sound worker gets what an ailing one cannot start", async () => {
+test("a sound worker gets what an unhealthy one cannot start", async () => {
   says(await world.register("w1"), { ailing: "its disk is full" });
   const healthyWorkers = await world.register("w2");
   const job = await world.submit([1, 2]);
@@ -86,7 +86,7 @@ test("what an earlier life of a worker said is not held against the next one", a
   const worker = await world.register("w1");
   const { sessions, loop } = world.master;
   sessions.conditions.take(worker, "bbbbbbbbbbbbbbbb", { ...load, ailing: "its disk is full" });
-  expect(loop.peek((state) => sessions.conditions.ailing(state).size)).toBe(0);
+  expect(loop.peek((state) => sessions.conditions.unhealthy(state).size)).toBe(0);
 });
 
 test("a task that ran and whose result cannot be stored says so", async () => {

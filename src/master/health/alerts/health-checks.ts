@@ -33,7 +33,7 @@ import { checkStandbys, checkUnreachable } from "./check-standbys.ts";
 import { checkStore } from "./check-store.ts";
 import { checkFullQueues, checkQueues, checkStuck, checkBuilds } from "./check-tasks.ts";
 import { checkUndos } from "./check-undos.ts";
-import { checkAiling, checkWorkers } from "./check-workers.ts";
+import { checkUnhealthy, checkWorkers } from "./check-workers.ts";
 import { checkBlobs, unreadableBlobs } from "./check-data.ts";
 import { checkServicesInState, checkServices } from "./check-services.ts";
 import { checkHeldTasks } from "./check-held-tasks.ts";
@@ -86,7 +86,7 @@ export function shownAlerts(master: Master, state: State, time: number): Alert[]
     standbys: found.standbys,
     unreachable: master.settings.publicUrl ? [] : checkUnreachable(master.presence?.standbys ?? []),
     workers: found.workers,
-    ailing: worstFew(found.ailing),
+    unhealthy: worstFew(found.unhealthy),
     services: found.services,
     schedules: worstFew(found.schedules),
     outbox: found.outbox,
@@ -150,7 +150,7 @@ export function monitoredAlerts(master: Master, state: State, time: number): Ale
 /** This can run once per second, so nothing in it may visit all jobs or all tasks. */
 function runChecks(master: Master, state: State, time: number) {
   const { evidence } = master.health;
-  const ailing = master.sessions.conditions.ailing(state);
+  const unhealthy = master.sessions.conditions.unhealthy(state);
   const isScaled = master.pools.isAnyHeard(state);
   const named = stillFailing(state, master.archive.failingTasks, master.clock.wall());
   const excuseOf = (id: string) => evidence.excuseOf(id);
@@ -165,7 +165,7 @@ function runChecks(master: Master, state: State, time: number) {
       ? checkStandbys(state, standbysOf(master), excuseOf, { areReplaceable })
       : [],
     workers: checkWorkers(state, time, isScaled),
-    ailing: checkAiling(state, ailing),
+    unhealthy: checkUnhealthy(state, unhealthy),
     services: checkServices(master, state, time),
     schedules: checkSchedules(state, master.clock.wall(), master.health.progress),
     outbox: master.outbox ? checkOutbox(master.outbox.facts) : [],
@@ -184,7 +184,7 @@ function runChecks(master: Master, state: State, time: number) {
     data: unreadableBlobs(master),
     blocked: master.health.blocked.alerts(state),
     down: evidence.outages.alerts(),
-    stuck: [...checkStuck(state, time, ailing, isScaled), ...checkBuilds(state)],
+    stuck: [...checkStuck(state, time, unhealthy, isScaled), ...checkBuilds(state)],
     parked: checkParked(state),
     overdue: checkOverdue(state, overdue),
     stalled: checkProgress(state, time, master.health.progress),
@@ -269,12 +269,12 @@ function checkLastHour(
   state: State,
   failures: readonly Alert[],
 ): Alert[] {
-  const ailing = sessions.conditions.ailing(state);
+  const unhealthy = sessions.conditions.unhealthy(state);
   const named = failures.map(({ about }) => about);
   return regularWorkers(state).flatMap(({ number, info: { id }, state: word }) => {
     const { fault } = workerEnds.of(number);
     const isHere = word === "active" || word === "suspect";
-    if (fault === null || !isHere || ailing.has(number) || named.includes(id)) return [];
+    if (fault === null || !isHere || unhealthy.has(number) || named.includes(id)) return [];
     return [warn(`Worker ${id} ${fault}.`, `skein worker cordon ${id}`, `/workers/${id}`)];
   });
 }

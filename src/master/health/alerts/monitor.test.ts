@@ -174,7 +174,7 @@ describe("an alert", () => {
   });
 
   test("of many workers leaves room for others, and long texts are cut", () => {
-    for (const worker of cluster.workers(100)) cluster.ailing.set(worker, "x".repeat(5_000));
+    for (const worker of cluster.workers(100)) cluster.unhealthy.set(worker, "x".repeat(5_000));
     cluster.run(30);
     fullFor(30);
     expect(cluster.story).toHaveLength(pastLimits.alertsEachMax + 1);

@@ -23,7 +23,7 @@ import { checkSchedules } from "./check-schedules.ts";
 import { checkStandbys } from "./check-standbys.ts";
 import { checkQueues, checkStuck } from "./check-tasks.ts";
 import { checkUndos } from "./check-undos.ts";
-import { checkAiling, checkWorkers } from "./check-workers.ts";
+import { checkUnhealthy, checkWorkers } from "./check-workers.ts";
 import { recordsOf } from "./raise.ts";
 import { Stalls } from "./stalls.ts";
 import { AlertMonitor, type MonitorPorts } from "./monitor.ts";
@@ -41,7 +41,7 @@ export class WatchedCluster extends Cluster {
   onLog = (line: string): void => {
     throw new Error(line);
   };
-  readonly ailing = new Map<number, string>();
+  readonly unhealthy = new Map<number, string>();
   /** Stands for the archive, and so outlasts a restart. */
   readonly named = new MemoryTasks();
   evidence: Evidence;
@@ -52,7 +52,7 @@ export class WatchedCluster extends Cluster {
     signsOf: () => ({}),
     isStarted: () => true,
     awaitedBy: () => [],
-    ailing: () => this.ailing,
+    unhealthy: () => this.unhealthy,
     recallDuration: async () => null,
   });
   countsSleep = true;
@@ -153,19 +153,19 @@ export class WatchedCluster extends Cluster {
   }
 
   alerts(state: State = this.state): Alert[] {
-    const { evidence, ailing, isScaled, time } = this;
+    const { evidence, unhealthy, isScaled, time } = this;
     if (!this.leads) return this.own;
     const named = stillFailing(state, this.named.failingTasks, this.clock.wall());
     return [
       ...this.own,
       ...checkStandbys(state, this.live, (id) => evidence.excuseOf(id)),
       ...checkWorkers(state, time, isScaled),
-      ...checkAiling(state, ailing),
+      ...checkUnhealthy(state, unhealthy),
       ...checkSchedules(state, this.clock.wall(), this.progress),
       ...checkParked(state),
       ...checkUndos(state, time),
       ...evidence.outages.alerts(),
-      ...checkStuck(state, time, ailing, isScaled),
+      ...checkStuck(state, time, unhealthy, isScaled),
       ...checkFailures(state, evidence.attempts.failing(state), this.clock.now(), named),
       ...checkQueues(state, evidence.pauses),
     ];

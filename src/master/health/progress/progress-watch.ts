@@ -51,7 +51,7 @@ export interface ProgressPorts extends AttemptSignals {
   readonly clock: Pick<Clock, "now">;
   readonly recallDuration: RecallDuration;
   /** Workers that cannot start anything: worker number → reason. */
-  readonly ailing: (state: State) => ReadonlyMap<number, string>;
+  readonly unhealthy: (state: State) => ReadonlyMap<number, string>;
 }
 
 export interface WorkStall {
@@ -283,7 +283,7 @@ export class ProgressWatch {
     attempts: readonly Attempt[],
     recent: RecentProgress,
   ): WaitsFor {
-    return new WaitsFor({ state, time, attempts, recent, ailing: this.#ports.ailing(state) });
+    return new WaitsFor({ state, time, attempts, recent, unhealthy: this.#ports.unhealthy(state) });
   }
 
   /** Schedules have a report of their own. */

@@ -69,7 +69,7 @@ export class ProgressCluster extends HostedCluster {
         this.workerOf(worker).active.has(job) && this.time > sinceOf(jobOf(job), task),
       awaitedBy: (job) =>
         (this.awaits.get(jobOf(job)) ?? []).flatMap((one) => (one.ended ? [] : one.number)),
-      ailing: () => new Map(),
+      unhealthy: () => new Map(),
       recallDuration: async (task) => this.archived.get(task) ?? null,
     });
   }

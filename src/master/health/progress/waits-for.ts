@@ -44,7 +44,7 @@ export interface WaitSnapshot {
   readonly attempts: readonly Attempt[];
   readonly recent: RecentProgress;
   /** Workers that cannot start anything: worker number → reason. */
-  readonly ailing: ReadonlyMap<number, string>;
+  readonly unhealthy: ReadonlyMap<number, string>;
 }
 
 /** A class that has had an assignment this recently is being served. */
@@ -201,7 +201,7 @@ export class WaitsFor implements Graph<Node> {
       const head = frontOf(classFor(state, job).open) ?? job;
       return head === job ? this.#checkWorkers(job) : { waitsFor: [this.ready(head)] };
     }
-    if (isStuck(state, job, this.#snapshot.ailing)) return notDue;
+    if (isStuck(state, job, this.#snapshot.unhealthy)) return notDue;
     // A gang needs room for all members, so any attempt that shares a limit or a worker with it may be in the way.
     const { is, waitsFor = [] } = this.#checkWorkers(job);
     const isPaced = queue.pace !== null || Boolean(keyPaceOf(state, job));
@@ -210,14 +210,14 @@ export class WaitsFor implements Graph<Node> {
   }
 
   #checkWorkers(job: Job): NodeStatus<Node> {
-    const { state, time, ailing } = this.#snapshot;
+    const { state, time, unhealthy } = this.#snapshot;
     const own = classFor(state, job);
     const task = peekFirstReady(job.tasks);
     const waitsFor: Node[] = [];
     let [fits, hasBackoff, isAvoiding] = [false, false, false];
     for (const worker of state.workers.values()) {
       this.visits++;
-      if (ailing.has(worker.number)) continue;
+      if (unhealthy.has(worker.number)) continue;
       const filter = workerFilters.find(
         ({ refuses }) => refuses(state, job, own, worker, time, task) !== undefined,
       );

@@ -79,7 +79,7 @@ export class Workload extends HostedCluster {
     signsOf: (...task) => this.#activity.signsOf(...task),
     isStarted: (_worker, attempt) => this.#startedAt.has(attempt.join("/")),
     awaitedBy: () => [],
-    ailing: () => new Map(),
+    unhealthy: () => new Map(),
     recallDuration: async () => null,
   });
   #term = 1;
