@@ -131,7 +131,7 @@ test("the tunnel leaves a page for the leader", async () => {
   expect(watch.address).toBe(leader);
 });
 
-test("a stranger's 404 does not mean that a worker has no copy of a blob", async () => {
+test("a 404 from another server does not mean that a worker has no copy of a blob", async () => {
   const address = await router((_, response) => response.writeHead(404).end());
   using client = new PeerClient();
   const read = client.read({ id: "w1", address, grant: "any" }, "0".repeat(64));

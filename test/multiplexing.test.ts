@@ -448,7 +448,7 @@ test("a member can do no more with its pass than it could alone", async () => {
   const code = { kind: "function", bundle: hash("sha256", "code") };
   const upload = { body: "code", type: "application/octet-stream" };
   await world.call("PUT", `/v1/payloads/${code.bundle}`, upload);
-  const [parent, stranger] = [await world.submit([1, 2], {}, { code }), await world.submit([1])];
+  const [parent, unrelated] = [await world.submit([1, 2], {}, { code }), await world.submit([1])];
   const [carrier, gone] = [await running(world, parent, 0), await running(world, parent, 1)];
   await succeed(world, parent, 1);
   const pass = gone.headers["authorization"]?.replace("Bearer ", "");
@@ -458,7 +458,7 @@ test("a member can do no more with its pass than it could alone", async () => {
   expect(group.json).toMatchObject({ items: [refused, refused] });
   const { text } = await world.post(
     "/v1/jobs:wait",
-    { jobs: [stranger, { job: parent, pass }] },
+    { jobs: [unrelated, { job: parent, pass }] },
     carrier,
   );
   const [, ...lines] = text

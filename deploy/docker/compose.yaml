@@ -13,7 +13,7 @@ name: skein
 
 x-skein: &skein
   image: skein:local
-  # An image of this name in a public registry would be a stranger's.
+  # An image of this name in a public registry would belong to a third party.
   pull_policy: never
   restart: unless-stopped
 

@@ -90,7 +90,7 @@ export class AuthCheck {
     return { service, fn: fn === undefined ? undefined : name, hasKey: true };
   }
 
-  /** Strangers come this way, so the errors name no service. */
+  /** Unauthenticated callers get these errors, so they name no service. */
   #byRoute({ host, path }: Target, directory: Directory): Admitted | Refusal {
     const isOwnHost = this.#ownNames.has(host) || isAddress(host);
     const route = directory.route(host, isOwnHost, path);

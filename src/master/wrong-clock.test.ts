@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../lib/log.ts";
-import { skipAhead, stranger } from "./api/tokens/holders.fixture.ts";
+import { skipAhead, unknownToken } from "./api/tokens/holders.fixture.ts";
 import { newFolder } from "./listening.fixture.ts";
 import { startMaster } from "./master.ts";
 
@@ -55,7 +55,7 @@ test("a jump ahead tells no worker or gateway to exit, and says why a name is hi
     const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
     return (await fetch(`${master.url}/v1/${path}`, { headers, ...more })).json();
   };
-  const holders = (["worker", "gateway"] as const).map((role) => ({ role, ...stranger() }));
+  const holders = (["worker", "gateway"] as const).map((role) => ({ role, ...unknownToken() }));
   for (const { role, hash } of holders) {
     const body = JSON.stringify({ name: role, role, hash, forMs: yearMs / 4 });
     expect(await ask("tokens", master.token, { method: "POST", body })).toMatchObject({ role });

@@ -45,7 +45,7 @@ export class Dashboard implements AsyncDisposable {
   }
 
   /** Opens a page in a new browser context that is not logged in. */
-  async stranger({ dark = false, width = 1440, timezone }: Look = {}): Promise<Page> {
+  async anonymousPage({ dark = false, width = 1440, timezone }: Look = {}): Promise<Page> {
     const context = await this.#browser.newContext({
       viewport: { width, height: 900 },
       colorScheme: dark ? "dark" : "light",
@@ -87,7 +87,7 @@ export class Dashboard implements AsyncDisposable {
 
   /** A page that is logged in, on the Overview. */
   async page(look: Look = {}): Promise<Page> {
-    const page = await this.stranger(look);
+    const page = await this.anonymousPage(look);
     const { url } = await this.client.loginCode();
     await page.goto(url);
     await page.waitForURL((at) => at.pathname === "/");
@@ -97,7 +97,7 @@ export class Dashboard implements AsyncDisposable {
 
   /** A page that is logged in with a named token. */
   async pageOf(token: string, look?: Look, master = this.cluster.url): Promise<Page> {
-    const page = await this.stranger(look);
+    const page = await this.anonymousPage(look);
     await page.goto(`${master}/login`);
     await paste(page, token);
     await page.getByTitle("Logged in as").waitFor();

@@ -64,7 +64,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   };
 
   test("tells a browser that is not logged in what to do, and shows it nothing", async () => {
-    const page = await dashboard.stranger();
+    const page = await dashboard.anonymousPage();
     await page.goto(at("/jobs"));
     await page.getByText("skein ui", { exact: true }).waitFor();
     expect(await page.getByText("sh", { exact: true }).count()).toBe(0);
@@ -77,7 +77,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   });
 
   test("opens by a code, once, and leaves neither code nor token behind", async () => {
-    const page = await dashboard.stranger();
+    const page = await dashboard.anonymousPage();
     const { url, code } = await dashboard.client.loginCode();
     await page.goto(url);
     await page.getByRole("heading", { level: 1 }).waitFor();
@@ -85,7 +85,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     expect(kept).not.toContain(code);
     expect(kept).not.toContain(dashboard.cluster.token);
     expect(await page.evaluate(() => document.cookie)).toBe("");
-    const second = await dashboard.stranger();
+    const second = await dashboard.anonymousPage();
     await second.goto(url);
     await second.getByText("already used").waitFor();
     expect(await showsBackticks(second)).toBe(false);

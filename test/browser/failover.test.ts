@@ -34,7 +34,7 @@ describe.skipIf(chromiumFound === undefined)("an open page (skipped without Chro
 
   test("at a standby, never shows the standby's own verdict", async () => {
     const [standby] = await dashboard.cluster.standbys();
-    const page = await logIn(await dashboard.stranger(), standby?.url ?? "");
+    const page = await logIn(await dashboard.anonymousPage(), standby?.url ?? "");
     // The page learns of the leader from this route too, which may or may not respond first.
     await page.route("**/v1/masters*", () => {});
     await page.reload();
@@ -56,7 +56,7 @@ describe.skipIf(chromiumFound === undefined)("an open page (skipped without Chro
   });
 
   test("says that a logout without a master is not confirmed, and can repeat it", async () => {
-    const page = await logIn(await dashboard.stranger(), dashboard.cluster.url);
+    const page = await logIn(await dashboard.anonymousPage(), dashboard.cluster.url);
     const statusAt = await copySession(page);
     const other = await page.context().newPage();
     await other.goto(page.url());
@@ -76,7 +76,7 @@ describe.skipIf(chromiumFound === undefined)("an open page (skipped without Chro
   test("after a failover, opens rows, offers a live address, outlasts another login, and logs out for good", async () => {
     const { cluster } = dashboard;
     const home = await cluster.leader();
-    const page = await logIn(await dashboard.stranger(), home.url);
+    const page = await logIn(await dashboard.anonymousPage(), home.url);
     const statusAt = await copySession(page);
     await page.getByRole("link", { name: "Masters" }).click();
     for (const url of cluster.urls) await page.getByText(url, { exact: true }).waitFor();

@@ -57,7 +57,7 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
 
   async function open(framework: string, path: string, look?: Look): Promise<Page> {
     const url = origins.get(framework) ?? "";
-    const page = await dashboard.stranger(look);
+    const page = await dashboard.anonymousPage(look);
     await page.context().addCookies([{ name: "session", value: "admin", url }]);
     await page.goto(url + path);
     return page;

@@ -35,7 +35,7 @@ describe.skipIf(chromiumFound === undefined)(
         [newToken(undefined), "cluster"],
         ["my password", "Invalid token"],
       ] as const;
-      const page = await dashboard.stranger({ dark: true, width: 390 });
+      const page = await dashboard.anonymousPage({ dark: true, width: 390 });
       await page.goto(dashboard.cluster.url);
       for (const [token, why] of refused) {
         await paste(page, token);

@@ -11,7 +11,7 @@ export function checkClients(history: History, replayed: Replay): string[] {
     ...places.violations,
     ...submits.flatMap((submit) => checkSubmit(submit, replayed, places.jobs)),
     ...checkRefused(submits, places.jobs),
-    ...strangers(submits, places.jobs),
+    ...unsubmittedJobs(submits, places.jobs),
     ...[...replayed.jobs.values()].flatMap((job) => checkJob(job, history)),
     ...seen.flatMap((one) => checkSeen(one, replayed.jobs.get(one.job))),
   ];
@@ -90,7 +90,7 @@ function checkInputs(name: string, inputs: readonly Input[], job: ReplayedJob): 
 }
 
 /** Finds inputs that no client submitted. */
-function strangers(submits: readonly Submitted[], places: Places): string[] {
+function unsubmittedJobs(submits: readonly Submitted[], places: Places): string[] {
   const known = new Set(submits.flatMap(({ inputs }) => inputs.map(({ n }) => n)));
   return [...places]
     .filter(([n]) => !known.has(n))

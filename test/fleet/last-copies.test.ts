@@ -34,12 +34,12 @@ test("idle workers exit only when their blobs are elsewhere, also with a shared 
   const joined = await b.work(`${await cluster.invite()} --id b ${flags}`, { SKEIN_HOSTNAME: "b" });
   const shared = c.skein(`worker --id c ${flags}`, env);
   await eventually(async () => (await cluster.client.blobs()).workers.length === 2);
-  const stranger = createClient({
+  const outsider = createClient({
     masters: [`https://${cluster.address}`],
     token: SKEIN_WORKER_TOKEN,
     transport: httpTransportBy(dialerFor(SKEIN_WORKER_TOKEN, c.dataDir)),
   });
-  await expect(stranger.drainWorker("b")).rejects.toMatchObject({ code: "forbidden" });
+  await expect(outsider.drainWorker("b")).rejects.toMatchObject({ code: "forbidden" });
   await using skein = await connect({ url: cluster.master.url, dataDir: cluster.desk.dataDir });
   await skein.keep("model", await skein.put("x".repeat(300_000)));
 

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createClient } from "../../src/client/client.ts";
 import { silentLog as log } from "../../src/lib/log.ts";
 import { version } from "../../src/lib/version.ts";
-import { stranger } from "../../src/master/api/tokens/holders.fixture.ts";
+import { unknownToken } from "../../src/master/api/tokens/holders.fixture.ts";
 import { startMaster } from "../../src/master/master.ts";
 import { startWorker } from "../../src/worker/worker.ts";
 import { length, twice } from "./least-rights-tasks.ts";
@@ -19,7 +19,7 @@ test("a submitter and a worker pass code, large values, results and logs without
   await using master = await startMaster({ dataDir, port: 0, log });
   const masters = [master.url];
   const admin = createClient({ masters, token: master.token });
-  const [ci, w1] = [stranger(), stranger()];
+  const [ci, w1] = [unknownToken(), unknownToken()];
   await admin.makeToken({ hash: ci.hash, name: "ci", role: "submitter" });
   await admin.makeToken({ hash: w1.hash, name: "w1", role: "worker" });
   const own = { id: "w1", dataDir: join(dataDir, "w1"), token: w1.text };

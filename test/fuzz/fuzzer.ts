@@ -252,7 +252,7 @@ export class Fuzzer {
       const drawn = this.#draws.of(route.body, ["inputs", "code", "cron", "name", "key"]) as Json;
       if (name === "submitJobs") return { body: toJson(this.#group()) };
       if (name === "setHook") {
-        // A drawn address could be a stranger's.
+        // A drawn address could belong to a third party.
         const url = `${this.#cluster.url}/nowhere/${this.#draws.text(100)}`;
         return { body: toJson({ on: ["trouble.ended"], url }) };
       }

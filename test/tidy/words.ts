@@ -42,7 +42,7 @@ export const checkOwnName: Rule = (sources) => {
   const read = shown.filter(({ path }) => /^(docs|examples|deploy|dashboard)\//.test(path));
   const say = (found: string) => ({
     rule: "own name",
-    what: `“${found.trim()}” may run a stranger's package.`,
+    what: `“${found.trim()}” may run an unrelated package.`,
     remedy: "write `skein`, or install it from a file as docs/fleet.md does.",
   });
   return [...textFindings(shown, byName, say), ...textFindings(read, byNpx, say)];

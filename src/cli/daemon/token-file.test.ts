@@ -15,10 +15,10 @@ test("a replaced token stops its process only when no master accepts the old one
   writeFileSync(file, "\ufeffnew\r\n", "utf16le");
   const refusal = problem("unauthorized", "Unknown token.");
   let response: object = { name: "workers", role: "worker", masters: [] };
-  await using stranger = await fakeCluster({ "GET /v1/whoami": () => refusal });
+  await using outsider = await fakeCluster({ "GET /v1/whoami": () => refusal });
   await using master = await fakeCluster({ "GET /v1/whoami": () => response });
   const stop = vi.fn();
-  const cluster = { masters: [stranger.url, master.url], token: "old", dialer: new Dialer() };
+  const cluster = { masters: [outsider.url, master.url], token: "old", dialer: new Dialer() };
   const env = { SKEIN_TOKEN_FILE: join(dir, "missing"), SKEIN_WORKER_TOKEN_FILE: file };
   const options = { ...cluster, file: tokenFileOf("worker", undefined, env), log: silentLog };
   using watch = watchTokenFile({ ...options, intervalMs: 1 }, stop);

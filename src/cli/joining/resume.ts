@@ -70,9 +70,9 @@ export async function moveTo(url: string, all: readonly Joined[], cli: Cli): Pro
   const stayed = there.filter(({ token }) => moved.every((one) => isSameCluster(one.token, token)));
   if (moved.length + stayed.length > 0) return [...stayed, ...moved];
   const errors = tried.flatMap((one): unknown => (one.status === "rejected" ? one.reason : []));
-  const isStranger = (error: unknown) =>
+  const isOtherCluster = (error: unknown) =>
     error instanceof SkeinError && error.code === "other_cluster";
-  if (errors.length > 0) throw errors.find((error) => !isStranger(error)) ?? errors[0];
+  if (errors.length > 0) throw errors.find((error) => !isOtherCluster(error)) ?? errors[0];
   throw usageError(
     "This machine's token has no pin, so it cannot recognize its cluster at another address.",
     "Join with a new token from `skein token create NAME --via URL`.",

@@ -180,9 +180,9 @@ describe("who may submit and wait", () => {
     expect(cluster.tryChild(parent, { attempt: 1 })).toMatchObject({ code: "attempt_over" });
   });
 
-  test("a function may not wait for a stranger, or let its child come after one", () => {
+  test("a function may not wait for an unrelated job, or let its child come after one", () => {
     const { cluster, parent } = withParent();
-    const stranger = cluster.submit();
+    const unrelated = cluster.submit();
     const sibling = cluster.child(parent, { waits: false });
     const after = (job: string) => ({ spec: { after: [{ job, mode: "all" } as const] } });
     const answers = [
@@ -191,10 +191,10 @@ describe("who may submit and wait", () => {
         job: parent.number,
         task: 0,
         attempt: 1,
-        child: stranger.number,
+        child: unrelated.number,
       }),
       cluster.tryChild(parent, { outlive: true }),
-      cluster.tryChild(parent, after(stranger.id)),
+      cluster.tryChild(parent, after(unrelated.id)),
       cluster.tryChild(parent, { spec: { unique: "x" } }),
       cluster.tryChild(parent, after(sibling.id)),
     ];

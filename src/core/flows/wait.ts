@@ -36,10 +36,10 @@ export function checkWait(
   if (job.spec.code.kind === "command") return checkEndlessWait(state, job, other);
   if (job.spec.gang) return gangCannotWait(job);
   const isOwn = job.flow?.families.get(task)?.children.has(number);
-  return isOwn ? undefined : strangerWait(`job ${other.id}`);
+  return isOwn ? undefined : unrelatedWait(`job ${other.id}`);
 }
 
-export function strangerWait(what: string): Refusal {
+export function unrelatedWait(what: string): Refusal {
   return refuse(
     "cannot_wait",
     `A task can wait only for its own children, and ${what} is not one of them.`,

@@ -107,8 +107,8 @@ test("a parent that sleeps lends its permit only once, before or after it is ove
 
 test("a report that is repeated, late or from another worker changes nothing", () => {
   const { cluster, worker, first } = crowded("worker");
-  const stranger = cluster.host({ queues: { mail: 0 } });
-  const wrong = [noteOverdue(cluster, stranger, first), noteOverdue(cluster, worker, first, 2)];
+  const unrelated = cluster.host({ queues: { mail: 0 } });
+  const wrong = [noteOverdue(cluster, unrelated, first), noteOverdue(cluster, worker, first, 2)];
   const twice = [noteOverdue(cluster, worker, first), noteOverdue(cluster, worker, first)];
   cluster.end(first);
   expect([wrong, twice, noteOverdue(cluster, worker, first)]).toEqual([[0, 0], [1, 0], 0]);

@@ -25,7 +25,7 @@ import { recordChild } from "../flows/child-records.ts";
 import { attemptOver, checkChild, childSpec, runningJob } from "../flows/children.ts";
 import { findChild, isClaimable, isInvoke, isUnsuccessful } from "../flows/claims.ts";
 import { stepBody, type Match } from "../flows/claims.ts";
-import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
+import { checkWait, lendFor, unrelatedWait } from "../flows/wait.ts";
 import { causeOfChild, withCause } from "../steps/causes.ts";
 import { addRecords } from "../steps/record.ts";
 import { enqueue } from "../ids/enqueue.ts";
@@ -76,7 +76,7 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
   const isCommand = mayStandAlone(turn.state, job, request);
   if (parent.outlive) {
     return parent.waits && !isCommand
-      ? strangerWait("a job with `detached`")
+      ? unrelatedWait("a job with `detached`")
       : submitJob(turn, { ...request, sender: senderOf(job, parent) });
   }
   const step = request.spec.labels[stepLabel];

@@ -35,19 +35,19 @@ describe("a worker that does not name the newest batch it has seen", () => {
     expect([says({}), says(ends(1, 0, 1)), says(holds(1, 1, 1))]).toEqual([false, false, false]);
   });
 
-  it("is a stranger when it knows a job or an attempt that never was", () => {
+  it("is ahead of the journal when it knows a job or an attempt that never was", () => {
     const { says, ends, holds } = running();
     const told = [ends(2, 0, 1), holds(2, 0, 1), ends(1, 2, 1), holds(1, 0, 2), ends(1, 7, 1)];
     expect(told.map((what) => says(what))).toEqual(told.map(() => true));
   });
 
-  it("is a stranger when it knows an attempt that another worker has", () => {
+  it("is ahead of the journal when it knows an attempt that another worker has", () => {
     const { cluster, says, ends, holds } = running();
     cluster.worker("other");
     expect([says(ends(1, 0, 1), "other"), says(holds(1, 0, 1), "other")]).toEqual([true, true]);
   });
 
-  it("is a stranger when more of its reports are recorded than this journal has", () => {
+  it("is ahead of the journal when more of its reports are recorded than this journal has", () => {
     const { cluster, worker, job, says } = running();
     cluster.report(worker, job, [{ task: 0 }]);
     expect([says({ recorded: 1 }), says({ recorded: 2 })]).toEqual([false, true]);

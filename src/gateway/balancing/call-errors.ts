@@ -43,7 +43,7 @@ export function serviceFull({ entry, line }: Service, busy: readonly Replica[]):
   });
 }
 
-/** `why` may quote a replica's output, so strangers do not get it. */
+/** `why` may quote a replica's output, so unauthenticated callers do not get it. */
 export function serviceDown({ entry, replicas }: Service, { request }: Call): SkeinError {
   const { name, why } = entry;
   const own = replicas.some((one) => one.serves(request.fn))

@@ -64,13 +64,13 @@ test("the first contact carries no byte, and is made only once", async () => {
 test("another key is refused before and after the right one, even if Node is told to trust all", async () => {
   vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0");
   onTestFinished(() => void vi.unstubAllEnvs());
-  const [right, stranger] = [await echo(key), await echo(newKey())];
+  const [right, outsider] = [await echo(key), await echo(newKey())];
   const dialer = new Dialer({ pin });
-  await expect(say(dialer, stranger.url)).rejects.toMatchObject(refused);
+  await expect(say(dialer, outsider.url)).rejects.toMatchObject(refused);
   await say(dialer, right.url);
-  await expect(say(dialer, stranger.url)).rejects.toMatchObject(refused);
-  await expect(say(new Dialer(), stranger.url)).rejects.toMatchObject(refused);
-  expect(stranger.seen.text).toBe("");
+  await expect(say(dialer, outsider.url)).rejects.toMatchObject(refused);
+  await expect(say(new Dialer(), outsider.url)).rejects.toMatchObject(refused);
+  expect(outsider.seen.text).toBe("");
 });
 
 test("another key is refused even if the application has patched node:tls to skip its checks", async () => {
@@ -83,10 +83,10 @@ test("another key is refused even if the application has patched node:tls to ski
   };
   install(unchecked);
   onTestFinished(() => install(connect));
-  const [right, stranger] = [await echo(key), await echo(newKey())];
+  const [right, outsider] = [await echo(key), await echo(newKey())];
   const dialer = new Dialer({ pin });
   await say(dialer, right.url);
-  await expect(say(dialer, stranger.url)).rejects.toMatchObject(refused);
+  await expect(say(dialer, outsider.url)).rejects.toMatchObject(refused);
 });
 
 test("a mocked socket without a certificate is refused, with the likely cause", async () => {

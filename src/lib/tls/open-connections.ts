@@ -1,4 +1,4 @@
-// Counts the connections of a port that strangers can reach, and closes those that stay silent (D6).
+// Counts the connections of a port that unauthenticated peers can reach, and closes those that stay silent (D6).
 //
 // A connection is silent until the headers of its first request have arrived. One deadline thus covers a
 // missing first byte, a stalled handshake and headers that trickle in. On a full port, a newcomer replaces the

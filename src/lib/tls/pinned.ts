@@ -45,7 +45,7 @@ export class TlsDialer {
         if (certificateOf(socket) === known.certificate) return socket;
         socket.destroy();
       } catch (error) {
-        // A new first contact tells a stranger from a new certificate for the same key.
+        // A new first contact distinguishes another server from a new certificate for the same key.
         if (!socket.authorizationError && !isTlsError(error)) throw error;
       }
     }

@@ -84,7 +84,7 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
   return new SkeinError("forbidden", message, { hint: howToBecome(weakest) });
 }
 
-/** A forged pass gets the same answer, so that a stranger does not learn which attempts run. */
+/** A forged pass gets the same answer, so that an attacker does not learn which attempts run. */
 export function attemptOver(): SkeinError {
   const message = "This pass does not belong to an attempt that is running in this cluster.";
   return new SkeinError("unauthorized", message, {

@@ -1,6 +1,6 @@
 // Keeps the leader's record of addresses in PostgreSQL current, so that the database's URL is enough to find the cluster.
 //
-// The record stays when the last master stops. A stale private address is harmless, because the pin rejects strangers,
+// The record stays when the last master stops. A stale private address is harmless, because the pin rejects other servers,
 // and the master of a copy refuses the database's id (M12).
 
 import type { Addresses } from "../../journal/postgres/memos.ts";

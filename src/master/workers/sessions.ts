@@ -53,7 +53,7 @@ export class WorkerSessions {
   readonly liveness: WorkerLiveness;
   readonly recalls: Recalls;
   readonly reach: Reach;
-  readonly #strangers: WorkersAhead;
+  readonly #workersAhead: WorkersAhead;
   readonly #clones: DuplicateWorkers;
   readonly conditions: Conditions;
   readonly activity: Activity;
@@ -67,7 +67,7 @@ export class WorkerSessions {
     this.lostAfterMs = ports.lostAfterMs ?? limits.lostAfterMs;
     this.recalls = new Recalls(ports.clock);
     this.reach = new Reach(ports.clock, () => this.#sessions.values());
-    this.#strangers = new WorkersAhead(ports);
+    this.#workersAhead = new WorkersAhead(ports);
     this.#clones = new DuplicateWorkers(ports);
     this.conditions = new Conditions(ports.clock);
     this.activity = new Activity(ports);
@@ -144,7 +144,7 @@ export class WorkerSessions {
       if (session.hello === null) continue;
       session.phase = "greeted";
       session.rest.reset();
-      this.#strangers.lead(session, term);
+      this.#workersAhead.lead(session, term);
     }
   }
 
@@ -392,7 +392,7 @@ export class WorkerSessions {
     const holder = this.#bound.get(loop.peek((state) => state.workerNumbers.get(hello.id) ?? 0));
     this.#clones.greeted(session, holder, () => {
       const isDue = session.phase === "greeted" && loop.leads && term === this.#term;
-      if (isDue) this.#strangers.lead(session, term);
+      if (isDue) this.#workersAhead.lead(session, term);
     });
   }
 
@@ -407,7 +407,7 @@ export class WorkerSessions {
   #register(session: WorkerSession, message: WorkerRegister): void {
     const { loop } = this.#ports;
     if (!loop.leads || message.term !== this.#term) return;
-    if (this.#strangers.registers(session, message)) return;
+    if (this.#workersAhead.registers(session, message)) return;
     const known = loop.peek((state) => state.workerNumbers.get(message.info.id) ?? 0);
     const other = this.#bound.get(known);
     const sameLife = other?.incarnation === message.info.incarnation;

@@ -22,7 +22,7 @@ export class WorkersAhead {
     this.#gate = new ReadGate(ports);
   }
 
-  /** Tells a worker to register. A stranger is refused now, because it may ignore this term as too low. */
+  /** Tells a worker to register. A worker that is ahead of the journal is refused now, because it may ignore this term as too low. */
   lead(session: WorkerSession, term: number): void {
     const { position, term: taken = 0 } = session.hello ?? {};
     const { loop } = this.#ports;
@@ -32,7 +32,7 @@ export class WorkersAhead {
     session.connection.send([{ kind: "lead", term }]);
   }
 
-  /** Refuses a stranger's registration before any of it is decided. Returns true if it did. */
+  /** Refuses the registration of a worker that is ahead, before any of it is decided. Returns true if it did. */
   registers(session: WorkerSession, said: WorkerRegister): boolean {
     const { position } = said;
     const isAheadOfJournal = this.#ports.loop.peek((state) =>

@@ -65,7 +65,7 @@ export async function serveBlobs(options: BlobServerOptions): Promise<BlobServer
     options.grantOf(headers.authorization?.replace(/^Bearer /, "") ?? "");
   const handle = (request: IncomingMessage, response: ServerResponse) => {
     const grant = grantIn(request);
-    // Only a grant keeps a connection open, so strangers cannot fill the port.
+    // Only a grant keeps a connection open, so unauthenticated peers cannot fill the port.
     if (grant) connections.spoke(request.socket);
     else response.setHeader("connection", "close");
     route(options, sender, grant, response).catch((error: unknown) => refuse(response, error));

@@ -204,7 +204,7 @@ function pinned(wanted: NpmRequest): object {
   for (const { name, folder, manifest, parent } of all) {
     const range = (parent ? needsOf(parent)[name] : rangeOf(own, name)) ?? "";
     const isAddress = /^(?!npm:|catalog:).*[:/]/.test(range);
-    // A registry may have a stranger's package of this name. pnpm notes other sources in the folder's name.
+    // A registry may have an unrelated package of this name. pnpm notes other sources in the folder's name.
     const path = withSlashes(folder);
     const isForeign = /\/\.pnpm\/[^/]+(?:@[a-z]+\+|patch_hash)/.test(path) && !isAddress;
     if (isForeign || localRange.test(range) || !path.includes("/node_modules/"))

@@ -16,7 +16,7 @@ shift
 [ ! -f project.pth ] || cat project.pth > "$(echo "$SKEIN_LAYER"/lib/*/site-packages)/skein-project.pth"
 `;
 const sync = `uv sync --frozen "$@"`;
-/** Only hashes make another index safe, because it may have a stranger's package of the same name and version. */
+/** Only hashes make another index safe, because it may have an unrelated package of the same name and version. */
 const syncOrUseMirror = `${sync} && exit
 echo "skein: The installation from the locked URLs failed. Trying this worker's index, with the locked hashes." >&2
 uv export -q --frozen -o locked.txt "$@" > /dev/null

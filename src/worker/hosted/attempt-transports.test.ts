@@ -64,7 +64,7 @@ test("a leader without the worker's pin gets no pass, and steps keep using the t
   expect([await step(), impostor.links.clients.size]).toEqual(["tunnel", 0]);
 });
 
-test("a stranger at the leader's last address is an outage, and does not fail the step", async () => {
+test("another cluster at the leader's last address is an outage, and does not fail the step", async () => {
   const { step } = await begin(newToken("ab".repeat(16)));
   const error = await step().catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ cause: { code: "other_cluster" } });

@@ -43,10 +43,11 @@ export class AttemptTransports {
     const parts = parseToken(pass);
     return (request) => {
       const router = this.#router;
-      if (router === undefined) return this.#transportFor(parts?.pin)(request).catch(retryStranger);
+      if (router === undefined)
+        return this.#transportFor(parts?.pin)(request).catch(retryOtherCluster);
       const url = request.url.replace(/^http:\/\/[^/]+/, router);
       const headers = parts?.pin === undefined ? request.headers : withoutPin(request.headers);
-      return this.#transportFor(undefined)({ ...request, url, headers }).catch(retryStranger);
+      return this.#transportFor(undefined)({ ...request, url, headers }).catch(retryOtherCluster);
     };
   }
 
@@ -75,9 +76,9 @@ export class AttemptTransports {
  * The worker has verified its leader, so another key means that the leader has moved. A client retries a plain error,
  * whereas the refusal would fail the job.
  */
-function retryStranger(cause: unknown): never {
-  const isStranger = asRefusal(cause)?.code === "other_cluster";
-  throw isStranger ? new Error("the leader has moved", { cause }) : cause;
+function retryOtherCluster(cause: unknown): never {
+  const isOtherCluster = asRefusal(cause)?.code === "other_cluster";
+  throw isOtherCluster ? new Error("the leader has moved", { cause }) : cause;
 }
 
 /** A pass needs no more protection than the token of the worker that has signed it. */

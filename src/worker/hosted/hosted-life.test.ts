@@ -160,7 +160,7 @@ test("with a database, a standby's refusal is retried without a look-up", async 
   expect(posted.map(({ kind }) => kind)).not.toContain("locate");
 });
 
-test("with a database, a worker leaves a stranger's address, and takes its attempts along", async () => {
+test("with a database, a worker leaves another cluster's address, and takes its attempts along", async () => {
   const { master, life, until, order } = await begin(protocolVersion, "database");
   await until("accepted");
   await order();

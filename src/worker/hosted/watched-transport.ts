@@ -48,7 +48,7 @@ export class WatchedTransport {
     this.#inner.close();
   }
 
-  /** A stranger's refusal becomes a plain error, so the client retries as it does after a failed connection. */
+  /** Another cluster's refusal becomes a plain error, so the client retries as it does after a failed connection. */
   async #send(request: TransportRequest): Promise<TransportResponse> {
     // Only the duplicates of a silent request have no alarm.
     if (!request.alarm) void this.#check(this.#falseAlarms);

@@ -74,7 +74,7 @@ export class ReplicaSlot implements Slot {
   /** What the agent is told if the replica is exposed before it is ready. */
   #starting: Serving | undefined;
   /** These processes are older than the replica. */
-  readonly #strangers = new Set(listPids());
+  readonly #earlierPids = new Set(listPids());
   #onPong: (() => void) | undefined;
   #measured: { readonly at: number; readonly cpuMs: number } | undefined;
   #end: ReplicaEnd | undefined;
@@ -209,7 +209,7 @@ export class ReplicaSlot implements Slot {
 
   /** A child whose parent has exited is no longer in the tree, but still has the cookie. */
   #exposed(): string[] {
-    const orphans = processesOf(this.#process.cookie, this.#strangers);
+    const orphans = processesOf(this.#process.cookie, this.#earlierPids);
     return exposedBy([...new Set([...treeOf(this.pid ?? 0), ...orphans])], this.#port);
   }
 

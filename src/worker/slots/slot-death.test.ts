@@ -139,8 +139,8 @@ describe("when a worker is killed", () => {
   });
 
   test("a process that only has the same pid is left alone", async () => {
-    const stranger = spawn("sleep", ["1000"], { detached: true, stdio: "ignore" });
-    const pid = stranger.pid ?? 0;
+    const unrelated = spawn("sleep", ["1000"], { detached: true, stdio: "ignore" });
+    const pid = unrelated.pid ?? 0;
     const folder = join(dataDir, "slots", "4-0123456789abcdef");
     mkdirSync(folder, { recursive: true });
     const record = { group: pid, start: "12345", cookie: "0123456789abcdef" };
@@ -149,6 +149,6 @@ describe("when a worker is killed", () => {
     expect(killLeftovers(dataDir, silentLog)).toBe(0);
     expect(isAlive(pid)).toBe(true);
     expect(readdirSync(join(dataDir, "slots"))).toEqual([]);
-    stranger.kill("SIGKILL");
+    unrelated.kill("SIGKILL");
   });
 });

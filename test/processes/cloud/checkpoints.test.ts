@@ -13,7 +13,7 @@ import { silentLog as log } from "../../../src/lib/log.ts";
 import { MemoryStore } from "../../../src/lib/objects/memory-store.fixture.ts";
 import { StoreUnavailable } from "../../../src/lib/objects/object-store.ts";
 import { version } from "../../../src/lib/version.ts";
-import { stranger } from "../../../src/master/api/tokens/holders.fixture.ts";
+import { unknownToken } from "../../../src/master/api/tokens/holders.fixture.ts";
 import { openArchive } from "../../../src/master/storage/archive/sqlite/sqlite-archive.ts";
 import { filesOf } from "../../../src/master/storage/checkpoints/manifest.ts";
 import { isOutgrown } from "../../../src/master/storage/checkpoints/span.ts";
@@ -96,7 +96,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await worker[Symbol.asyncDispose]();
     const results = await outcomesOf(old.client, id);
     expect(JSON.stringify(results)).toContain("hello");
-    const { hash, text: token } = stranger();
+    const { hash, text: token } = unknownToken();
     await old.client.makeToken({ hash, name: "ci", role: "submitter" });
     await old.client.keep("genome", '"ACGT"');
     await old.client.setSchedule("nightly", { everyMs: dayMs, spec });

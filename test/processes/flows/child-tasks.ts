@@ -92,11 +92,11 @@ const trims = defineTask({ name: "trims", run: (text: string) => text.trim() });
 export const waitsWrongly = defineTask({
   name: "waits-wrongly",
   concurrency: { key: "db", limit: 1 },
-  run: async (stranger: string | null, { skein }) => {
+  run: async (unrelated: string | null, { skein }) => {
     const waiting =
-      stranger === null
+      unrelated === null
         ? skein.run(idle, 1, { concurrency: { key: "db", limit: 1 } })
-        : skein.job(stranger).wait();
+        : skein.job(unrelated).wait();
     return waiting.then(String, (error: unknown) => error instanceof SkeinError && error.code);
   },
 });

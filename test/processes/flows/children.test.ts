@@ -80,8 +80,8 @@ describe("a parent", () => {
   });
 
   test("may wait neither for another's job nor for a child that needs its key", async () => {
-    const stranger = await skein.submit(tasks.nests, 0, { delay: "1h" });
-    expect(await skein.run(tasks.waitsWrongly, stranger.id)).toBe("cannot_wait");
+    const unrelated = await skein.submit(tasks.nests, 0, { delay: "1h" });
+    expect(await skein.run(tasks.waitsWrongly, unrelated.id)).toBe("cannot_wait");
     expect(await skein.run(tasks.waitsWrongly, null)).toBe("cannot_wait");
   });
 });

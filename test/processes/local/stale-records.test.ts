@@ -11,17 +11,17 @@ import { birthOf } from "../../../src/lib/own-process.ts";
 import { recordFile, runningLaunched, stopLaunched } from "../../../src/cli/launcher/launched.ts";
 
 let dir: string;
-let stranger: ChildProcess;
+let unrelated: ChildProcess;
 let pid: number;
 
 beforeEach(() => {
   dir = realpathSync(mkdtempSync(join(tmpdir(), "skein-launched-")));
   for (const name of ["launcher", "masters/m1"]) mkdirSync(join(dir, name), { recursive: true });
-  stranger = spawn("cat");
-  pid = stranger.pid ?? NaN;
+  unrelated = spawn("cat");
+  pid = unrelated.pid ?? NaN;
 });
 afterEach(() => {
-  stranger.kill();
+  unrelated.kill();
   rmSync(dir, { recursive: true });
 });
 
@@ -67,7 +67,7 @@ test("a process that the record and the lock both name is asked to stop, but not
   const asked: unknown = JSON.parse(readFileSync(recordFile(dir), "utf8"));
   expect(asked).toEqual({ stop: pid, birth: "  ", dir, version: "0.8.0" });
   lock.release();
-  stranger.stdin?.end();
-  expect(await once(stranger, "exit")).toEqual([0, null]);
+  unrelated.stdin?.end();
+  expect(await once(unrelated, "exit")).toEqual([0, null]);
   await stopped;
 });

@@ -50,7 +50,10 @@ export class FlowChecker {
       if (entry.kind === "childAdded") return this.#add(entry);
       if (entry.kind === "claimed") return this.#claim(entry);
       if (entry.child === ownResult) return void this.#waits.push(entry);
-      world.check(this.#isOf(entry.child, entry), `F7: ${what} waits for stranger ${entry.child}`);
+      world.check(
+        this.#isOf(entry.child, entry),
+        `F7: ${what} waits for the unrelated job ${entry.child}`,
+      );
       this.#waits.push(entry);
       counts.sleeps++;
     }

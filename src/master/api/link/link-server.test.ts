@@ -12,7 +12,7 @@ import { ApiWorld, settled } from "../api-world.fixture.ts";
 import { markProxied } from "../http/proxied.ts";
 import { running, succeed } from "../jobs/flow-world.fixture.ts";
 import { bearing, endName, holder, stall } from "../tokens/holders.fixture.ts";
-import { stranger, upgrade, waiting, type Holder } from "../tokens/holders.fixture.ts";
+import { unknownToken, upgrade, waiting, type Holder } from "../tokens/holders.fixture.ts";
 import { openRequestsMax } from "./link-server.ts";
 
 let store: MemoryStore;
@@ -118,7 +118,7 @@ test("a request gets the same response, log line and metric as over HTTP", async
     ["{", web],
     ['{"jobs":[{"task":"nobody"}]}', web],
     [JSON.stringify(order("a")), viewer],
-    [JSON.stringify(order("a")), stranger()],
+    [JSON.stringify(order("a")), unknownToken()],
     [JSON.stringify(order("a")), app],
     [JSON.stringify(order("a")), { ...web, headers: { ...web.headers, "skein-seen": "9.a.999" } }],
     ['{"after":0}', web, steps],
@@ -157,7 +157,7 @@ test.each([
       ["task:order", viewer, 200, 1],
       ["task:order", app, 200, 0],
       ["task:order", web, 403],
-      ["task:order", stranger(), 401],
+      ["task:order", unknownToken(), 401],
       ["colour:red", viewer, 400],
     ];
     for (const [filter, by, status, total] of cases) {
@@ -191,7 +191,7 @@ test("a read or a change of one job gets the same response as over HTTP", async 
   const path = `/v1/tasks/order/jobs/${encodeURIComponent("a/é")}`;
   const cases: [method: string, path: string, body: string, by: Holder, status: number][] = [
     ["GET", `${path}?strong=true&atLeast=1`, "", viewer, 200],
-    ["GET", `${path}?strong=true`, "", stranger(), 401],
+    ["GET", `${path}?strong=true`, "", unknownToken(), 401],
     ["GET", `${path}?strong=true`, "", app, 403],
     ["GET", "/v1/tasks/order/jobs/missing?strong=true", "", web, 404],
     ["GET", "/v1/tasks/order/jobs/%E0?strong=true", "", web, 400],
@@ -334,7 +334,9 @@ test("a link outlives the pass that opened it, but a remembered pass ends with i
   const { send } = await open(first);
   const statusOf = async (by: Holder) =>
     (await send({ after: 0 }, { by, path: "/v1/attempt/steps" })).status;
-  const forged = bearing(stranger().text + /\..*/.exec(second.headers["authorization"] ?? "")?.[0]);
+  const forged = bearing(
+    unknownToken().text + /\..*/.exec(second.headers["authorization"] ?? "")?.[0],
+  );
   expect(await statusOf(first)).toBe(200);
   await succeed(world, one);
   const statuses = [];
@@ -350,7 +352,9 @@ test("a pass that has just ended opens no link, and only a forged one is logged"
   await succeed(world, job);
   expect((await upgrade(world, linkPath, pass)).json).toMatchObject({ code: "unauthorized" });
   expect(refusals()).toEqual([]);
-  const forged = bearing(stranger().text + /\..*/.exec(pass.headers["authorization"] ?? "")?.[0]);
+  const forged = bearing(
+    unknownToken().text + /\..*/.exec(pass.headers["authorization"] ?? "")?.[0],
+  );
   await upgrade(world, linkPath, forged);
   expect(refusals()).toHaveLength(1);
 });

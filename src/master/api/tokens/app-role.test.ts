@@ -14,7 +14,7 @@ import { fullItem, type ApiWorld } from "../api-world.fixture.ts";
 import { viewOf } from "../jobs/flow-world.fixture.ts";
 import { bankManifest, enqueue, hostedInfo, hostedOf, openShop } from "./app-role.fixture.ts";
 import { refusalOf, runningPass, signedBy, type Shop } from "./app-role.fixture.ts";
-import { endName, holder, said, sessionOf, stranger, type Holder } from "./holders.fixture.ts";
+import { endName, holder, said, sessionOf, unknownToken, type Holder } from "./holders.fixture.ts";
 
 let shop: Shop;
 let world: ApiWorld;
@@ -50,7 +50,9 @@ describe("the token", () => {
 
   test("is refused with terms that do not fit", async () => {
     const create = async (terms: object) =>
-      said(await world.post("/v1/tokens", { ...{ hash: stranger().hash, name: "x" }, ...terms }));
+      said(
+        await world.post("/v1/tokens", { ...{ hash: unknownToken().hash, name: "x" }, ...terms }),
+      );
     expect(await create({ role: "producer", app: "shop" })).toMatch(/^400 .* cannot be limited/);
     expect(await create({ role: "app", invitation: true })).toMatch(/^400 An app cannot join/);
     expect(await create({ role: "app", queues: ["a b"] })).toMatch(/a queue name/);

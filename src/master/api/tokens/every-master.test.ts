@@ -7,7 +7,7 @@ import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { ApiWorld, fullItem, settled, token } from "../api-world.fixture.ts";
 import { checkMs } from "../http/token-requests.ts";
 import { browserOf, endName, holder, sessionOf, stall } from "./holders.fixture.ts";
-import { stranger, upgrade, type Holder } from "./holders.fixture.ts";
+import { unknownToken, upgrade, type Holder } from "./holders.fixture.ts";
 
 /** The auth checks' waits for the journal. */
 const waits = () => leader.clock.pending(limits.tokenCheckMs);
@@ -48,9 +48,9 @@ describe("the first use of a token", () => {
 
   test("shares one read with all that wait, but not a read that began earlier", async () => {
     const heads = stall(standby, "head");
-    const early = standby.get("/v1/version", stranger());
+    const early = standby.get("/v1/version", unknownToken());
     await expect.poll(() => heads.calls).toBe(1);
-    const later = Array.from({ length: 30 }, () => statusAt(standby, stranger()));
+    const later = Array.from({ length: 30 }, () => statusAt(standby, unknownToken()));
     await expect.poll(waits).toBe(32);
     heads.release();
     expect(new Set(await Promise.all(later))).toEqual(new Set([401]));
@@ -76,7 +76,7 @@ describe("the first use of a token", () => {
     standby.journal.readAfter = fail;
     leader.journal.head = fail;
     expect(await statusAt(standby, await holder(leader, "viewer", "ana"))).toBe(503);
-    expect(await statusAt(leader, stranger())).toBe(503);
+    expect(await statusAt(leader, unknownToken())).toBe(503);
   });
 
   test("is the only one that waits, and the cluster's own token never does", async () => {
@@ -90,7 +90,7 @@ describe("the first use of a token", () => {
 
   test("opens nothing before the token is durable", async () => {
     const appends = stall(leader, "append");
-    const w1 = stranger();
+    const w1 = unknownToken();
     const made = leader.post("/v1/tokens", { hash: w1.hash, name: "w1", role: "worker" });
     await expect.poll(() => appends.calls).toBe(1);
     const answer = upgrade(leader, "/v1/session", w1);

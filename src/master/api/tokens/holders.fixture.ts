@@ -34,14 +34,14 @@ export interface Holder {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-export function stranger(): Holder & { readonly text: string } {
+export function unknownToken(): Holder & { readonly text: string } {
   const text = newToken(undefined);
   const hash = hashOfSecret(present(parseToken(text), "a token").secret);
   return { text, hash, headers: { authorization: `Bearer ${text}` } };
 }
 
 export async function holder(world: ApiWorld, role: string, name?: string, more: object = {}) {
-  const made = stranger();
+  const made = unknownToken();
   const { status, text } = await world.post("/v1/tokens", { hash: made.hash, role, name, ...more });
   if (status !== 201) throw new Error(text);
   return made;

@@ -5,7 +5,7 @@ import { certificateFor, newKey, pinOf } from "../../../lib/tls/certificate.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ApiWorld, token } from "../api-world.fixture.ts";
 import { endName, holder, invitation, said, sessionOf } from "./holders.fixture.ts";
-import { stateOf, stranger, submitAs, type Holder } from "./holders.fixture.ts";
+import { stateOf, unknownToken, submitAs, type Holder } from "./holders.fixture.ts";
 
 const key = newKey();
 const tls = { key, certificate: certificateFor(key), pin: pinOf(key) };
@@ -16,13 +16,13 @@ beforeEach(async () => {
 });
 afterEach(() => world[Symbol.asyncDispose]());
 
-const join = (invited: Holder, { hash }: Holder = stranger(), name = "borealis") =>
+const join = (invited: Holder, { hash }: Holder = unknownToken(), name = "borealis") =>
   world.post("/v1/join", { hash, name, on: "host-b" }, invited);
 const whoami = (who?: Holder) => world.get("/v1/whoami", who);
 
 describe("a join", () => {
   test("gives the invitation's name and role, and no secret", async () => {
-    const [invited, ana] = [await invitation(world, "submitter", "ana"), stranger()];
+    const [invited, ana] = [await invitation(world, "submitter", "ana"), unknownToken()];
     expect((await whoami(invited)).json).toMatchObject({ role: "submitter", invitation: true });
     const masters = [`http://127.0.0.1:${world.port}`];
     const answer = { role: "submitter", name: "ana", masters, journalId: world.journal.journalId };
@@ -44,7 +44,7 @@ describe("a join", () => {
   });
 
   test("whose answer was lost gets it again, even after the last use and the hour", async () => {
-    const [invited, ana] = [await invitation(world, "submitter", "ana"), stranger()];
+    const [invited, ana] = [await invitation(world, "submitter", "ana"), unknownToken()];
     const [first, twin] = await Promise.all([join(invited, ana), join(invited, ana)]);
     const before = stateOf(world);
     world.clock.skipWall(limits.invitationMs);
@@ -59,7 +59,7 @@ describe("a join", () => {
   test("gets the last use only once when several want it", async () => {
     const invited = await invitation(world, "worker", undefined, { uses: 1 });
     const answers = await Promise.all(
-      ["a", "b", "c"].map((name) => join(invited, stranger(), name)),
+      ["a", "b", "c"].map((name) => join(invited, unknownToken(), name)),
     );
     const refused = answers.filter(({ status }) => status !== 200).map(({ json }) => json);
     const usedUp = { status: 401, detail: "This invitation has no uses left.", ended: true };
@@ -67,7 +67,7 @@ describe("a join", () => {
   });
 
   test("replaces a worker's token, unless that worker is connected", async () => {
-    const [invited, old] = [await invitation(world, "worker"), stranger()];
+    const [invited, old] = [await invitation(world, "worker"), unknownToken()];
     await join(invited, old);
     const { socket } = await sessionOf(world, old, "borealis");
     expect(said(await join(invited))).toBe("409 A worker named borealis is already connected.");
@@ -81,7 +81,7 @@ describe("a join", () => {
 
 describe("a master's join", () => {
   test("gets the cluster's secrets again after a lost answer, but nobody else does", async () => {
-    const [invited, own] = [await invitation(world, "master"), stranger()];
+    const [invited, own] = [await invitation(world, "master"), unknownToken()];
     const secrets = { token, key, certificate: tls.certificate, journalUrl: "memory:" };
     for (const answer of [await join(invited, own), await join(invited, own)]) {
       expect([answer.json["master"], answer.headers["cache-control"]]).toEqual([
@@ -89,7 +89,7 @@ describe("a master's join", () => {
         "no-store",
       ]);
     }
-    for (const other of [stranger(), invited]) {
+    for (const other of [unknownToken(), invited]) {
       expect(said(await join(invited, other))).toBe("401 This invitation has no uses left.");
     }
     expect((await join(await invitation(world, "worker"), own)).status).toBe(409);
@@ -97,7 +97,7 @@ describe("a master's join", () => {
   });
 
   test.each(["expired", "ended"])("is not repeated once the invitation has %s", async (how) => {
-    const [invited, own] = [await invitation(world, "master", "b"), stranger()];
+    const [invited, own] = [await invitation(world, "master", "b"), unknownToken()];
     expect((await join(invited, own)).status).toBe(200);
     if (how === "expired") world.clock.skipWall(limits.invitationMs);
     else await endName(world, "b");
@@ -107,7 +107,7 @@ describe("a master's join", () => {
   test("is refused under a running master's name and on SQLite, and takes no use", async () => {
     const invited = await invitation(world, "master");
     const before = stateOf(world);
-    expect(said(await join(invited, stranger(), "m1"))).toBe(
+    expect(said(await join(invited, unknownToken(), "m1"))).toBe(
       "409 A master named m1 is already connected.",
     );
     Object.assign(world.journal, { engine: "sqlite" });
@@ -122,7 +122,7 @@ describe("tokens", () => {
   test("can be made by an operator only as invitations for workers", async () => {
     const olga = await holder(world, "operator", "olga");
     const make = async (role: string, invites: boolean) => {
-      const body = { hash: stranger().hash, name: "x", role, invitation: invites };
+      const body = { hash: unknownToken().hash, name: "x", role, invitation: invites };
       return (await world.post("/v1/tokens", body, olga)).status;
     };
     for (const role of ["viewer", "submitter", "operator", "admin", "master"]) {
@@ -134,7 +134,7 @@ describe("tokens", () => {
   test("end by name, and a repeat lists the same jobs and tokens that are left behind", async () => {
     const ana = await holder(world, "admin", "ana");
     await invitation(world, "admin", "ana");
-    await world.post("/v1/tokens", { hash: stranger().hash, name: "ci", role: "viewer" }, ana);
+    await world.post("/v1/tokens", { hash: unknownToken().hash, name: "ci", role: "viewer" }, ana);
     const id = await submitAs(world, ana);
     await world.submit([1]);
     const { json } = await endName(world, "ana");
@@ -168,11 +168,15 @@ describe("tokens", () => {
   test("that are pasted as a name are neither stored nor shown", async () => {
     const invited = await invitation(world, "worker");
     for (const name of [invited.text, token]) {
-      const made = await world.post("/v1/tokens", { hash: stranger().hash, name, role: "viewer" });
+      const made = await world.post("/v1/tokens", {
+        hash: unknownToken().hash,
+        name,
+        role: "viewer",
+      });
       for (const answer of [
         made,
         await endName(world, name),
-        await join(invited, stranger(), name),
+        await join(invited, unknownToken(), name),
       ]) {
         expect(said(answer)).toBe("422 A token was passed where a name was expected.");
       }

@@ -8,7 +8,7 @@ import { encodeLogRecord } from "../../../protocol/log-record.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec, settled } from "../api-world.fixture.ts";
 import { browserOf, endName, holder, said, sessionOf, stateOf } from "./holders.fixture.ts";
-import { stranger, submitAs, type Holder } from "./holders.fixture.ts";
+import { unknownToken, submitAs, type Holder } from "./holders.fixture.ts";
 
 let world: ApiWorld;
 let ana: Holder;
@@ -92,7 +92,7 @@ describe("a person", () => {
       role: "operator",
     });
     expect((await world.get("/v1/tokens", browser)).status).toBe(403);
-    const body = { hash: stranger().hash, role: "worker", invitation: true };
+    const body = { hash: unknownToken().hash, role: "worker", invitation: true };
     expect(said(await world.post("/v1/tokens", body, browser))).toBe(
       "403 A browser session cannot create tokens.",
     );
@@ -271,7 +271,7 @@ describe("a refusal", () => {
   });
 
   test("is always counted, and logged without secrets until there are too many", async () => {
-    const unknown = stranger();
+    const unknown = unknownToken();
     const count = limits.refusalsLoggedMax + 5;
     const path = `/v1/jobs/${unknown.text}?token=${unknown.text}`;
     await Promise.all(Array.from({ length: count }, () => world.get(path, unknown)));

@@ -8,7 +8,7 @@ import { requestOnce } from "../../../lib/http/pool.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";
 import { startMaster } from "../../master.ts";
-import { stranger } from "./holders.fixture.ts";
+import { unknownToken } from "./holders.fixture.ts";
 
 test("TLS admits any Host but no foreign page, and a step-down is audited by name", async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "skein-door-"));
@@ -16,7 +16,7 @@ test("TLS admits any Host but no foreign page, and a step-down is audited by nam
   const options = { dataDir, port: 0, listen: "127.0.0.1", log: silentLog };
   await using first = await startMaster({ ...options, id: "a" });
   const dialer = new Dialer({ certificateFile: join(dataDir, "tls.pem") });
-  const olga = stranger();
+  const olga = unknownToken();
   const send = async (url: string, more: object, json?: object) => {
     const { origin, pathname, search } = new URL(url);
     const headers = { ...olga.headers, "content-type": "application/json", ...more };

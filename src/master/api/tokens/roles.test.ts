@@ -9,7 +9,7 @@ import { firstHeartbeat } from "../../controllers/services/services.fixture.ts";
 import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
 import { patch, server } from "../services/service-world.fixture.ts";
 import { browserOf, endName, holder, invitation, stateOf } from "./holders.fixture.ts";
-import { stranger, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
+import { unknownToken, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 
 // Viewer, Submitter, Operator, Admin, Worker, Gateway, Producer, Invitation, and the Cluster's own token. The job belongs to S,
@@ -195,7 +195,7 @@ beforeAll(async () => {
   const ended = await holder(world, "admin", "eve");
   outsiders = {
     "no token": { hash: "", headers: { authorization: "" } },
-    unknown: stranger(),
+    unknown: unknownToken(),
     "only the hash": { hash: "", headers: { authorization: `Bearer ${owner.hash}` } },
     ended,
     "ended browser": await browserOf(world, ended),
@@ -345,10 +345,10 @@ async function statusOf(route: string, who: Holder): Promise<number> {
     "PUT /v1/hooks/:hook": json(chat),
     "PATCH /v1/hooks/:hook": json({ paused: true }),
     "POST /v1/gateways/:gateway": json(firstHeartbeat),
-    "POST /v1/tokens": json({ hash: stranger().hash, name: "ci", role: "admin" }),
+    "POST /v1/tokens": json({ hash: unknownToken().hash, name: "ci", role: "admin" }),
     "POST /v1/pools/:pool": json({ command: "c", on: "atlas", min: 0, max: 0, amounts: {} }),
     "PUT /v1/drills/:drill": json({ argv: ["true"] }),
-    "POST /v1/join": json({ hash: stranger().hash, on: "laptop" }),
+    "POST /v1/join": json({ hash: unknownToken().hash, on: "laptop" }),
   };
   return (await world.call(method, path, { ...who, ...bodies[route] })).status;
 }

@@ -121,7 +121,7 @@ function isHistoryFile(file: unknown): file is HistoryFile {
   return /^[\d-]+\.(gz|plain)$/.test(String(name)) && Number(first) <= Number(last);
 }
 
-/** A 401 may come from a stranger at a stale address, so only a 403 is reported as a refused token. */
+/** A 401 may come from another server at a stale address, so only a 403 is reported as a refused token. */
 async function refusalIn({ status, body }: PeerAnswer, address: string, path: string) {
   if (status < 400) drop(body);
   // `fromProblem` expects that fields are missing.

@@ -120,10 +120,10 @@ test("a leader whose process has ended is found gone", async () => {
 
 test("a master without this cluster's token is turned away, and says why", async () => {
   const [leader] = await pair();
-  const stranger = new Master("c", "x".repeat(40));
-  stranger.follow(leader);
-  await expect.poll(() => stranger.refusals).toEqual(["unauthorized"]);
-  stranger.peers.stop("the test is over");
+  const outsider = new Master("c", "x".repeat(40));
+  outsider.follow(leader);
+  await expect.poll(() => outsider.refusals).toEqual(["unauthorized"]);
+  outsider.peers.stop("the test is over");
 });
 
 test("a master that answers 503 while it starts or stops has not refused, and is dialed again", async () => {

@@ -276,14 +276,14 @@ test("a standby's report says how many workers reach it, and an older one's does
 });
 
 test("a master of another cluster is refused in words, said once", () => {
-  const stranger = new Fellow(net, "c", { journalId: "other" });
+  const outsider = new Fellow(net, "c", { journalId: "other" });
   leader.elect(1);
-  stranger.follow(leader, 1);
+  outsider.follow(leader, 1);
   net.clock.pass(30_000);
   expect(leader.peers.live()).toEqual([]);
-  expect(stranger.refusals).toHaveLength(1);
-  expect(stranger.refusals[0]).toContain("foreign_journal: Master c belongs to cluster other");
-  expect(stranger.gone).toEqual([]);
+  expect(outsider.refusals).toHaveLength(1);
+  expect(outsider.refusals[0]).toContain("foreign_journal: Master c belongs to cluster other");
+  expect(outsider.gone).toEqual([]);
 });
 
 test("a master that said hello before an election raised the level is refused then", () => {

@@ -76,7 +76,7 @@ export class Presence {
   #read: { readonly term: number; readonly standbys: readonly AnnouncedStandby[] } | undefined;
   #hasRow = false;
   /** When this standby first tried to tell a leader that does not know it. */
-  #strangerSince = Infinity;
+  #nonMemberSince = Infinity;
   #apartSince: number | undefined;
   #namesake: Namesake | undefined;
   #isFailing = false;
@@ -120,7 +120,7 @@ export class Presence {
     const { clock, identity, isBehindRouter } = this.#ports;
     // On a private network, a leader that cannot be reached is most likely dead, so the failover gets no extra margin.
     const waitMs = isBehindRouter ? noticeMs : limits.standAfterMs;
-    return this.#ports.isMember(identity) || clock.now() - this.#strangerSince >= waitMs;
+    return this.#ports.isMember(identity) || clock.now() - this.#nonMemberSince >= waitMs;
   }
 
   /** A leader is silent for a good reason if it believes that it is alone, or if the database has just returned. */
@@ -146,8 +146,8 @@ export class Presence {
     this.#apartSince = lacksLink ? (this.#apartSince ?? clock.now()) : undefined;
     if (term === 0) await this.#standBy();
     else await this.#tried(this.#readRows(term));
-    if (this.#ports.isMember(identity)) this.#strangerSince = Infinity;
-    else this.#strangerSince = Math.min(this.#strangerSince, clock.now());
+    if (this.#ports.isMember(identity)) this.#nonMemberSince = Infinity;
+    else this.#nonMemberSince = Math.min(this.#nonMemberSince, clock.now());
     this.#ticks.byTick(this.#periodMs());
   }
 

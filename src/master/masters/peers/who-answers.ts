@@ -54,7 +54,7 @@ export async function namesakeAnswers(addresses: readonly string[], asks: Asks):
 }
 
 /** Finds a master without its token. By TLS it must have this key. A plain address is on loopback, and has none. */
-export async function refusesStrangers(address: string, pin: string): Promise<boolean> {
+export async function requiresAuthentication(address: string, pin: string): Promise<boolean> {
   const dialer = new Dialer(address.startsWith("https:") ? { pin } : {});
   const signal = AbortSignal.timeout(connectMs + answerMs);
   const sent = getFromPeer(address, "/v1/status", { token: "none", dialer, signal });

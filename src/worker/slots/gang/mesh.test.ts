@@ -161,7 +161,7 @@ describe("a rank", () => {
     await checkPort(round.round, 0);
   });
 
-  it("closes the connections of strangers, and still talks to its gang", async () => {
+  it("closes the connections of unauthenticated peers, and still talks to its gang", async () => {
     using round = await roundOn(near);
     const [a, b] = await round.pair();
     const call = () => connect(round.round.port, "127.0.0.1").on("error", () => {});

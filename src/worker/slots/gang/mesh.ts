@@ -197,7 +197,7 @@ export class Mesh implements GangNetwork {
       socket = (await isPlain(raw)) ? raw : encryptAsListener(raw, key).on("error", () => {});
       caller = await identify(socket, key, rank);
     } catch {
-      // A stranger learns nothing about why it is refused.
+      // An unauthenticated peer learns nothing about why it is refused.
       return this.#drop(raw);
     }
     const isMember = caller !== rank && caller < round.hosts.length;
