@@ -35,7 +35,7 @@ interface SurplusMachine {
   readonly why: Removal;
   readonly incarnation?: string;
   /** An `add` of this name may still be carried out. */
-  readonly isDoubtful: boolean;
+  readonly mayStillAppear: boolean;
   readonly failures: number;
   readonly dueAt: number;
 }
@@ -97,7 +97,7 @@ export class MachineReconciler {
       this.#names.set(machine, succeeded ? asked : unwanted("check", true));
       if (!succeeded) this.#failed(now, "add", machine);
     } else if (name?.kind === "removing" && succeeded) {
-      const checkAt = name.isDoubtful ? now + this.#times.poolJoinMs : Infinity;
+      const checkAt = name.mayStillAppear ? now + this.#times.poolJoinMs : Infinity;
       this.#names.set(machine, { kind: "free", checkAt, removed: name.incarnation });
     } else if (name?.kind === "removing") {
       const dueAt = now + this.#delayMs(name.failures);
@@ -187,6 +187,6 @@ export class MachineReconciler {
   }
 }
 
-function unwanted(why: Removal, isDoubtful: boolean): SurplusMachine {
-  return { kind: "unwanted", why, isDoubtful, failures: 0, dueAt: -Infinity };
+function unwanted(why: Removal, mayStillAppear: boolean): SurplusMachine {
+  return { kind: "unwanted", why, mayStillAppear, failures: 0, dueAt: -Infinity };
 }

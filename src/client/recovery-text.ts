@@ -10,8 +10,8 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
     undos.filter(({ outcome }) => outcome === wanted).length;
   const retried = jobs.filter(({ ok }) => ok);
   const restarted = retried.filter(({ undone }) => undone).length;
-  const doubted = retried.filter(isInDoubt).length;
-  const resumed = retried.length - restarted - doubted;
+  const inDoubt = retried.filter(isInDoubt).length;
+  const resumed = retried.length - restarted - inDoubt;
   const skipped = jobs.length - retried.length;
   const parts: readonly (readonly [number, (n: number) => string])[] = dryRun
     ? [
@@ -19,7 +19,7 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
         [undosThat("unfinished"), (n) => `wait for ${plural(n, "unfinished undo")}`],
         [restarted, (n) => `start ${plural(n, "undone job")} over`],
         [resumed, (n) => `resume ${plural(n, "job")}`],
-        [doubted, (n) => `retry ${plural(n, "job")} that may fail again`],
+        [inDoubt, (n) => `retry ${plural(n, "job")} that may fail again`],
         [undosThat("refused"), (n) => `skip ${plural(n, "undo")}`],
         [skipped, (n) => `skip ${plural(n, "job")}`],
       ]
@@ -27,7 +27,7 @@ export function recoverySummary({ dryRun, undos, jobs }: Recovery): string {
         [undosThat("succeeded"), (n) => `${plural(n, "undo")} succeeded`],
         [restarted, (n) => `${plural(n, "undone job")} started over`],
         [resumed, (n) => `${plural(n, "job")} resumed`],
-        [doubted, (n) => `${plural(n, "job")} retried that may fail again`],
+        [inDoubt, (n) => `${plural(n, "job")} retried that may fail again`],
         [
           undos.filter(({ dismissed }) => dismissed).length,
           (n) => `${plural(n, "undo")} dismissed`,

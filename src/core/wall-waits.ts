@@ -19,7 +19,7 @@ export function noteWall(state: State, { time, wall }: { time: number; wall: num
   state.wallDoubtedUntil = time + limits.clockDoubtedMs;
 }
 
-export function isWallDoubted(state: State): boolean {
+export function isWallUntrusted(state: State): boolean {
   return state.wallDoubtedUntil > state.time;
 }
 
@@ -40,7 +40,7 @@ export function onlyWaitsForTime(state: State, job: Job): boolean {
 /** Called for a job that is created with a delay. */
 export function beginDelay(state: State, job: Job): void {
   addTimer(state.timers, { at: job.wakeTime, kind: "wake", job: job.number });
-  if (isWallDoubted(state)) job.ignoresWall = true;
+  if (isWallUntrusted(state)) job.ignoresWall = true;
   armWallWaits(state, job);
 }
 
@@ -48,7 +48,7 @@ export function beginDelay(state: State, job: Job): void {
 export function beginBackoff(state: State, job: Job, task: number, until: number): void {
   addTimer(state.timers, { at: until, kind: "backoff", job: job.number, task });
   const ms = until - state.time;
-  if (ms < limits.backoffByWallMs || isWallDoubted(state) || !hasWallWaits(state)) return;
+  if (ms < limits.backoffByWallMs || isWallUntrusted(state) || !hasWallWaits(state)) return;
   (job.backoffWalls ??= new Map()).set(task, state.wall + ms);
   addTimer(state.wallTimers, { at: state.wall + ms, kind: "backoff", job: job.number, task });
 }

@@ -104,7 +104,7 @@ class PostgresJournal implements Journal {
   /** The highest index that the database has shown. */
   #seen = 0;
   /** The index of the last append whose fate is unknown, until the batch there is known to be durable. */
-  #doubted: number | undefined;
+  #inDoubtIndex: number | undefined;
   /** The latest append. A candidate's poll may see its row before its response has come. */
   #sent: { readonly hash: string; readonly result: Promise<AppendResult> } | undefined;
   /** The last batch that was read, if it was small and came alone. The next one is probably a renewal too. */
@@ -157,7 +157,7 @@ class PostgresJournal implements Journal {
     try {
       if (await this.#failures.noting("append", insertBatch(this.database, batch))) {
         this.#seen = Math.max(this.#seen, index);
-        if (index >= (this.#doubted ?? 0)) this.#doubted = undefined;
+        if (index >= (this.#inDoubtIndex ?? 0)) this.#inDoubtIndex = undefined;
         return { kind: "appended" };
       }
       checkExtends(journalId, await this.#ends(), batch);
@@ -169,7 +169,7 @@ class PostgresJournal implements Journal {
         const { text, todo } = this.#failures.wordsOf(cause);
         return { kind: "refused", code, why: `${text} ${todo}` };
       }
-      this.#doubted = Math.max(index, this.#doubted ?? 0);
+      this.#inDoubtIndex = Math.max(index, this.#inDoubtIndex ?? 0);
       return { kind: "unknown", cause };
     }
   }
@@ -254,7 +254,7 @@ class PostgresJournal implements Journal {
       const trimmedRow = { ...batch, index: after, hash: batch.previousHash };
       checkNext(this.journalId, batches.at(-1) ?? previous ?? trimmedRow, batch);
       if (batch.hash === this.#sent?.hash) await this.#sent.result;
-      if (index === this.#doubted) await this.#confirm(batch);
+      if (index === this.#inDoubtIndex) await this.#confirm(batch);
       batches.push(batch);
     }
     const [first] = batches;
@@ -281,6 +281,6 @@ class PostgresJournal implements Journal {
     if (!(await passBarrier(this.database, batch))) {
       throw new EngineUnavailable(`the batch at index ${batch.index} disappeared during the read`);
     }
-    if (this.#doubted === batch.index) this.#doubted = undefined;
+    if (this.#inDoubtIndex === batch.index) this.#inDoubtIndex = undefined;
   }
 }

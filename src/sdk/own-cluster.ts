@@ -32,7 +32,7 @@ export async function checkOwnCluster(asked: ClusterChoice, env: Environment): P
     );
   if (asked.temporary === false)
     throw refuse("temporary is false", "Set SKEIN_URL, or pass the url option.");
-  const reason = reasonToDoubt(asked, env);
+  const reason = reasonToWarn(asked, env);
   if (reason) throw refuse(reason, `Set SKEIN_URL or the url option, ${orOwn}`);
   // The CLI would use this cluster.
   const url = asked.dataDir === undefined ? await runningAt(defaultDataDir(env)) : undefined;
@@ -50,7 +50,7 @@ export function lostAtExit(what: string): SkeinError {
   return new SkeinError("invalid", message, { hint: `Set SKEIN_URL, ${orOwn}` });
 }
 
-function reasonToDoubt({ url, token }: ClusterChoice, env: Environment): string | undefined {
+function reasonToWarn({ url, token }: ClusterChoice, env: Environment): string | undefined {
   if (url !== undefined) return "the url option is empty";
   if (env["SKEIN_URL"] !== undefined) return "SKEIN_URL is empty";
   if (token) return "a token was passed";

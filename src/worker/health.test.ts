@@ -69,7 +69,7 @@ test("a job whose slots fail alone is no illness of the worker", () => {
   expect([health.unhealthyReason, changes, trials()]).toEqual([undefined, [], 1]);
 });
 
-test("a slot that gives back its work, and runs none, is a doubt too", () => {
+test("a slot that gives back its work, and runs none, counts as a failure too", () => {
   for (let i = 0; i < 2; i++) {
     const slot = start();
     slot.onReady();

@@ -19,7 +19,7 @@ export interface HealthOptions {
 }
 
 /** A trial starts after this many consecutive slots exit without running anything. */
-const doubtsMax = 2;
+const failuresMax = 2;
 const trialMs = { first: 1_000, max: 5_000 };
 
 /** This cannot collide with a real job, because those are numbered from 1. */
@@ -45,7 +45,7 @@ const trialAttempt = { job: trialJob, task: 0, attempt: 1, fence: 0, input };
 
 export class Health implements Executor {
   readonly #o: HealthOptions;
-  #doubts = 0;
+  #failures = 0;
   #trials = 0;
   #trial: Slot | undefined;
   #timer: CancelTimer | undefined;
@@ -74,7 +74,7 @@ export class Health implements Executor {
       },
       onOutcomes: (items) => {
         ranSome = true;
-        this.#doubts = 0;
+        this.#failures = 0;
         handlers.onOutcomes(items);
       },
       onDropped: (attempts) => {
@@ -84,7 +84,7 @@ export class Health implements Executor {
       onExit: (reason) => {
         handlers.onExit(reason);
         const failed = !ranSome && (!isReady || gaveUp);
-        if (failed && ++this.#doubts >= doubtsMax) this.#try();
+        if (failed && ++this.#failures >= failuresMax) this.#try();
       },
     });
   }
@@ -123,7 +123,7 @@ export class Health implements Executor {
     const before = this.#unhealthyReason;
     this.#unhealthyReason = reason === undefined ? undefined : unhealthyReasonOf(reason);
     if (this.#unhealthyReason === undefined) {
-      this.#doubts = 0;
+      this.#failures = 0;
       this.#trials = 0;
       if (before === undefined) return;
       log.info("worker recovered; accepting tasks again");

@@ -60,7 +60,7 @@ export class World {
     this.#loop = this.#start({
       state: createState(this.journal.journalId),
       hash: zeroHash,
-      doubts: 0,
+      disputedIndex: 0,
     });
     this.clock.settle();
     this.take();
@@ -156,7 +156,7 @@ export class World {
     this.hearing.clear();
     this.recalls.clear();
     const state = from === "snapshot" ? decodeState(before) : this.#replay();
-    this.#loop = this.#start({ state, hash: this.journal.headHash, doubts: 0 });
+    this.#loop = this.#start({ state, hash: this.journal.headHash, disputedIndex: 0 });
     this.settle();
   }
 
@@ -185,7 +185,7 @@ export class World {
       rebuild: (why) => {
         this.say(`!! the state is built again: ${why}`);
         const state = this.#replay();
-        clock.defer(() => loop.adopt({ state, hash: journal.headHash, doubts: 0 }));
+        clock.defer(() => loop.adopt({ state, hash: journal.headHash, disputedIndex: 0 }));
       },
       stuck: () => {},
       deposed: () => this.say("!! the master is deposed"),

@@ -81,7 +81,7 @@ export class Ground {
       if (last && (own || this.#state.masters.size < 2)) {
         return this.#o.halt(new Error(`the last digest is of another state: batch ${last.index}`));
       }
-      done({ state: this.#state, hash: this.#hash, doubts: this.#witness.last?.index ?? 0 });
+      done({ state: this.#state, hash: this.#hash, disputedIndex: this.#witness.last?.index ?? 0 });
     });
   }
 

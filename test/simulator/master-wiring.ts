@@ -269,7 +269,7 @@ function createPeers(
       applied: parts().loop.durableIndex,
       watermark: master.disk.archive.watermark,
       snapshot: master.disk.newest?.index ?? 0,
-      doubts: parts().loop.doubts,
+      doubts: parts().loop.disputedIndex,
       wall: Math.floor(process.clock.wall()),
       troubles: [],
       memoryBytes: 2 ** 40,

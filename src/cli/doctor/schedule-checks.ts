@@ -1,4 +1,4 @@
-// Checks whether schedules run when their authors think: the masters' time zone data, and doubtful lines.
+// Checks whether schedules run when their authors think: the masters' time zone data, and suspicious expressions.
 
 import type { MasterView, ScheduleView } from "../../client/index.ts";
 import { plural } from "../../text/format.ts";
@@ -10,12 +10,16 @@ type Schedules = readonly Pick<ScheduleView, "name" | "timezone" | "warning">[];
 export function checkSchedules(masters: Masters, schedules: Schedules, now: number): CheckResult[] {
   // The data of an absent master is unknown.
   const known = masters.filter(({ tzdata }) => tzdata !== undefined);
-  const doubts = schedules.flatMap(({ name, warning }) => (warning ? [`${name}: ${warning}`] : []));
-  const what = `${plural(doubts.length, "schedule")} may run at unintended times`;
+  const warnings = schedules.flatMap(({ name, warning }) =>
+    warning ? [`${name}: ${warning}`] : [],
+  );
+  const what = `${plural(warnings.length, "schedule")} may run at unintended times`;
   const todo = "Check the next runs with `skein schedule get NAME`, and set the schedule again.";
   return [
     ...(known.length > 0 ? [checkTzdata(known, schedules, now)] : []),
-    ...(doubts.length > 0 ? [warn("schedules", what, doubts.slice(0, 5).join("\n"), todo)] : []),
+    ...(warnings.length > 0
+      ? [warn("schedules", what, warnings.slice(0, 5).join("\n"), todo)]
+      : []),
   ];
 }
 

@@ -101,7 +101,7 @@ export async function fillCommand(
   const variables = Object.entries(options.env ?? {});
   const texts = [typed, variables.map(([, value]) => value)].flat();
   const { ahead, columns, used, unknown, usesOut } = await resolveMarks(texts, items, options);
-  const notices = doubtsAbout(used, columns);
+  const notices = warningsAbout(used, columns);
   const known = used.length > 0 ? used : appended;
   if (options.hasColumns && (isLine || used.length === 0)) checkColumnsNamed(known, ahead[0]);
   if (known.some((mark) => literal.includes(mark)))
@@ -237,7 +237,7 @@ async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[
 
 const lackHint = `Add that key to every row, for example with jq -c '{"KEY": null} + .'`;
 
-function doubtsAbout(known: readonly string[], columns: readonly string[]): string[] {
+function warningsAbout(known: readonly string[], columns: readonly string[]): string[] {
   const numbered = known
     .map((mark) => mark.replace(/[./]+$/, ""))
     .filter((name) => columns.includes(name) && (nthOf(columns, name) ?? name) !== name)

@@ -48,7 +48,7 @@ export async function followChange(
     throw withFolderHint(error, change);
   });
   cli.progress("Waiting for a gateway");
-  const { gateways, doubt } = await informGateways(client, service, cli.io.signal);
+  const { gateways, warning } = await informGateways(client, service, cli.io.signal);
   cli.progress("");
   const urls = routeUrls(service.routes, gateways);
   if (options.json) cli.json({ ...service, urls });
@@ -60,10 +60,10 @@ export async function followChange(
   const { warn } = cli.err.symbols;
   const exposure = exposureText(service);
   if (exposure !== undefined) cli.say(`${warn} ${exposure}`);
-  if (doubt === undefined) return;
+  if (warning === undefined) return;
   const start: Suggestion[] =
     gateways.length === 0 ? [["if none is running", "skein gateway"]] : [];
-  cli.sayNext(`${warn} ${doubt}`, ...start);
+  cli.sayNext(`${warn} ${warning}`, ...start);
 }
 
 function sayDetached({ name, version, changed }: ServiceChangedView, cli: Cli): void {

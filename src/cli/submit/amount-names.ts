@@ -26,15 +26,15 @@ export async function checkAmountNames(
   client: Pick<Client, "workers">,
 ): Promise<void> {
   // A value with a unit is no custom amount, and `needsOf` refuses it without asking the cluster.
-  const doubtful = Object.entries(needs).filter(
+  const suspicious = Object.entries(needs).filter(
     ([name, text]) => meantAmount(name) !== undefined && !Number.isNaN(Number(text)),
   );
-  if (doubtful.length === 0) return;
+  if (suspicious.length === 0) return;
   const workers = await take(10_000, (part) => client.workers(part)).catch((error: unknown) => {
     if (error instanceof SkeinError && error.code === "forbidden") return undefined;
     throw error;
   });
-  for (const [name, text] of doubtful) {
+  for (const [name, text] of suspicious) {
     if (workers?.items.some(({ amounts }) => name in amounts) ?? true) continue;
     throw usageError(
       `--needs: no worker offers a resource named "${name}".`,

@@ -93,8 +93,8 @@ export async function mapped(
     const hint = "skein map ./square.ts --input 1..9, or skein map --input 1..9 -- echo {}";
     throw usageError("Specify a task module, a command after --, or --bash LINE.", hint);
   }
-  const doubt = checkNotShellLine([program, ...args], (line) => `--bash ${line}`);
-  if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
+  const warning = checkNotShellLine([program, ...args], (line) => `--bash ${line}`);
+  if (warning) cli.say(`${cli.err.symbols.warn} ${warning}`);
   return mappedCommand([program, ...args], options, cli);
 }
 

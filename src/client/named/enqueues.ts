@@ -40,7 +40,7 @@ interface Member {
   /** It is undefined once the job's call has a result for it. */
   done: ((answer: Enqueued | Error) => void) | undefined;
   /** The tries that may have created the job. */
-  doubts: number;
+  unanswered: number;
   tries: number;
   /** The tries that were refused for lack of capacity. */
   refusals: number;
@@ -115,7 +115,16 @@ export class EnqueueSender {
           forget();
           resolve(answers);
         };
-        return { job, limit, began, done, doubts: 0, tries: 0, refusals: 0, most: requestJobsMax };
+        return {
+          job,
+          limit,
+          began,
+          done,
+          unanswered: 0,
+          tries: 0,
+          refusals: 0,
+          most: requestJobsMax,
+        };
       });
       const end = () => {
         for (const one of members) {
@@ -270,7 +279,7 @@ export class EnqueueSender {
     } else if (members.length > 1 && isOfBody(error)) {
       for (const one of members) {
         one.most = members.length >> 1;
-        one.doubts--;
+        one.unanswered--;
       }
     } else {
       const final = error instanceof Error ? error : new Error(String(error));
@@ -280,13 +289,13 @@ export class EnqueueSender {
   }
 
   /** Returns why a job is known not to exist. One that has not been sent shares the refusal that it waits behind. */
-  #refusalOf({ doubts, last = this.#last }: Member): SkeinError | undefined {
-    return doubts === 0 && isOutOfCapacity(last) ? last : undefined;
+  #refusalOf({ unanswered, last = this.#last }: Member): SkeinError | undefined {
+    return unanswered === 0 && isOutOfCapacity(last) ? last : undefined;
   }
 
   #unanswered(member: Member, limit: Limit): Error {
-    const { job, doubts, last: cause = this.#last } = member;
-    if (doubts === 0 && limit.signal?.aborted) return abortReason(limit.signal);
+    const { job, unanswered, last: cause = this.#last } = member;
+    if (unanswered === 0 && limit.signal?.aborted) return abortReason(limit.signal);
     const refusal = this.#refusalOf(member);
     if (refusal) return refusal;
     const [id, topic] = [JSON.stringify(job.id), topicAt(job.task)];
@@ -306,7 +315,7 @@ export class EnqueueSender {
 }
 
 function keptKey(member: Member | undefined): string | undefined {
-  return member?.doubts ? member.key : undefined;
+  return member?.unanswered ? member.key : undefined;
 }
 
 /** Any body that is sent may create its jobs. */
@@ -315,13 +324,13 @@ function nextBody({ part, key, bodies }: Batch): string {
   bodies.push(members);
   for (const one of members) {
     one.key = key;
-    one.doubts++;
+    one.unanswered++;
   }
   return `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
 }
 
 function noteRefusal(members: readonly Member[], error: unknown): void {
-  if (isOutOfCapacity(error)) for (const one of members) one.doubts--;
+  if (isOutOfCapacity(error)) for (const one of members) one.unanswered--;
 }
 
 function isOfBody(error: unknown): boolean {
@@ -360,7 +369,7 @@ function noteFailure(member: Member, error: SkeinError): void {
   member.last = error;
   member.tries++;
   if (!isOutOfCapacity(error)) return;
-  member.doubts--;
+  member.unanswered--;
   member.refusals++;
 }
 

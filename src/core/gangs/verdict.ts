@@ -51,7 +51,10 @@ function judge(turn: Turn, job: Job): RoundVerdict {
   ];
   const failures = ends.filter((end) => !isSuccess(end) && !ignored.includes(end.code));
   if (failures.length === 0 || failures.some(isBlameless)) return setback(turn, job);
-  const cause = present(failures.toSorted((a, b) => doubtOf(a) - doubtOf(b))[0], "first failure");
+  const cause = present(
+    failures.toSorted((a, b) => uncertaintyOf(a) - uncertaintyOf(b))[0],
+    "first failure",
+  );
   const count = (job.tasks.run?.failures[0] ?? 0) + 1;
   const { retry } = policyOf(turn.state, job.spec);
   if (!reasonOf(cause).retry || count >= retry.attempts) return failed(cause);
@@ -81,7 +84,7 @@ function isBlameless(end: MemberEnd): boolean {
  * The report of a neighbour can overtake that of the member that failed first. No neighbour makes a member run
  * out of memory, whereas a broken connection only says that something else went wrong.
  */
-function doubtOf({ code, value }: MemberEnd): number {
+function uncertaintyOf({ code, value }: MemberEnd): number {
   if (code === endReasons.outOfMemory.code || code === endReasons.environmentFailed.code) return 0;
   return parseError(value).name === gangBrokenName ? 2 : 1;
 }

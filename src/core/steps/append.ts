@@ -24,7 +24,7 @@ import { jobNumbered } from "../invariants.ts";
 import type { Job, State } from "../state.ts";
 import { setFailures, wake } from "../tasks.ts";
 import { addTimer } from "../timers.ts";
-import { isWallDoubted } from "../wall-waits.ts";
+import { isWallUntrusted } from "../wall-waits.ts";
 import { isInStepBackoff } from "./backoffs.ts";
 import { changeSteps } from "./hold.ts";
 import { noteStart } from "./once.ts";
@@ -177,7 +177,7 @@ function openWait(
   // A retry may inherit a deadline from a leader whose clock was ahead.
   const leftMs = Math.min(wall - state.wall, call?.waitMs ?? Infinity);
   const time = state.time + Math.max(0, leftMs);
-  return { type, name, time, wall, byWall: !isWallDoubted(state), child: 0 };
+  return { type, name, time, wall, byWall: !isWallUntrusted(state), child: 0 };
 }
 
 function close(steps: TaskSteps, type: string, name: string): void {

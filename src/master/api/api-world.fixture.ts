@@ -369,7 +369,7 @@ export class ApiWorld {
 }
 
 async function replayed(journal: MemoryJournal, clock: HandClock, isRebuild: boolean) {
-  const empty = { state: createState(journal.journalId), hash: "0".repeat(64), doubts: 0 };
+  const empty = { state: createState(journal.journalId), hash: "0".repeat(64), disputedIndex: 0 };
   if (!isRebuild) return empty;
   const machine = new StateMachine(empty, clock, silentLog);
   const batches = await journal.readAfter(0, Infinity);

@@ -29,7 +29,7 @@ export class Repeats {
   #runs: Promise<EarlierRuns> | undefined;
   /** By task and step, so that a thousand equal children make one item. */
   readonly #starts = new Map<string, Starts>();
-  readonly #doubts = new Set<string>();
+  readonly #warnings = new Set<string>();
   readonly #decided = new Set<string>();
   readonly #visited = new Set<string>();
   readonly #jobsMax: number;
@@ -65,7 +65,7 @@ export class Repeats {
     const mayHaveSteps = job.spec.code.kind !== "command" || job.children !== undefined;
     const [row] = archive.lacks.length > 0 && mayHaveSteps ? await archive.job(job.id) : [];
     if (row && (await mayHaveLivedInGap(this.#master, row)))
-      this.#doubts.add(`records of job ${shortId(job.id)} may be missing from the archive`);
+      this.#warnings.add(`records of job ${shortId(job.id)} may be missing from the archive`);
   }
 
   /** Names the `once` steps of a run that has done the source's work. The retry has no record of them. */
@@ -84,7 +84,7 @@ export class Repeats {
       check: checkOnce,
     };
     const unknown = {
-      what: `Skein cannot tell whether the retry repeats a step that has \`once\`: ${listed([...this.#doubts], namedMax)}.`,
+      what: `Skein cannot tell whether the retry repeats a step that has \`once\`: ${listed([...this.#warnings], namedMax)}.`,
       check: "Check that all steps and children of the job may run again.",
     };
     const decided = {
@@ -93,7 +93,7 @@ export class Repeats {
     };
     return [
       ...(steps.length > 0 ? [once] : []),
-      ...(this.#doubts.size > 0 ? [unknown] : []),
+      ...(this.#warnings.size > 0 ? [unknown] : []),
       ...(this.#decided.size > 0 ? [decided] : []),
     ];
   }
@@ -129,7 +129,7 @@ export class Repeats {
   }
 
   #addGone(id: string): void {
-    this.#doubts.add(`job ${shortId(id)} is no longer retained`);
+    this.#warnings.add(`job ${shortId(id)} is no longer retained`);
   }
 
   /** The operator verifies exactly what is named, so no job or task may go uncounted. */

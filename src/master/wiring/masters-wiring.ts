@@ -71,7 +71,7 @@ export function wireStoppedWriters(wiring: Wiring): StoppedWriters | undefined {
     clock,
     log,
     isCandidate: () => loop.isCandidate,
-    ready: () => !loop.leads && !loop.halted && !loop.rebuilding && loop.doubts === 0,
+    ready: () => !loop.leads && !loop.halted && !loop.rebuilding && loop.disputedIndex === 0,
     silentMs: () => parts().leadership.silentMs(),
     look: (done) => lookNow(parts(), done),
     others: () =>
@@ -129,7 +129,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
       applied: loop.durableIndex,
       watermark: stores.archive.watermark,
       snapshot: stores.snapshots.newest,
-      doubts: loop.doubts,
+      doubts: loop.disputedIndex,
       wall: clock.wall(),
       troubles: parts().health.monitor.offered(),
       ...(parts().losses.offered && { lost: parts().losses.offered }),

@@ -66,7 +66,7 @@ export class BlobStore {
   /** The folders whose own names are durable. */
   readonly #folders = new Set<string>();
   /** The blobs that each running `checkFolder` looks for. One that is stored meanwhile is taken out. */
-  readonly #doubted = new Set<Set<string>>();
+  readonly #recounts = new Set<Set<string>>();
   #bytes = 0;
   #tempFiles = 0;
 
@@ -322,8 +322,8 @@ export class BlobStore {
     const file = blobFile(this.#dir, { hash: oldest[0], size: oldest[1] });
     if (await unlessMissing(stat(file))) return;
     const counted = new Set(this.#sizes.keys());
-    this.#doubted.add(counted);
-    const found = await listBlobFiles(this.#dir).finally(() => this.#doubted.delete(counted));
+    this.#recounts.add(counted);
+    const found = await listBlobFiles(this.#dir).finally(() => this.#recounts.delete(counted));
     for (const { hash } of found) counted.delete(hash);
     this.#lose([...counted], "blobs missing from disk");
   }
@@ -348,7 +348,7 @@ export class BlobStore {
     this.#forget(hash);
     this.#sizes.set(hash, size);
     this.#bytes += size;
-    for (const counted of this.#doubted) counted.delete(hash);
+    for (const counted of this.#recounts) counted.delete(hash);
   }
 
   #forget(hash: string): boolean {

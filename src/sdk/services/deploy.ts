@@ -50,13 +50,13 @@ export async function untilDone(
 
 /**
  * Waits briefly until the gateways know what the leader knows, so that the next call finds the new version.
- * `gateways` are those that the leader hears. `doubt` is a warning if any may not have the change.
+ * `gateways` are those that the leader hears. `warning` is a warning if any may not have the change.
  */
 export async function informGateways(
   client: Client,
   { name, version }: Pick<ServiceChangedView, "name" | "version">,
   signal: AbortSignal | undefined,
-): Promise<{ readonly gateways: GatewaysView["items"]; readonly doubt: string | undefined }> {
+): Promise<{ readonly gateways: GatewaysView["items"]; readonly warning: string | undefined }> {
   let { items } = await client.gateways({ signal, waitMs: limits.gatewayWaitMs });
   const end = performance.now() + limits.gatewaySilentMs;
   const isHeard = ({ silentMs }: { silentMs: number }) => silentMs < limits.gatewaySilentMs;
@@ -76,8 +76,8 @@ export async function informGateways(
   const some =
     ids.length === 1 ? `The gateway ${ids[0]} has` : `The gateways ${ids.join(", ")} have`;
   const who = informed.size === 0 ? "No gateway has" : `${some} not`;
-  const doubt = informed.size > 0 && ids.length === 0 ? undefined : `${who} ${what}. ${risk}`;
-  return { gateways: items.filter(isHeard), doubt };
+  const warning = informed.size > 0 && ids.length === 0 ? undefined : `${who} ${what}. ${risk}`;
+  return { gateways: items.filter(isHeard), warning };
 }
 
 /** Returns an address for each route, at the gateway that is best reached from here. */

@@ -56,9 +56,9 @@ export async function serve(
   const sent = await sendChange(client, name, { ...change, ...runs }, { ...uploads, signal });
   const service = await untilDone(client, sent, { signal });
   const { version, changed, routes, functions } = service;
-  const { gateways, doubt } = await informGateways(client, service, signal);
+  const { gateways, warning } = await informGateways(client, service, signal);
   const urls = routeUrls(routes, gateways);
-  const warnings = [exposureText(service), doubt, hint].filter((text) => text !== undefined);
+  const warnings = [exposureText(service), warning, hint].filter((text) => text !== undefined);
   return { name, version, changed, urls, functions, ...(warnings.length > 0 && { warnings }) };
 }
 

@@ -12,10 +12,10 @@ export function ActionForm(props: {
   readonly request: { readonly command: string | undefined; readonly send: () => void } | undefined;
   readonly sending: Pick<Sending<unknown>, "isBusy" | "isInDoubt" | "error">;
   /** What the user needs to know after a try that got no response. */
-  readonly doubt: ReactNode;
+  readonly warning: ReactNode;
   readonly children: ReactNode;
 }) {
-  const { verb, request, sending, doubt, children } = props;
+  const { verb, request, sending, warning, children } = props;
   const { isBusy, isInDoubt, error } = sending;
   return (
     <form
@@ -37,7 +37,7 @@ export function ActionForm(props: {
         </div>
       ) : null}
       {error === undefined || isBusy ? null : <Failure error={error} />}
-      {isInDoubt ? <p className="doubt">{doubt}</p> : null}
+      {isInDoubt ? <p className="caution">{warning}</p> : null}
       <footer>
         <CloseButton>Go back</CloseButton>
         {/* A disabled button would lose the focus. */}

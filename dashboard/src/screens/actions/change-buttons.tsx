@@ -13,8 +13,8 @@ type Send = (key: string) => Promise<unknown>;
 /** Undefined unless the latest try has failed. */
 export function failureOf({ error, isBusy }: Pick<Sending<unknown>, "error" | "isBusy">) {
   if (error === undefined || isBusy) return undefined;
-  const doubt = isUnknown(error) ? "The outcome is unknown, and it is safe to try again. " : "";
-  return doubt + messageOf(error);
+  const prefix = isUnknown(error) ? "The outcome is unknown, and it is safe to try again. " : "";
+  return prefix + messageOf(error);
 }
 
 export function ChangeButton(props: {
@@ -24,7 +24,7 @@ export function ChangeButton(props: {
   readonly children: ReactNode;
 }) {
   const sending = useSending();
-  useDoubtEnds(sending);
+  useResetAfterUnknown(sending);
   const failure = failureOf(sending);
   return (
     <>
@@ -50,7 +50,7 @@ export function ChangeButton(props: {
 const settleMs = 5_000;
 
 /** Once the masters respond again, the page itself shows whether the change was made. */
-function useDoubtEnds({ error, isBusy, reset }: Sending<unknown>): void {
+function useResetAfterUnknown({ error, isBusy, reset }: Sending<unknown>): void {
   const isCut = useSyncExternalStore(freshness.subscribe, () => !!freshness.get().cutSince);
   useEffect(() => {
     if (isCut || isBusy || error === undefined || !isUnknown(error)) return undefined;

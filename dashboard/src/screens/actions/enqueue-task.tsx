@@ -100,7 +100,7 @@ function EnqueueForm({ tasks, copy }: { readonly tasks: readonly string[]; reado
       verb="Enqueue"
       request={checked.kind === "valid" && task !== "" ? requestOf(checked.json) : undefined}
       sending={sending}
-      doubt={`A job with the id “${id}” may exist. It is safe to enqueue again, because that id creates only one job. If the job exists, it keeps the input that it has.`}
+      warning={`A job with the id “${id}” may exist. It is safe to enqueue again, because that id creates only one job. If the job exists, it keeps the input that it has.`}
     >
       {tasks.length === 1 ? (
         <Plan task={task} copy={copy} />
@@ -161,7 +161,7 @@ function Plan({ task, copy }: { readonly task: string; readonly copy: Copy | und
         )}
       </dl>
       {copy.input.kind === "omitted" ? (
-        <p className="doubt">This job’s input was not copied, because it {copy.input.why}.</p>
+        <p className="caution">This job’s input was not copied, because it {copy.input.why}.</p>
       ) : null}
     </>
   );

@@ -49,7 +49,7 @@ export function RiskChoice(props: {
   readonly onChange: (isAccepted: boolean) => void;
 }) {
   return (
-    <div className="doubt later">
+    <div className="caution later">
       <p role="alert">
         <Prose text={props.text} />
       </p>

@@ -119,7 +119,7 @@ function RetryForm(props: {
       verb={undo ? "Retry from the start" : "Retry"}
       request={isComplete && (!job.retryRefused || sending.isInDoubt) ? request : undefined}
       sending={isQuestion ? { ...sending, error: undefined } : sending}
-      doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
+      warning="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >
       {job.retryRefused ? (
         <p className="tone-warn">
@@ -205,7 +205,7 @@ function LaterChoice(props: {
   const { steps, later, onChoose } = props;
   const question = `The retry needs a decision, because ${plural(steps.length, "later step")} succeeded or may have taken effect:`;
   return (
-    <div className="doubt later" role="radiogroup" aria-label="Later steps">
+    <div className="caution later" role="radiogroup" aria-label="Later steps">
       <b role="alert">{question}</b>
       <ul className="row" tabIndex={0} aria-label="Steps that succeeded later">
         {steps.map((name) => (

@@ -61,7 +61,7 @@ function EventForm(target: Target) {
       verb="Send event"
       request={checked.kind === "valid" ? requestOf(checked.json) : undefined}
       sending={sending}
-      doubt="The event may have arrived. It is safe to send it again, because the job keeps only the first value that arrives."
+      warning="The event may have arrived. It is safe to send it again, because the job keeps only the first value that arrives."
     >
       <p>
         Send <b>“{name}”</b> to {view?.tasks === 1 ? "" : `task ${task} of `}

@@ -4,5 +4,5 @@ import { tenantsText } from "../actions/objects.ts";
 
 export function Tenants({ jobs }: { readonly jobs: Parameters<typeof tenantsText>[0] }) {
   const tenants = tenantsText(jobs);
-  return tenants ? <p className={tenants.isMixed ? "doubt" : "dim"}>{tenants.text}</p> : null;
+  return tenants ? <p className={tenants.isMixed ? "caution" : "dim"}>{tenants.text}</p> : null;
 }

@@ -128,7 +128,7 @@ function Actions({ schedule: { name, paused } }: { readonly schedule: ScheduleVi
         </p>
       )}
       {mayHaveSent(subject) ? (
-        <p className="doubt">
+        <p className="caution">
           Your last click may have started a run. If it has, “Run now” opens that run and starts no
           other.
         </p>

@@ -131,7 +131,7 @@ function Restart({ service, onClose }: FormProps) {
         {howItStarts(version)}
       </p>
       {mayHaveSent(subject) ? (
-        <p className="doubt">
+        <p className="caution">
           Your last click may have restarted it. If it has, “Restart” changes nothing.
         </p>
       ) : null}

@@ -65,7 +65,7 @@ function Drain({ worker, onClose }: Props & { readonly onClose: () => void }) {
         </p>
       ))}
       {others?.length === 0 || isLastOfApp ? (
-        <p className="doubt">
+        <p className="caution">
           {isLastOfApp
             ? `No other active worker has the app ${app.name}, so its jobs wait until one does.`
             : "No other worker is active, so new tasks wait until one is."}

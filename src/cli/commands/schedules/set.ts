@@ -105,8 +105,8 @@ export function defineSet(set: Command, cli: Cli): void {
       const wanted = { ...toSubmitOptions(ofJob), gangSize, signal: cli.io.signal };
       const task = await taskOf(words, options, cli);
       const module = typeof task === "string" ? undefined : task;
-      const doubt = checkNotShellLine(module?.command?.argv ?? [], (line) => `--bash ${line}`);
-      if (doubt) cli.say(`${cli.err.symbols.warn} ${doubt}`);
+      const warning = checkNotShellLine(module?.command?.argv ?? [], (line) => `--bash ${line}`);
+      if (warning) cli.say(`${cli.err.symbols.warn} ${warning}`);
       const reading = {
         isCommand: module?.kind === "command",
         say: (text: string) => cli.say(text),

@@ -105,7 +105,7 @@ function failureOfStandby(master: Probed): string | undefined {
   const { presence, leadership, loop, journal } = master;
   if (!presence) return freshLeader(master) ? undefined : "there is no known leader";
   if (journal.failure) return journal.failure.text;
-  if (!leadership.mayLead() || loop.doubts > 0)
+  if (!leadership.mayLead() || loop.disputedIndex > 0)
     return "this master cannot take over; its log says why";
   // A rolling update stops the leader once this master is ready, so the leader must know its successor by then.
   return presence.isNoticed ? undefined : "no leader has recorded this master yet";

@@ -143,8 +143,8 @@ async function withoutUndos(context: ApiContext, matches: readonly Match[]): Pro
     // The state may lack the original of a retry, and the parent of a job that has ended.
     return [{ match, isInDoubt: match.mayHaveParent || line.some(({ retryOf }) => retryOf) }];
   });
-  const doubted = unclear.flatMap(({ match, isInDoubt }) => (isInDoubt ? match : []));
-  const below = new Set(await filterAll(doubted, (match) => isBelowUndo(context, match)));
+  const inDoubt = unclear.flatMap(({ match, isInDoubt }) => (isInDoubt ? match : []));
+  const below = new Set(await filterAll(inDoubt, (match) => isBelowUndo(context, match)));
   return unclear.flatMap(({ match }) => (below.has(match) ? [] : match));
 }
 

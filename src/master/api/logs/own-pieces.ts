@@ -30,12 +30,12 @@ export async function ownPieces(
   const pieces = decodePieces(body, crc32);
   const olderOf = (some: readonly LogPiece[]) => (state: State) =>
     some.filter((one) => !isLatest(state, sender.isSender, one));
-  const doubtful = await notRunBy(context, sender, loop.peek(olderOf(pieces)));
-  if (doubtful.length === 0) return body;
+  const unconfirmed = await notRunBy(context, sender, loop.peek(olderOf(pieces)));
+  if (unconfirmed.length === 0) return body;
   // A standby may get the output before it has read the assignment.
   await context.journalEnd.reach();
   // An attempt leaves the leader's state when the next is decided, but enters the archive only with that commit.
-  const older = await readState(context.master, olderOf(doubtful));
+  const older = await readState(context.master, olderOf(unconfirmed));
   const foreign = new Set(await notRunBy(context, sender, older));
   const [first] = foreign;
   if (!first) return body;

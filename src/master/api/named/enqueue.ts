@@ -307,16 +307,16 @@ async function decideAll(
 ) {
   const { master } = context;
   const isOpen = (one: PendingEnqueue) => !one.answer && !live.has(one);
-  const doubtful = all.filter(
+  const unconfirmed = all.filter(
     (one) =>
       isOpen(one) &&
       one.reuses === 0 &&
       one.member.id !== undefined &&
       (one.member.topic ? mayBeArchived(master, one) : master.archive.mayHave(one)),
   );
-  if (doubtful.length > 0) {
-    const find = doubtful.some(({ member }) => member.topic) ? findEach : findArchived;
-    await answerFrom(context, sender, doubtful, find(master, doubtful));
+  if (unconfirmed.length > 0) {
+    const find = unconfirmed.some(({ member }) => member.topic) ? findEach : findArchived;
+    await answerFrom(context, sender, unconfirmed, find(master, unconfirmed));
   }
   const fresh = all.filter(isOpen);
   const dependent = fresh.filter(({ member }) => member.own?.after?.length);

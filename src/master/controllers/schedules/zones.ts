@@ -29,7 +29,7 @@ export function checkZoneExists(name: string): void {
 }
 
 /** Says why a zone that exists may not be the one that its author meant. */
-export function zoneDoubt(name: string): CronProblem | undefined {
+export function zoneProblem(name: string): CronProblem | undefined {
   const [, sign, hours] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(name) ?? [];
   if (sign !== undefined) {
     const what = `${name} is ${hours} h ${sign === "+" ? "behind" : "ahead of"} UTC, the opposite of what its sign suggests.`;

@@ -25,7 +25,7 @@ export class BlobUploader {
   readonly #onEnd: (hash: string) => void;
   readonly #queues = { awaited: new Set<string>(), backlog: new Set<string>() };
   readonly #failures = new Map<string, Failure>();
-  readonly #doubted = new Set<string>();
+  readonly #verifying = new Set<string>();
   #turns = 0;
 
   constructor(locations: LocationIndex, onEnd: (hash: string) => void) {
@@ -56,11 +56,11 @@ export class BlobUploader {
   }
 
   /** Workers read ranges, which have no hash. So the leader checks an object that a worker could not get. */
-  doubt(hash: string): void {
-    if (!this.#locations.isStored(hash) || this.#doubted.has(hash)) return;
-    this.#doubted.add(hash);
+  verify(hash: string): void {
+    if (!this.#locations.isStored(hash) || this.#verifying.has(hash)) return;
+    this.#verifying.add(hash);
     this.#locations.ports.store?.verify(hash, (isIntact) => {
-      this.#locations.after(isIntact ? trustedMs : 0, () => this.#doubted.delete(hash));
+      this.#locations.after(isIntact ? trustedMs : 0, () => this.#verifying.delete(hash));
     });
   }
 

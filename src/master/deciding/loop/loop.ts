@@ -156,8 +156,8 @@ export class Loop {
   }
 
   /** Index of a batch whose digest differs from this master's even after a rebuild, or 0. */
-  get doubts(): number {
-    return this.#machine.doubts;
+  get disputedIndex(): number {
+    return this.#machine.disputedIndex;
   }
 
   /** Stands for election: appends `elected` with the next term until this master leads or withdraws. */

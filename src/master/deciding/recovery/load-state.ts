@@ -107,7 +107,7 @@ async function replayOnto(
   const own = state.leader?.incarnation === options.incarnation;
   if (last && (own || state.masters.size < 2)) throw contradicted(last);
   downloads?.followHistory();
-  return { state, hash, doubts: last?.index ?? 0 };
+  return { state, hash, disputedIndex: last?.index ?? 0 };
 }
 
 async function startingState(

@@ -33,7 +33,7 @@ export interface LoadedState {
   readonly state: State;
   readonly hash: string;
   /** Index of a batch whose digest differs from that of the rebuilt state, or 0. */
-  readonly doubts: number;
+  readonly disputedIndex: number;
 }
 
 export class StateMachine {
@@ -41,7 +41,7 @@ export class StateMachine {
   #hash: string;
   #memory: DigestMemory;
   #check: DigestCheck;
-  #doubts: number;
+  #disputedIndex: number;
   #differs = false;
   /** The term of the last rebuild. One per term is enough, because the leader would repeat its digest. */
   #foldedIn = -1;
@@ -61,7 +61,7 @@ export class StateMachine {
     this.#log = log;
     this.#state = loaded.state;
     this.#hash = loaded.hash;
-    this.#doubts = loaded.doubts;
+    this.#disputedIndex = loaded.disputedIndex;
     this.#foldedIn = loaded.state.term;
     this.#memory = renewDigestMemory(loaded.state);
     this.#check = this.#checkDigests();
@@ -74,8 +74,8 @@ export class StateMachine {
   }
 
   /** Index of a batch whose digest differs from this state's even after a rebuild, or 0. */
-  get doubts(): number {
-    return this.#doubts;
+  get disputedIndex(): number {
+    return this.#disputedIndex;
   }
 
   /** A digest in the journal differed from this state's, so the state must be rebuilt (L10). */
@@ -86,7 +86,7 @@ export class StateMachine {
   adopt(loaded: LoadedState): void {
     this.#state = loaded.state;
     this.#hash = loaded.hash;
-    this.#doubts = loaded.doubts;
+    this.#disputedIndex = loaded.disputedIndex;
     this.#foldedIn = loaded.state.term;
     this.#memory = renewDigestMemory(loaded.state);
     this.#check = this.#checkDigests();
@@ -197,12 +197,12 @@ export class StateMachine {
   #checkDigests(): DigestCheck {
     const differs = (index: number, own: string, recorded: string) => {
       this.#log.error("state digest mismatch", { index, own, recorded });
-      if (this.#doubts > 0 && this.#foldedIn === this.#term) this.#doubts = index;
+      if (this.#disputedIndex > 0 && this.#foldedIn === this.#term) this.#disputedIndex = index;
       else this.#differs = true;
     };
     return createDigestCheck(differs, this.#memory, () => {
-      if (this.#doubts > 0) this.#log.info("state digest verified");
-      this.#doubts = 0;
+      if (this.#disputedIndex > 0) this.#log.info("state digest verified");
+      this.#disputedIndex = 0;
     });
   }
 }

@@ -31,7 +31,7 @@ function says(...doubts: readonly number[]): void {
   disputes.heard();
 }
 
-test("one standby's doubt makes the leader fold its own journal; if that is not what it said, it stops", () => {
+test("one standby's dispute makes the leader fold its own journal; if that is not what it said, it stops", () => {
   says(12, 0);
   expect(asked).toEqual([12]);
   expect(halted).toBe("");
@@ -56,7 +56,7 @@ test("of two masters neither outvotes the other; of three, two do", () => {
   expect(halted).toContain("m2, m3");
 });
 
-test("doubts about what an earlier leader said are none about this one", () => {
+test("disputes of an earlier leader's digests do not concern this leader", () => {
   says(electedAt - 1, electedAt - 1);
   expect([asked, halted]).toEqual([[], ""]);
   says(electedAt, electedAt);

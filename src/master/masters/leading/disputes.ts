@@ -5,7 +5,7 @@
 // - A leader that cannot reproduce its digest has corrupt memory. It halts, and another master takes over.
 // - A leader that can reproduce it continues: the standby's version or disk is at fault. But the leader halts
 //   if a majority of the masters, counted with itself, disputes the digest.
-// - Only the digests of the current term are this leader's. It ignores doubts about earlier ones.
+// - Only the digests of the current term are this leader's. It ignores disputes about earlier ones.
 
 import type { Log } from "../../../lib/log.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
@@ -20,7 +20,7 @@ export interface Refolded {
 export interface DisputesPorts {
   readonly log: Log;
   loop(): Pick<Loop, "leads" | "electedIndex">;
-  live(): readonly Pick<Standby, "id" | "doubts">[];
+  live(): readonly Pick<Standby, "id" | "disputes">[];
   /** Folds from disk up to a batch that contains a digest. */
   refold(index: number, done: (found: Refolded | Error) => void): void;
   readonly halt: (why: Error) => void;

@@ -52,7 +52,7 @@ beforeEach(() => {
     get isCandidate() {
       return isCandidate;
     },
-    get doubts() {
+    get disputedIndex() {
       return doubts;
     },
     rebuilding: false,
@@ -244,7 +244,7 @@ describe("a follower stands", () => {
     expect(isCandidate).toBe(true);
   });
 
-  test("last of all while it doubts the leader's state, so that whoever agrees goes first (L10)", () => {
+  test("last of all while it disputes the leader's state, so that whoever agrees goes first (L10)", () => {
     led();
     doubts = 5;
     clock.pass(limits.termMinMs);
@@ -376,7 +376,7 @@ describe("a leader that steps down", () => {
     ...{ applied, watermark: 0, snapshot: 0, doubts },
   });
 
-  test("asks the one that is furthest and does not doubt its state", () => {
+  test("asks the one that is furthest and does not dispute its state", () => {
     led();
     leads = true;
     standbys = [standby("m1", 5), standby("m3", 9, 4), standby("m4", 7)];

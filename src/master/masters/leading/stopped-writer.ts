@@ -2,7 +2,7 @@
 // no candidate can append until it resumes. docs/internals/protocol-of-masters.md explains the risks. The conditions
 // are:
 //
-// - The process is identified beyond doubt: the journal names its pid, start time and boot, and the kernel
+// - The process is identified unambiguously: the journal names its pid, start time and boot, and the kernel
 //   names it as the lock's holder.
 // - It is stopped, not busy: two checks in a row find it in the same stop.
 // - A lease has passed without a batch, and the journal was read between the two checks.
@@ -23,7 +23,7 @@ export interface StoppedWriterPorts {
   readonly log: Log;
   /** Whether this master is standing for election. */
   isCandidate(): boolean;
-  /** Whether this master could lead now: its state is loaded and not in doubt. */
+  /** Whether this master could lead now: its state is loaded and not disputed. */
   ready(): boolean;
   /** The time since the last batch, by this process's clock. */
   silentMs(): number;

@@ -20,7 +20,7 @@ interface Program {
 
 export class Programs {
   /** The jobs that follow others, and those that may have but are taken to come when they came. */
-  readonly counts = { following: 0, doubtful: 0 };
+  readonly counts = { following: 0, ambiguous: 0 };
   readonly #byClient = new Map<string, Program>();
   readonly #byJob = new Map<JobId, Program>();
   /** Submitter → when one of its jobs last ended. */
@@ -43,7 +43,7 @@ export class Programs {
     const program = isOfClient ? this.#programOf(key.client) : undefined;
     const follows = program && followingOf(program, time);
     if (follows) this.counts.following++;
-    else if (isSoon(time - (this.#endedTimes.get(by) ?? -Infinity))) this.counts.doubtful++;
+    else if (isSoon(time - (this.#endedTimes.get(by) ?? -Infinity))) this.counts.ambiguous++;
     if (!program) return undefined;
     if (program.unfinished === 0) program.sent = [];
     program.isFollowing = follows !== undefined;

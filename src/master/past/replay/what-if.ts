@@ -13,7 +13,7 @@ import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-st
 import type { Moment, Moments } from "../moments.ts";
 import { Budget, limitsFor } from "./budget.ts";
 import { changeOf, noChange, type Change } from "./change.ts";
-import { assumptions, leftBehind, unfitForWorkers, unlikeReality } from "./doubts.ts";
+import { assumptions, leftBehind, unfitForWorkers, unlikeReality } from "./caveats.ts";
 import type { Measured } from "./meter.ts";
 import { Recorder, type Times } from "./recorder.ts";
 import { Replay } from "./replay.ts";

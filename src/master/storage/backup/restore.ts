@@ -236,7 +236,7 @@ async function verified(dataDir: string, own: string): Promise<number> {
   const { journalId } = journal;
   await journal.verify();
   await using archive = await openArchive({ path: join(own, "archive.db"), journalId });
-  const { state, doubts } = await loadState({
+  const { state, disputedIndex } = await loadState({
     journal,
     archive,
     history: { added: Infinity } as never, // The first master starts a new history.
@@ -246,9 +246,9 @@ async function verified(dataDir: string, own: string): Promise<number> {
       loadLatest(join(own, "snapshots"), { journalId, indexMax }, { dir: own }),
   });
   closeState(state);
-  if (doubts > 0) {
+  if (disputedIndex > 0) {
     throw new JournalHalt("corrupt", {
-      what: `the digest in batch ${doubts} of the backup does not match the state`,
+      what: `the digest in batch ${disputedIndex} of the backup does not match the state`,
       why: "the master that wrote it had corrupt memory, or the backup is corrupt",
       todo: "restore an older backup, and keep this one for a bug report",
     });

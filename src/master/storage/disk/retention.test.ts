@@ -60,7 +60,7 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
   retention.stop();
 });
 
-test("a queue's jobs expire by the clock that doubts a jump, and an idle master still takes its snapshots", async () => {
+test("a queue's jobs expire by the clock that distrusts a jump, and an idle master still takes its snapshots", async () => {
   const clock = new HandClock();
   const state = createState("j");
   const settings = { weight: 1, runningMax: 0, queuedMax: 0, keepMs: hour };

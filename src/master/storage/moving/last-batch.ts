@@ -108,9 +108,9 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<S
     spill,
     incarnation: "",
   });
-  if (loaded.doubts > 0) {
+  if (loaded.disputedIndex > 0) {
     throw new JournalHalt("corrupt", {
-      what: `master ${basename(dir)}'s state does not match the digest in batch ${loaded.doubts}`,
+      what: `master ${basename(dir)}'s state does not match the digest in batch ${loaded.disputedIndex}`,
       why: "a move would make that state the only copy",
       todo: "Start all masters so that they resolve the mismatch, then move the journal",
     });

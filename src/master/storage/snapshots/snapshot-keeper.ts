@@ -332,7 +332,7 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   /** Passes the live state to the thread in a file, as a last resort when no snapshot reaches the journal. */
   async #giveMemory(thread: SnapshotThread, loop: Loop): Promise<number> {
-    if (loop.doubts > 0)
+    if (loop.disputedIndex > 0)
       throw new Error("this master's state failed verification, and it has no other copy");
     this.#options.log.warn("no snapshot reaches the start of the journal; taking one from memory");
     const { signal } = this.#ending;

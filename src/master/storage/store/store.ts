@@ -116,8 +116,8 @@ export class Store {
     if (!found) return undefined;
     const object = { ...found, hash };
     const chunks = await this.readObject(object, options);
-    if (chunks) return onError(chunks, (error) => isDamage(error) && this.#doubt(object));
-    await this.#doubt(object);
+    if (chunks) return onError(chunks, (error) => isDamage(error) && this.#verify(object));
+    await this.#verify(object);
     return undefined;
   }
 
@@ -134,7 +134,7 @@ export class Store {
   }
 
   /** It may be the last copy, and the network may be to blame. So only a second bad read counts. */
-  async #doubt(object: Hashed): Promise<void> {
+  async #verify(object: Hashed): Promise<void> {
     const { place, key } = object;
     if (!this.#term || !this.#options.loop.peek(({ store }) => isListed(store, key))) return;
     try {

@@ -76,24 +76,24 @@ class Written {
 
 const wrong = "0123456789abcdef";
 
-test("who starts beside others doubts when the last digest differs, and no more once another leads", async () => {
+test("who starts beside others disputes a last digest that differs, and no more once another leads", async () => {
   const journal = new Written();
   journal.elect("m1");
   journal.elect("m2");
   const { index } = journal.elect("m1", wrong);
-  expect(await journal.loadState()).toMatchObject({ doubts: index });
+  expect(await journal.loadState()).toMatchObject({ disputedIndex: index });
   journal.elect("m2");
-  expect(await journal.loadState()).toMatchObject({ doubts: 0 });
+  expect(await journal.loadState()).toMatchObject({ disputedIndex: 0 });
 });
 
-test("a leader that builds its state anew halts at a digest of its own, and doubts one of whoever led since", async () => {
+test("a leader that builds its state anew halts at a digest of its own, and disputes one of whoever led since", async () => {
   const journal = new Written();
   journal.elect("m2");
   journal.elect("m1", wrong);
   await expect(journal.loadState("m1a")).rejects.toThrow("replay must produce the same state");
   // This master led, and then another one with a wrong digest was elected.
   const { index } = journal.elect("m2", wrong);
-  expect(await journal.loadState("m1a")).toMatchObject({ doubts: index });
+  expect(await journal.loadState("m1a")).toMatchObject({ disputedIndex: index });
 });
 
 test("a lone master halts at a last digest that differs", async () => {
@@ -103,11 +103,11 @@ test("a lone master halts at a last digest that differs", async () => {
   await expect(journal.loadState()).rejects.toThrow("replay must produce the same state");
 });
 
-test("a follower folds anew once a term, and its doubt ends with the first digest that is its own", () => {
+test("a follower folds anew once a term, and its dispute ends with the first digest that is its own", () => {
   const journal = new Written();
   const state: State = createState("j");
   const machine = new StateMachine(
-    { state, hash: zeroHash, doubts: 0 },
+    { state, hash: zeroHash, disputedIndex: 0 },
     new HandClock(),
     silentLog,
   );
@@ -115,14 +115,14 @@ test("a follower folds anew once a term, and its doubt ends with the first diges
   const { index, hash } = journal.say(wrong);
   machine.fold(journal.batches.at(-1) ?? expect.unreachable());
   expect(machine.differs).toBe(true);
-  machine.adopt({ state, hash, doubts: index });
-  expect([machine.differs, machine.doubts]).toEqual([false, index]);
+  machine.adopt({ state, hash, disputedIndex: index });
+  expect([machine.differs, machine.disputedIndex]).toEqual([false, index]);
   machine.fold(journal.say(wrong));
-  expect([machine.differs, machine.doubts]).toEqual([false, index + 1]);
+  expect([machine.differs, machine.disputedIndex]).toEqual([false, index + 1]);
   const other = journal.elect("m2", wrong);
   machine.fold(other);
   expect(machine.differs).toBe(true);
-  machine.adopt({ state, hash: other.hash, doubts: other.index });
+  machine.adopt({ state, hash: other.hash, disputedIndex: other.index });
   machine.fold(journal.elect("m3"));
-  expect([machine.differs, machine.doubts]).toEqual([false, 0]);
+  expect([machine.differs, machine.disputedIndex]).toEqual([false, 0]);
 });

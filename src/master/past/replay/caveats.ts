@@ -93,7 +93,7 @@ function needsOf({ amounts, spec }: Job): string {
 /** What the load itself leaves open. `state` is the one at the end of the span. */
 export function assumptions(recorder: Recorder, actual: Measured, state: State): string[] {
   const { runTimes, programs, seen } = recorder;
-  const { following, doubtful } = programs.counts;
+  const { following, ambiguous } = programs.counts;
   const overhead = overheadShare(runTimes);
   const others = recorder.tasks - actual.tasks;
   const { beganTime, endedTime } = actual;
@@ -109,8 +109,8 @@ export function assumptions(recorder: Recorder, actual: Measured, state: State):
       `${plural(others, "task")} did not finish in this time range. Each occupies capacity for the average run time of its kind, but is excluded from the results.`,
     following > 0 &&
       `${plural(following, "job")} arrived right after earlier jobs from the same client finished. The replay assumes that the client waited for them.`,
-    doubtful > 0 &&
-      `${plural(doubtful, "job")} arrived right after another job from the same submitter finished. The replay assumes that they were independent. If they were not, the real effect is larger.`,
+    ambiguous > 0 &&
+      `${plural(ambiguous, "job")} arrived right after another job from the same submitter finished. The replay assumes that they were independent. If they were not, the real effect is larger.`,
     seen.streamed.size > 0 &&
       `${plural(seen.streamed.size, "job")} received more inputs while running. The replay uses the inputs' original arrival times. If they depended on results, the real effect is larger.`,
     limited &&
