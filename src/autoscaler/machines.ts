@@ -36,7 +36,7 @@ export interface PoolFacts extends Demand {
   /** The machines that were asked for and have not joined. */
   readonly coming: number;
   /** Many workers are silent, so the leader itself may be cut off (L8). */
-  readonly isBraked: boolean;
+  readonly isGuardOn: boolean;
   /** Whether the replicas of this machine have room elsewhere. */
   canLeave(machine: number): boolean;
 }
@@ -70,7 +70,7 @@ export class MachinePolicy {
     const { poolWaitMs, poolGrowMs } = this.#times;
     const up = members.filter(({ state }) => state === "up");
     const need = Math.min(Math.max(needOf(facts, up), min), max);
-    this.#peaks.add(now, facts.isBraked ? max : need);
+    this.#peaks.add(now, facts.isGuardOn ? max : need);
     this.#lows.add(now, -need);
     const hasSeen = now - this.#since >= poolWaitMs;
     const lasting = hasSeen ? -this.#lows.since(now - poolWaitMs) : min;
@@ -88,7 +88,7 @@ export class MachinePolicy {
 
   #chooseToDrain(now: number, facts: PoolFacts, up: readonly Member[]): number | undefined {
     const { poolIdleMs, poolShrinkMs } = this.#times;
-    if (facts.isBraked || now - this.#shrankAt < poolShrinkMs) return undefined;
+    if (facts.isGuardOn || now - this.#shrankAt < poolShrinkMs) return undefined;
     const isOver = up.length > facts.max;
     const hasSeen = now - this.#since >= poolIdleMs;
     if (!isOver && !(hasSeen && this.#peaks.since(now - poolIdleMs) < up.length)) return undefined;

@@ -2,7 +2,7 @@
 // never refuses an entry, never makes a decision, and never reads a clock.
 
 import { applyEnvironmentFailed, applyEnvironmentResumed } from "./environments/pauses.ts";
-import { applyBraked } from "./workers/brake.ts";
+import { applyPartitionGuardSet } from "./workers/partition-guard.ts";
 import { applyAsked } from "./audit.ts";
 import { applyBatching } from "./batching/settle.ts";
 import { applyKeyed } from "./masters/cluster-key.ts";
@@ -140,7 +140,7 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "workerForgotten":
       return applyWorkerForgotten(state, entry);
     case "braked":
-      return applyBraked(state, entry, effects);
+      return applyPartitionGuardSet(state, entry, effects);
     case "environmentFailed":
       return applyEnvironmentFailed(state, entry);
     case "environmentResumed":

@@ -375,8 +375,8 @@ export interface WorkerForgotten {
   readonly v: 1;
   readonly worker: WorkerNumber;
 }
-/** No worker is lost by silence before `until` (cluster time). An `until` of 0 releases the brake. */
-export interface Braked {
+/** No worker is lost by silence before `until` (cluster time). An `until` of 0 releases the partition guard. */
+export interface PartitionGuardSet {
   readonly kind: "braked";
   readonly v: 1;
   readonly until: number;
@@ -639,7 +639,7 @@ export type Entry =
   | AppSet
   | PinsRegrouped
   | WorkerForgotten
-  | Braked
+  | PartitionGuardSet
   | EnvironmentFailed
   | EnvironmentResumed
   | Reserved

@@ -6,7 +6,10 @@
 // disagreeing with its own history.
 
 import { apply } from "./apply.ts";
-import { releaseBrake, type ReleaseBrakeRequest } from "./workers/brake.ts";
+import {
+  releasePartitionGuard,
+  type ReleasePartitionGuardRequest,
+} from "./workers/partition-guard.ts";
 import { audited, type Actor } from "./audit.ts";
 import { setKey, type SetKeyRequest } from "./masters/cluster-key.ts";
 import { forgetWorker, type ForgetWorkerRequest } from "./workers/forget-worker.ts";
@@ -137,7 +140,7 @@ type Command =
   | ReportRequest
   | WorkerNewsRequest
   | LoseWorkerRequest
-  | ReleaseBrakeRequest
+  | ReleasePartitionGuardRequest
   | DrainRequest
   | ForgetWorkerRequest
   | DeclareTasksRequest
@@ -231,7 +234,7 @@ export interface Answers {
   readonly report: Answer;
   readonly workerNews: Answer;
   readonly loseWorker: ReturnType<typeof lose>;
-  readonly releaseBrake: Answer;
+  readonly releasePartitionGuard: Answer;
   readonly drain: Answer;
   readonly forgetWorker: Answer;
   readonly declareTasks: ReturnType<typeof declareTasks>;
@@ -340,8 +343,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return report(turn, request);
     case "workerNews":
       return workerNews(turn, request);
-    case "releaseBrake":
-      return releaseBrake(turn);
+    case "releasePartitionGuard":
+      return releasePartitionGuard(turn);
     case "loseWorker":
       return lose(turn, request);
     case "drain":

@@ -89,7 +89,7 @@ export interface ServiceNote {
   readonly audited: boolean;
 }
 
-/** The workers that the brake waits for. */
+/** The workers that the partition guard waits for. */
 export interface Silence {
   readonly silent: number;
   /** The workers that are neither lost nor gone, including the silent ones. */

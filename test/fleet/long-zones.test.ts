@@ -1,5 +1,5 @@
-// A zone loses its network. Workers time out after 6 s here instead of 15 s, and the brake lasts its real
-// minute. src/core/workers/brake.test.ts has all the real durations, on a virtual clock.
+// A zone loses its network. Workers time out after 6 s here instead of 15 s, and the partition guard lasts its real
+// minute. src/core/workers/partition-guard.test.ts has all the real durations, on a virtual clock.
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -45,10 +45,10 @@ test.skipIf(!mayNetwork)(
   async () => {
     await using network = await Network.make();
     const { a, b, master, client, job, starts, allActive } = await startZones(network);
-    const brakes = () => master.stderr.split(sentence).length - 1;
+    const engagements = () => master.stderr.split(sentence).length - 1;
     for (const round of [1, 2, 3]) {
       network.cut(b);
-      await expect.poll(brakes).toBe(round);
+      await expect.poll(engagements).toBe(round);
       network.heal();
       await allActive();
       await expect.poll(async () => (await client.status()).verdict).toMatch(/^Healthy/);
@@ -56,7 +56,7 @@ test.skipIf(!mayNetwork)(
     expect(starts()).toEqual(onBorealis);
 
     network.cut(b);
-    await expect.poll(brakes).toBe(4);
+    await expect.poll(engagements).toBe(4);
     for (const words of [["status"], ["why", `${job}/0`], ["events"]]) {
       expect((await a.skein(words)).stdout.replaceAll(/\s+/g, " ")).toMatch(sentence);
     }

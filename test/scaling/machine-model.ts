@@ -60,7 +60,7 @@ export function runPool(
     work: 0,
     blocked: 0,
     isUsed: false,
-    isBraked: false,
+    isGuardOn: false,
     canLeave: () => true,
   };
   const booting: number[] = [];

@@ -334,8 +334,8 @@ function loseWorker(world: World, { words, options }: Command): void {
     silent,
     started,
   } as const;
-  ask(world, request, ({ braked }) => {
-    if (braked) world.say(`== ${id} is not lost yet: the brake holds`);
+  ask(world, request, ({ isDeferred }) => {
+    if (isDeferred) world.say(`== ${id} is not lost yet: the partition guard holds`);
     else world.hearing.delete(worker);
   });
 }

@@ -85,7 +85,7 @@ describe("a drill's workers", () => {
     expect(explain(cluster.state, job, 0, cluster.time)).toEqual(before);
   });
 
-  it("do not engage the brake", () => {
+  it("do not engage the partition guard", () => {
     const cluster = new DrillCluster();
     const workers = [
       cluster.worker("w1"),
@@ -96,7 +96,7 @@ describe("a drill's workers", () => {
     expect([cluster.state.brakeUntil, cluster.state.away.size]).toEqual([0, 5]);
   });
 
-  it("do not keep the brake from engaging", () => {
+  it("do not keep the partition guard from engaging", () => {
     const cluster = new DrillCluster();
     const workers = Array.from({ length: 9 }, (_, n) => cluster.worker(`w${n}`));
     cluster.drill(a);

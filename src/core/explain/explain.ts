@@ -26,7 +26,7 @@ import { allowanceTexts, brokenText, heldBackText, memberText } from "./gangs.ts
 import { pauseText, roomText } from "./gangs.ts";
 import { awaitsRaise, raiseText } from "./memory.ts";
 import { rateSentences } from "./rates.ts";
-import { brakeText } from "./silence.ts";
+import { partitionGuardText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 import { orderText } from "./in-line.ts";
@@ -177,10 +177,10 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
     return [reason("ailing", text, [id])];
   }
   const silent = worker?.state === "suspect";
-  const braked = silent ? brakeText(state, time) : undefined;
-  if (braked !== undefined) {
+  const guardText = silent ? partitionGuardText(state, time) : undefined;
+  if (guardText !== undefined) {
     return [
-      reason("assigned", `It is assigned to worker ${id}, which is not responding. ${braked}`, [
+      reason("assigned", `It is assigned to worker ${id}, which is not responding. ${guardText}`, [
         id,
       ]),
     ];

@@ -1,4 +1,4 @@
-// Describes the workers that the brake waits for: how many they are, where they are, and until when. All of
+// Describes the workers that the partition guard waits for: how many they are, where they are, and until when. All of
 // it follows from the state, so the journal stores none of it.
 
 import type { Labels } from "../../protocol/model.ts";
@@ -10,8 +10,8 @@ import type { State } from "../state.ts";
 const locationLabels = ["region", "zone", "rack"];
 const locationsShown = 3;
 
-/** Returns undefined unless the brake holds at `time` and a worker is still silent. */
-export function brakeText(state: State, time: number): string | undefined {
+/** Returns undefined unless the partition guard holds at `time` and a worker is still silent. */
+export function partitionGuardText(state: State, time: number): string | undefined {
   if (state.brakeUntil <= time) return undefined;
   const silence = silenceOf(state);
   return silence.silent === 0 ? undefined : `${inactivityText(silence)}.`;

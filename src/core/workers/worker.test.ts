@@ -221,7 +221,7 @@ describe("many workers that fall silent at once", () => {
     return cluster.ask({ kind: "loseWorker", worker, incarnation, ...how });
   };
 
-  it("are not lost before the brake is over", () => {
+  it("are not lost before the partition guard is over", () => {
     const cluster = new Cluster();
     cluster.time = 60_000;
     const workers = ["w1", "w2", "w3"].map((id) => cluster.worker(id));
@@ -229,9 +229,9 @@ describe("many workers that fall silent at once", () => {
       const { incarnation } = cluster.workerOf(worker).info;
       cluster.ask({ kind: "workerNews", worker, incarnation, news: "silent" });
     }
-    expect(silent(cluster, workers[0] ?? 0)).toEqual({ ok: true, braked: true });
+    expect(silent(cluster, workers[0] ?? 0)).toEqual({ ok: true, isDeferred: true });
     cluster.wait(60_001);
-    expect(silent(cluster, workers[0] ?? 0)).toEqual({ ok: true, braked: false });
+    expect(silent(cluster, workers[0] ?? 0)).toEqual({ ok: true, isDeferred: false });
   });
 });
 

@@ -3,9 +3,9 @@
 // - A worker is lost only by a goodbye, a confirmed exit (W5), or silence (W4). A reset alone is not a loss.
 // - An election restarts every deadline, and a stall of this process extends them all (L7).
 
-import { canReleaseBrake } from "../../core/workers/brake.ts";
+import { isPartitionGuardOn } from "../../core/workers/partition-guard.ts";
 import { isSilent, type StartedAttempt } from "../../core/workers/worker.ts";
-import { brakeText } from "../../core/explain/silence.ts";
+import { partitionGuardText } from "../../core/explain/silence.ts";
 import type { Returned } from "../../core/jobs/give-back.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";
@@ -43,7 +43,7 @@ export class WorkerLiveness {
   readonly #sessions: BoundSessions;
   readonly #watches = new Map<number, Watch>();
   readonly #checks: Deadline;
-  #brakeUntil = 0;
+  #guardUntil = 0;
 
   constructor(ports: SessionsPorts, sessions: BoundSessions) {
     this.#ports = ports;
@@ -132,9 +132,9 @@ export class WorkerLiveness {
       this.#check(worker, watch, now);
       isNear ||= now - watch.heardAt > overdueMs || !this.#sessions.isBound(worker);
     }
-    const isBraked = loop.peek(canReleaseBrake);
-    if (isBraked) this.#releaseIfAllAreBack();
-    this.#checks.byTick(isNear || isBraked ? tickMs : restTickMs);
+    const isGuardOn = loop.peek(isPartitionGuardOn);
+    if (isGuardOn) this.#releaseIfAllAreBack();
+    this.#checks.byTick(isNear || isGuardOn ? tickMs : restTickMs);
   }
 
   #check(worker: number, watch: Watch, now: number): void {
@@ -193,11 +193,11 @@ export class WorkerLiveness {
     });
   }
 
-  #braked(): void {
+  #reportGuard(): void {
     const until = this.#ports.loop.peek(({ brakeUntil }) => brakeUntil);
-    if (until === this.#brakeUntil || until === 0) return;
-    this.#brakeUntil = until;
-    const text = this.#ports.loop.peek((state) => brakeText(state, state.time));
+    if (until === this.#guardUntil || until === 0) return;
+    this.#guardUntil = until;
+    const text = this.#ports.loop.peek((state) => partitionGuardText(state, state.time));
     if (text !== undefined) this.#ports.log.warn(text);
   }
 
@@ -207,7 +207,7 @@ export class WorkerLiveness {
       if (!this.#watches.has(worker)) continue;
       if (!this.isHeard(worker) || !this.#sessions.isBound(worker)) return;
     }
-    this.#ports.loop.request({ kind: "releaseBrake" }, 64, () => {});
+    this.#ports.loop.request({ kind: "releasePartitionGuard" }, 64, () => {});
   }
 
   lose(worker: number, incarnation: string, reason: string, how: LossCause | "goodbye"): void {
@@ -221,7 +221,7 @@ export class WorkerLiveness {
     const bytes = 64 + this.#ports.loop.peek((state) => lossBytes(state, worker));
     this.#ports.loop.request({ kind: "loseWorker", ...loss }, bytes, (answer) => {
       if (watch) watch.losing = false;
-      if (answer.ok && answer.braked) return this.#braked();
+      if (answer.ok && answer.isDeferred) return this.#reportGuard();
       if (!answer.ok) return;
       this.#watches.delete(worker);
       this.#sessions.lost(worker, incarnation, reason);

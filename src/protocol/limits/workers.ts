@@ -72,23 +72,23 @@ export const workerLimits = {
    */
   incarnationWindowMs: 60_000,
   /**
-   * Fraction of workers that must become unresponsive together to engage the brake. At that point the leader is the
+   * Fraction of workers that must become unresponsive together to engage the partition guard. At that point the leader is the
    * more likely cause (L8).
-   * @reached The brake engages, and the workers are not yet declared lost.
+   * @reached The partition guard engages, and the workers are not yet declared lost.
    */
   brakeShare: 0.3,
   /**
-   * Minimum number of unresponsive workers that engages the brake.
-   * @reached The brake engages, and the workers are not yet declared lost.
+   * Minimum number of unresponsive workers that engages the partition guard.
+   * @reached The partition guard engages, and the workers are not yet declared lost.
    */
   brakeWorkersMin: 3,
   /**
-   * Cooldown after braking, during which unresponsive workers are declared lost as usual.
-   * @reached The brake can engage again.
+   * Cooldown after the partition guard ends, during which unresponsive workers are declared lost as usual.
+   * @reached The partition guard can engage again.
    */
   brakeWindowMs: 10_000,
   /**
-   * Maximum time that the brake stays engaged.
+   * Maximum time that the partition guard stays engaged.
    * @reached The unresponsive workers are declared lost.
    */
   brakeMs: 60_000,

@@ -13,7 +13,7 @@ import type { Layout } from "./site.ts";
 import type { Stage } from "./work-faults.ts";
 
 const unreadyMs = 30_000;
-/** This outlasts the brake, which delays the loss of many workers. */
+/** This outlasts the partition guard, which delays the loss of many workers. */
 const partitionMs = 120_000;
 
 export function drawLayout(random: Random, standbyChance: number): Layout {

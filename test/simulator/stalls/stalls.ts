@@ -20,7 +20,7 @@ type Fault = "hung task" | "idle worker" | "one-way partition";
 
 /** This only ends a run that never comes to rest. */
 const restlessMs = 1_800_000;
-/** The loss of a worker may wait for the brake, and its tasks may take a minute each. */
+/** The loss of a worker may wait for the partition guard, and its tasks may take a minute each. */
 const lossMs = 420_000;
 /** The retries of a released attempt may take a minute each. */
 const recoveryMs = 240_000;

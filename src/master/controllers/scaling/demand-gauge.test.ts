@@ -57,7 +57,7 @@ test("work counts only if the pool's workers could start it", () => {
   expect(read(fitting).workers).toBe(0);
 });
 
-test("tasks that ran between two reads keep one worker, and the brake keeps all", () => {
+test("tasks that ran between two reads keep one worker, and the partition guard keeps all", () => {
   const { cluster, read } = gauge();
   for (const id of ["a", "b"]) cluster.host(id, 4, { pool: "web" });
   expect(read().workers).toBe(0);

@@ -102,7 +102,7 @@ export class Pool {
         ? { work: 0, blocked: 0 }
         : demandOf(state, { ...query, isBuilding: this.#isBuilding })),
       isUsed: this.#hasReported(members),
-      isBraked: state.brakeUntil > time,
+      isGuardOn: state.brakeUntil > time,
       canLeave: (machine) =>
         members.some((one) => one.machine === machine && canLeave(state, one.worker)),
     });

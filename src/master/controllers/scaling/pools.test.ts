@@ -268,7 +268,7 @@ describe("a pool shrinks", () => {
     }
   });
 
-  test("not while the brake is on, and then it does not give up lost machines either", () => {
+  test("not while the partition guard is on, and then it does not give up lost machines either", () => {
     const { cluster, pass, join, states } = pool();
     join(1);
     cluster.lose(join(2));

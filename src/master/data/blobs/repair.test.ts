@@ -66,7 +66,7 @@ test("a second machine gets the blobs with one copy first, and then those with t
   expect(far.ordered()).toHaveLength(2);
 });
 
-test("repair waits for the brake, and uses the master only if no worker is left and it has room", () => {
+test("repair waits for the partition guard, and uses the master only if no worker is left and it has room", () => {
   const [a, , c] = three();
   a.die();
   world.core.state.brakeUntil = 60_000;

@@ -94,7 +94,7 @@ export class Repair {
     return true;
   }
 
-  /** While the brake is on, the leader itself may be the one that is cut off (L8). */
+  /** While the partition guard is on, the leader itself may be the one that is cut off (L8). */
   #mayRepair(): boolean {
     const { membership, ports } = this.#locations;
     return (

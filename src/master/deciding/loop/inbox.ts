@@ -28,7 +28,7 @@ const kindsOfTerm: ReadonlySet<Request["kind"]> = new Set([
   "report",
   "workerNews",
   "loseWorker",
-  "releaseBrake",
+  "releasePartitionGuard",
   "releaseForgotten",
   "freePayloads",
   "freeOldResults",

@@ -5,7 +5,7 @@ import { hasHosted } from "../../../core/apps/app.ts";
 import { hostingApp } from "../../../core/hosted/permits.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
-import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
+import { partitionGuardText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { isDraining, shownState } from "../../../core/workers/worker.ts";
@@ -25,8 +25,8 @@ const crashLoopMin = 3;
 /** `isScaled` says that an autoscaler may be starting machines. */
 export function checkWorkers(state: State, time: number, isScaled = false): Alert[] {
   const alerts: Alert[] = [];
-  const braked = brakeText(state, time);
-  if (braked !== undefined) alerts.push(bad(braked, null, "/workers"));
+  const guardText = partitionGuardText(state, time);
+  if (guardText !== undefined) alerts.push(bad(guardText, null, "/workers"));
   const workers = regularWorkers(state);
   const idsOf = (...names: Worker["state"][]) =>
     workers.filter((worker) => names.includes(worker.state)).map(({ info }) => info.id);
@@ -34,7 +34,7 @@ export function checkWorkers(state: State, time: number, isScaled = false): Aler
     alerts.push(...checkNoWorker(state, workers.filter(isDraining), isScaled));
   }
   const silent = idsOf("suspect");
-  if (silent.length > 0) alerts.push(silenceAlert(state, silent, braked !== undefined));
+  if (silent.length > 0) alerts.push(silenceAlert(state, silent, guardText !== undefined));
   const missed = workers.filter((one) => one.state === "lost" && !isRestarted(one, workers));
   if (missed.length > 0) {
     const lost = missed.map(({ info }) => info.id);
@@ -133,10 +133,10 @@ function needsWorker({ classes, queues }: State): boolean {
 }
 
 /** Many silent workers have one cause, so they are one alert. */
-function silenceAlert(state: State, silent: readonly string[], isBraked: boolean): Alert {
-  const shown = `${beingWorkers(silent)} not responding${isBraked ? "" : " for a few seconds"}.`;
+function silenceAlert(state: State, silent: readonly string[], isGuardOn: boolean): Alert {
+  const shown = `${beingWorkers(silent)} not responding${isGuardOn ? "" : " for a few seconds"}.`;
   const [hint, link] = ["skein worker list", workersLink(silent)];
-  if (!isBraked && silent.length < limits.brakeWorkersMin) {
+  if (!isGuardOn && silent.length < limits.brakeWorkersMin) {
     const recordAs = silent.map((about) => {
       return { about, text: `Worker ${about} is not responding and receives no new work.`, hint };
     });
@@ -144,7 +144,7 @@ function silenceAlert(state: State, silent: readonly string[], isBraked: boolean
   }
   const { live, where } = silenceOf(state);
   const text = `${silent.length} of ${live} workers stopped responding at the same time${where && `, ${where}`}: ${listed(silent)}.`;
-  const recordAs = [{ text, hint, ...(isBraked && { level: "bad" as const }) }];
+  const recordAs = [{ text, hint, ...(isGuardOn && { level: "bad" as const }) }];
   return raise("WorkersSilent", shown, { link, size: silent.length, recordAs });
 }
 

@@ -186,7 +186,7 @@ describe("one thing is one finding", () => {
     ]);
   });
 
-  test("a silent zone absorbs the losses that follow when the brake is released", async () => {
+  test("a silent zone absorbs the losses that follow when the partition guard is released", async () => {
     const zone = ["w4", "w5", "w6"];
     const story = new Story().at(103).worker("suspect", ...zone);
     story.at(113).alert("WorkersSilent", "", { since: 104 }).at(400);

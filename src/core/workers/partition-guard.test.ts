@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { Cluster } from "../cluster.fixture.ts";
-import { brakeText } from "../explain/silence.ts";
+import { partitionGuardText } from "../explain/silence.ts";
 
 const b = { zone: "b" };
 
@@ -35,7 +35,7 @@ function zoneOf(places: readonly Labels[] = [b, b, b]) {
   return { cluster, workers, job, register, tell, timeOut, cut };
 }
 
-describe("the brake says where the silent workers are", () => {
+describe("the partition guard says where the silent workers are", () => {
   const rack = (zone: string, name: string) => ({ region: "eu", zone, rack: name });
   it.each<[string, Labels[]]>([
     [", all in zone b", [b, b, b]],
@@ -49,7 +49,7 @@ describe("the brake says where the silent workers are", () => {
     const { cluster, job, cut } = zoneOf(places);
     cut();
     const text = `3 of 4 workers stopped responding${where}. Their work will not be reassigned until 22:14:36 UTC.`;
-    expect(brakeText(cluster.state, cluster.time)).toBe(text);
+    expect(partitionGuardText(cluster.state, cluster.time)).toBe(text);
     expect(cluster.why(job)).toBe(`It is assigned to worker w0, which is not responding. ${text}`);
   });
 });
@@ -64,14 +64,14 @@ describe("a zone", () => {
         cluster.wait(30_000 - limits.lostAfterMs);
         timeOut();
         tell("heard");
-        cluster.ask({ kind: "releaseBrake" });
+        cluster.ask({ kind: "releasePartitionGuard" });
         cluster.wait(s * 1_000);
       }
       expect([cluster.letters(job), job.attemptsLost]).toEqual(["aaa", 0]);
     },
   );
 
-  it("that is lost after the brake three times charges no task", () => {
+  it("that is lost after the partition guard three times charges no task", () => {
     const { cluster, job, cut, timeOut, register } = zoneOf();
     for (let round = 0; round < 3; round++) {
       cut();
@@ -83,7 +83,7 @@ describe("a zone", () => {
     expect([job.attemptsLost, job.deaths.size]).toEqual([9, 0]);
   });
 
-  it("that reboots while the brake holds charges no task", () => {
+  it("that reboots while the partition guard holds charges no task", () => {
     const { job, cut, register } = zoneOf();
     cut();
     register(1);
@@ -91,12 +91,12 @@ describe("a zone", () => {
   });
 });
 
-describe("the release of the brake", () => {
+describe("the release of the partition guard", () => {
   it("lets a single silent worker be lost and charged as usual", () => {
     const { cluster, job, workers, cut, tell, timeOut } = zoneOf();
     cut();
     tell("heard");
-    cluster.ask({ kind: "releaseBrake" });
+    cluster.ask({ kind: "releasePartitionGuard" });
     expect(cluster.effects).toEqual([]);
     timeOut(workers.slice(0, 1));
     expect(job.deaths.size).toBe(1);
@@ -105,14 +105,14 @@ describe("the release of the brake", () => {
   it("is written once, when no worker is silent", () => {
     const { cluster, workers, cut, tell } = zoneOf();
     const written = () => {
-      cluster.ask({ kind: "releaseBrake" });
+      cluster.ask({ kind: "releasePartitionGuard" });
       return cluster.entries.length;
     };
     cut();
     tell("heard", workers.slice(1));
     expect(written()).toBe(0);
     tell("heard");
-    expect(brakeText(cluster.state, cluster.time)).toBeUndefined();
+    expect(partitionGuardText(cluster.state, cluster.time)).toBeUndefined();
     expect([written(), written()]).toEqual([1, 0]);
   });
 });
