@@ -2,7 +2,7 @@
 
 import type { FoundRecord } from "../protocol/log-record.ts";
 import type * as OutcomeStream from "../protocol/outcome-stream.ts";
-import type { OverviewBrief } from "../protocol/picture-views.ts";
+import type { OverviewBrief } from "../protocol/chart-views.ts";
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";
 import type { TransportResponse } from "./transport.ts";
 import { MessageReader } from "./message-reader.ts";

@@ -10,7 +10,7 @@ import { incidentRoutes } from "./past/incident-routes.ts";
 import { drillRoutes } from "./past/drill-routes.ts";
 import { whatIfRoutes } from "./past/what-if-routes.ts";
 import { flowRoutes } from "./routes/flow-routes.ts";
-import { pictureRoutes } from "./routes/picture-routes.ts";
+import { chartRoutes } from "./routes/chart-routes.ts";
 import type { RouteSpecs } from "./route.ts";
 import { tenantRoutes } from "./routes/tenant-routes.ts";
 import { scheduleRoutes } from "./schedules/schedule-routes.ts";
@@ -60,7 +60,7 @@ const specs = {
   ...poolRoutes,
   ...drillRoutes,
   ...whatIfRoutes,
-  ...pictureRoutes,
+  ...chartRoutes,
   ...summaryRoutes,
   ...incidentRoutes,
   ...tokenRoutes,

@@ -1,4 +1,4 @@
-// A cluster with a past, for the tests and pictures of moments and incidents.
+// A cluster with a past, for the tests and screenshots of moments and incidents.
 
 import { until } from "../processes/process-cluster.ts";
 import type { Dashboard } from "./dashboard.fixture.ts";

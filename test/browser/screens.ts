@@ -1,6 +1,6 @@
 /**
  * `npm run screens [-- NAME …]` writes screenshots of the sample cluster (studio.ts) to out/screens: light,
- * dark and 390 pixels wide. After changing a screen, take them again and review them. The manual's pictures in
+ * dark and 390 pixels wide. After changing a screen, take them again and review them. The manual's screenshots in
  * docs/screens are replaced too. Nothing is added there, because the package includes that folder.
  * Shrink them with `optipng` before you commit them.
  */
@@ -144,14 +144,14 @@ async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: re
       await page.getByText(shown).first().waitFor({ state: "attached" });
       if (name === "app-timeline")
         await page.locator(".flow").evaluate((chart) => chart.scrollIntoView({ block: "end" }));
-      await picture(page, `${name}-${look}`);
+      await screenshot(page, `${name}-${look}`);
     }
     await page.close();
   }
   for (const complaint of await dashboard.complained()) console.error(complaint);
 }
 
-async function picture(page: Page, name: string): Promise<void> {
+async function screenshot(page: Page, name: string): Promise<void> {
   // Canvases and numbers appear later than the text.
   await sleep(700);
   const file = `${name}.png`;

@@ -1,4 +1,4 @@
-// A gateway and a small web server, for the tests and pictures of the screens for services.
+// A gateway and a small web server, for the tests and screenshots of the screens for services.
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -19,7 +19,7 @@ import type { Route } from "../../protocol/route.ts";
 import { routes } from "../../protocol/routes.ts";
 import { taskSchema } from "../../protocol/views.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
-import { pictureStates } from "../../protocol/picture-states.ts";
+import { pictureStates } from "../../protocol/chart-states.ts";
 import { encodeRecord } from "../../protocol/outcome-stream.ts";
 import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "../doctor/cluster.fixture.ts";
 import { counts, fakeJob, fakeTask, fakeWorker, noon, page, problem } from "../fakes.fixture.ts";

@@ -1,7 +1,7 @@
 // Report data for a small and a large test job.
 
 import type { StreamView } from "../../client/index.ts";
-import { pictureStates } from "../../protocol/picture-states.ts";
+import { pictureStates } from "../../protocol/chart-states.ts";
 import { counts, fakeJob } from "../fakes.fixture.ts";
 import type { Facts } from "./facts.ts";
 

@@ -1,8 +1,8 @@
 // Fetches the data for a job report and computes its statistics.
 
 import type { Client, ErrorGroupsView, GridView, JobView, StreamView } from "../../client/index.ts";
-import { pictureStates, type PictureState } from "../../protocol/picture-states.ts";
 import { count, plural } from "../../text/format.ts";
+import { pictureStates, type ChartState } from "../../protocol/chart-states.ts";
 
 export interface Facts {
   readonly job: JobView;
@@ -32,7 +32,7 @@ export async function gather(
   return { job, stream, grid, errors, at: now() };
 }
 
-export function stateName(number: number): PictureState {
+export function stateName(number: number): ChartState {
   return pictureStates[number] ?? "waiting";
 }
 
@@ -43,7 +43,7 @@ export interface ReportAttempt {
   /** Milliseconds after the stream's `from`. */
   readonly start: number;
   readonly ms: number;
-  readonly state: PictureState;
+  readonly state: ChartState;
 }
 
 /** Returns undefined if the master aggregated the attempts. */
@@ -96,7 +96,7 @@ function sharesOfBars(attempts: readonly ReportAttempt[]): readonly WorkerShare[
   }
   return [...byWorker].map(([worker, own]) => {
     const started = own.filter(({ state }) => state !== "given_back");
-    const ended = (state: PictureState) => started.filter((one) => one.state === state).length;
+    const ended = (state: ChartState) => started.filter((one) => one.state === state).length;
     return {
       worker,
       attempts: started.length,

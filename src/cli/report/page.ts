@@ -5,14 +5,14 @@ import type { ErrorGroupsView, JobView } from "../../client/index.ts";
 import { version } from "../../lib/version.ts";
 import { shownCommand } from "../../display/shown-command.ts";
 import { endStates, type TaskState } from "../../protocol/model.ts";
-import { pictureStates } from "../../protocol/picture-states.ts";
 import { between, count, duration, plural, shortId } from "../../text/format.ts";
+import { pictureStates } from "../../protocol/chart-states.ts";
 import { attemptsOf, percentile, slowest, jobVerdict, workerShares, type Facts } from "./facts.ts";
-import { drawGrid } from "./grid-picture.ts";
+import { drawGrid } from "./grid-chart.ts";
 import { markup, Html, jsonData, named, visible } from "./html.ts";
 import { styleSheet } from "./style-sheet.ts";
 import { script } from "./script.ts";
-import { drawStream, tenth, type SvgPicture } from "./stream-picture.ts";
+import { drawStream, tenth, type SvgChart } from "./stream-chart.ts";
 import { shownState, stateWord, countsText, shownCounts } from "../../display/shown-states.ts";
 
 const slowestShown = 10;
@@ -172,7 +172,7 @@ function share(job: JobView): Html | undefined {
     <div class="legend">${items}</div>`;
 }
 
-function legend({ states }: SvgPicture): Html | undefined {
+function legend({ states }: SvgChart): Html | undefined {
   if (states.length === 0) return undefined;
   const items = states.map((state) => {
     const word = stateWords[pictureStates.findIndex((one) => one === state)] ?? state;

@@ -1,6 +1,6 @@
 // The report's style sheet, with light, dark and print variants.
 
-import { pictureStates } from "../../protocol/picture-states.ts";
+import { pictureStates } from "../../protocol/chart-states.ts";
 
 const light = `
   --page: #f6f7f9; --card: #ffffff; --ink: #1b2330; --soft: #5c6779; --line: #e3e7ed; --plot: #f3f5f8;

@@ -109,7 +109,7 @@ const text = (lines: readonly string[], size: typeof small) =>
     .map((line) => `${line}\n`)
     .join("");
 
-describe("the picture of a cluster", () => {
+describe("the frame of a cluster", () => {
   test("says first what is wrong, and fits 80 columns and 24 lines", () => {
     const lines = fitted(clusterFrame(busy, { series }, small, plain), small, plain);
     expect(Math.max(...lines.map(widthOf))).toBeLessThanOrEqual(80);
@@ -201,7 +201,7 @@ describe("the picture of a cluster", () => {
   });
 });
 
-describe("the picture of a job", () => {
+describe("the frame of a job", () => {
   const seen = { job: running, grid, errors, ended: [0, 3, 12, 9, 7] };
 
   test("shows how far it is, every task, and what went wrong", () => {
@@ -247,7 +247,7 @@ test("a sparkline is as wide as it may be, and shows little as more than nothing
   expect(sparkline([], 2, ascii)).toBe("  ");
 });
 
-test("the screen comes back with the last picture on it, whatever ends the watch", () => {
+test("the screen comes back with the last frame on it, whatever ends the watch", () => {
   const io = fakeIo({ columns: 40 });
   const watch = () => {
     using screen = new Screen(io.stdout, plain);
@@ -374,7 +374,7 @@ describe("skein watch", () => {
     expect(io.text.stdout).toContain("batch 1");
   });
 
-  test("survives transient errors, and says how old the picture is", async () => {
+  test("survives transient errors, and says how old the frame is", async () => {
     let ill = false;
     await using other = await cluster({
       "GET /v1/overview": () =>

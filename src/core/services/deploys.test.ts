@@ -25,9 +25,9 @@ describe("a deploy", () => {
     const cluster = new ServiceCluster();
     cluster.host("a");
     cluster.set({ code: command("v1"), replicas: { min: 3, max: 3 } });
-    expect(cluster.picture()).toBe("v1/0 starting a");
+    expect(cluster.summary()).toBe("v1/0 starting a");
     cluster.step();
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 starting a, v1/2 starting a");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 starting a, v1/2 starting a");
     expect(cluster.outcome(1)).toBe("pending");
     cluster.settle();
     expect(cluster.outcome(1)).toBe("done");
@@ -96,9 +96,9 @@ describe("a deploy", () => {
     const cluster = new ServiceCluster();
     cluster.host("a");
     cluster.set({ code: command("v1"), replicas: { min: 0, max: 8 } });
-    expect(cluster.picture()).toBe("v1/0 starting a");
+    expect(cluster.summary()).toBe("v1/0 starting a");
     cluster.settle();
-    expect([cluster.picture(), cluster.outcome(1)]).toEqual(["", "done"]);
+    expect([cluster.summary(), cluster.outcome(1)]).toEqual(["", "done"]);
     expect(cluster.explained().verdict).toBe("web v1 is scaled to zero until it is called.");
     cluster.ask({ kind: "scaleService", name: "web", wanted: 20, why: "calls wait" });
     expect(cluster.replicas()).toHaveLength(8);
@@ -131,7 +131,7 @@ describe("a bad version", () => {
     cluster.set({ code: command("v2") });
     const message = "It listens on port 3000, not on $PORT.";
     cluster.end(cluster.replica(2, 0), endReasons.notReady.code, { message, tail: "hello" });
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 ready a");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 ready a");
     expect(cluster.outcome(2)).toBe(
       `start_failed: web v2 did not start: ${message} v1 is still running.`,
     );
@@ -147,7 +147,7 @@ describe("a bad version", () => {
       cluster.settle();
       cluster.end(cluster.replica(2, 0), endReasons.exit.code, { message: "exit 1", tail });
     }
-    expect(cluster.picture()).toBe("v1/0 starting a");
+    expect(cluster.summary()).toBe("v1/0 starting a");
     expect(cluster.outcome(2)).toContain(
       "it ended 3 times, most recently with `Error: DATABASE_URL fehlt ä`.",
     );
@@ -161,17 +161,17 @@ describe("a bad version", () => {
       cluster.host(id);
     }
     cluster.settle();
-    expect([cluster.picture(), cluster.outcome(2)]).toEqual(["v2/0 ready e", "done"]);
+    expect([cluster.summary(), cluster.outcome(2)]).toEqual(["v2/0 ready e", "done"]);
   });
 
   it("that is sick at once pushes no healthy replica out, and is given up after a minute", () => {
     const cluster = served(1);
     cluster.set({ code: command("v2") });
     cluster.say(cluster.replica(2, 0), "sick");
-    expect(cluster.picture()).toBe("v1/0 ready a, v2/0 sick a");
+    expect(cluster.summary()).toBe("v1/0 ready a, v2/0 sick a");
     cluster.wait(limits.sickMs);
     cluster.settle();
-    expect(cluster.picture()).toBe("v1/0 ready a");
+    expect(cluster.summary()).toBe("v1/0 ready a");
     expect(cluster.outcome(2)).toContain("it kept failing its health checks");
   });
 
@@ -180,7 +180,7 @@ describe("a bad version", () => {
     cluster.host("a");
     cluster.set({ code: command("v1") });
     cluster.end(cluster.replica(1, 0), endReasons.notReady.code);
-    expect([cluster.picture(), serviceState(cluster.state, cluster.service())]).toEqual([
+    expect([cluster.summary(), serviceState(cluster.state, cluster.service())]).toEqual([
       "",
       "failed",
     ]);
@@ -199,7 +199,7 @@ describe("a bad version", () => {
     });
     cluster.set({ code: command("v1") });
     cluster.say(cluster.replica(1, 0), "ready", square);
-    expect(cluster.picture()).toBe("v1/0 stopping a");
+    expect(cluster.summary()).toBe("v1/0 stopping a");
     expect(cluster.outcome(1)).toMatch(/^conflict: .* service one already has the function square/);
   });
 });
@@ -211,13 +211,13 @@ describe("a deploy without room", () => {
     cluster.settle("web", () =>
       expect(cluster.replicas().filter(takesCalls).length).toBeGreaterThan(1),
     );
-    expect(cluster.picture()).toBe("v2/0 ready a, v2/1 ready a, v2/2 ready a");
+    expect(cluster.summary()).toBe("v2/0 ready a, v2/1 ready a, v2/2 ready a");
   });
 
   it("stops nothing for a version that would not fit anyway, and gives it up after 15 minutes", () => {
     const cluster = served(3, 3);
     cluster.set({ needs: { amounts: { memory: 3 * 256_000 } } });
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 ready a, v1/2 ready a, v2/0 waiting");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 ready a, v1/2 ready a, v2/0 waiting");
     cluster.wait(limits.versionRoomMs);
     expect(cluster.outcome(2)).toContain(
       "no worker had capacity for it for 15 minutes. v1 is still running.",
@@ -227,7 +227,7 @@ describe("a deploy without room", () => {
   it("leaves a single replica alone, and suggests --stop-first", () => {
     const cluster = served(1, 1);
     cluster.set({ code: command("v2") });
-    expect(cluster.picture()).toBe("v1/0 ready a, v2/0 waiting");
+    expect(cluster.summary()).toBe("v1/0 ready a, v2/0 waiting");
     const { verdict, change } = cluster.explained();
     expect(verdict).toContain(
       "deployed: no replica is ready. The first replica is waiting for capacity on a worker",
@@ -252,18 +252,18 @@ describe("a deploy that stops first", () => {
       expect(new Set(running.map(({ version }) => version)).size).toBeLessThan(2);
     };
     cluster.set({ code: command("v2"), stopFirst: true });
-    expect(cluster.picture()).toBe("v1/0 leaving a, v1/1 leaving a, v2/0 waiting");
+    expect(cluster.summary()).toBe("v1/0 leaving a, v1/1 leaving a, v2/0 waiting");
     cluster.settle("web", alone);
-    expect(cluster.picture()).toBe("v2/0 ready a, v2/1 ready a");
+    expect(cluster.summary()).toBe("v2/0 ready a, v2/1 ready a");
     cluster.set({ version: 1 });
     cluster.settle("web", alone);
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 ready a");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 ready a");
   });
 
   it("stops nothing while no worker could run it", () => {
     const cluster = served(1);
     cluster.set({ stopFirst: true, needs: { amounts: { gpu: 1_000 } } });
-    expect(cluster.picture()).toBe("v1/0 ready a, v2/0 waiting");
+    expect(cluster.summary()).toBe("v1/0 ready a, v2/0 waiting");
     expect(cluster.explained().verdict).toContain("a: no gpu (1 needed)");
   });
 });
@@ -292,7 +292,7 @@ describe("a rollback", () => {
     cluster.settle();
     expect(rollbackTarget(cluster.service())).toBe(1);
     expect(cluster.set({ version: 1 })).toMatchObject({ changed: false });
-    expect(cluster.picture()).toBe("v1/0 ready a");
+    expect(cluster.summary()).toBe("v1/0 ready a");
   });
 });
 
@@ -303,7 +303,7 @@ describe("removing a service", () => {
     const request = { kind: "removeService", name: "web", key: null, anyOwner: false } as const;
     expect(cluster.ask({ ...request, by: "stranger" })).toMatchObject({ code: "forbidden" });
     cluster.ask({ ...request, by: "test" });
-    expect(cluster.picture()).toBe("v1/0 leaving a, v1/1 leaving a");
+    expect(cluster.summary()).toBe("v1/0 leaving a, v1/1 leaving a");
     cluster.settle();
     expect([cluster.state.services.size, job.ended]).toEqual([0, "cancelled"]);
   });

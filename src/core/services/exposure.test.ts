@@ -16,10 +16,10 @@ test.for([[[]], [[{ host: "", path: "/api" }]]])(
     cluster.serve(1, { routes });
     cluster.set({ code: command("v2") });
     cluster.say(cluster.replica(2, 0), "ready", [], everywhere);
-    expect(cluster.picture()).toBe("v1/0 ready a, v2/0 stopping a");
+    expect(cluster.summary()).toBe("v1/0 ready a, v2/0 stopping a");
     expect(cluster.outcome(2)).toMatch(/^start_failed: .*0\.0\.0\.0:20417.*Bind it to 127/);
     cluster.settle();
-    expect(cluster.picture()).toBe("v1/0 ready a");
+    expect(cluster.summary()).toBe("v1/0 ready a");
   },
 );
 
@@ -35,7 +35,7 @@ test("a current version that opens a port later is stopped, says why, and can be
   cluster.serve(2);
   cluster.say(cluster.replica(1, 0), "ready", [], everywhere);
   cluster.settle();
-  expect(cluster.picture()).toBe("");
+  expect(cluster.summary()).toBe("");
   expect(cluster.explained().verdict).toMatch(/no working version.*0\.0\.0\.0:20417/);
   cluster.serve(2);
   expect(cluster.outcome(2)).toBe("done");
@@ -47,5 +47,5 @@ test("a version that was deployed before level 12 keeps running", () => {
   cluster.serve(1);
   cluster.state.featureLevel = 12;
   cluster.say(cluster.replica(1, 0), "ready", [], everywhere);
-  expect(cluster.picture()).toBe("v1/0 ready a");
+  expect(cluster.summary()).toBe("v1/0 ready a");
 });

@@ -52,7 +52,7 @@ function check(cluster: ServiceCluster): void {
     const running = cluster.replicas(name).filter(({ worker }) => worker);
     const alone = running.find(({ job }) => servesOf(job).stopFirst);
     const beside = running.filter(({ job }) => alone && job !== alone.job);
-    if (beside.length > 0) throw new Error(`two versions run: ${cluster.picture(name)}`);
+    if (beside.length > 0) throw new Error(`two versions run: ${cluster.summary(name)}`);
   }
 }
 
@@ -110,8 +110,8 @@ describe("a random history", () => {
         const copy = decodeState(encodeState(cluster.state));
         expect(digestOf(copy)).toBe(digestOf(cluster.state));
       } catch (cause) {
-        const pictures = names.map((name) => `${name}: ${cluster.picture(name)}`).join("; ");
-        throw new Error(`seed ${seed}: ${pictures}`, { cause });
+        const summaries = names.map((name) => `${name}: ${cluster.summary(name)}`).join("; ");
+        throw new Error(`seed ${seed}: ${summaries}`, { cause });
       }
     }
   });

@@ -33,7 +33,7 @@ describe("a replica that ends", () => {
     expect(delays).toEqual([0, 1, 2, 4, 8, 16, 30, 30]);
     cluster.wait(limits.restartsForgottenMs);
     cluster.end(cluster.replica(1, 0));
-    expect(cluster.picture()).toBe("v1/0 starting a");
+    expect(cluster.summary()).toBe("v1/0 starting a");
   });
 
   it("gives its task no outcome, whatever it or an older attempt reports", () => {
@@ -57,13 +57,13 @@ describe("a replica that ends", () => {
       cluster.ask({ kind: "part", job, part: 1, input: lines(1) }),
     ];
     for (const answer of answers) expect(answer).toMatchObject({ code: "conflict" });
-    expect(cluster.picture()).toBe("v1/0 ready a");
+    expect(cluster.summary()).toBe("v1/0 ready a");
   });
 
   it("with its worker stays a last resort until its next attempt is ready", () => {
     const cluster = served(1, ["a", "b"]);
     cluster.lose(1);
-    expect(cluster.picture()).toBe("v1/0 starting b");
+    expect(cluster.summary()).toBe("v1/0 starting b");
     expect(lastResortsOf(cluster.state, cluster.service())).toMatchObject([{ worker: 1 }]);
     cluster.settle();
     expect(lastResortsOf(cluster.state, cluster.service())).toEqual([]);
@@ -77,7 +77,7 @@ describe("a replica that leaves", () => {
     cluster.say(cluster.replica(1, 1), "ready");
     expect(cluster.entries).toEqual([]);
     cluster.wait(29_999);
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 leaving a");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 leaving a");
     cluster.wait(1);
     expect(cluster.effects).toContainEqual(expect.objectContaining({ kind: "cancel", first: 1 }));
   });
@@ -94,7 +94,7 @@ describe("a replica that leaves", () => {
     const without = [{ ...held, count: 1 }];
     expect(reconcile(cluster.state, worker, without).resend).toEqual([]);
     cluster.ask({ kind: "releaseForgotten", worker: 1, incarnation: "a-1", held: without });
-    expect(cluster.picture()).toBe("v1/0 ready a");
+    expect(cluster.summary()).toBe("v1/0 ready a");
   });
 
   it("frees its number, so that a thousand rounds of scaling leave the state as it was", () => {
@@ -115,9 +115,9 @@ describe("a sick replica", () => {
     const cluster = served(1);
     cluster.say(cluster.replica(1, 0), "sick");
     cluster.wait(limits.sickMs);
-    expect(cluster.picture()).toBe("v1/0 replacing a, v1/1 starting a");
+    expect(cluster.summary()).toBe("v1/0 replacing a, v1/1 starting a");
     cluster.settle();
-    expect(cluster.picture()).toBe("v1/1 ready a");
+    expect(cluster.summary()).toBe("v1/1 ready a");
   });
 
   it("that has the only GPU makes room for its replacement", () => {
@@ -127,7 +127,7 @@ describe("a sick replica", () => {
     cluster.say(cluster.replica(1, 0), "sick");
     cluster.wait(limits.sickMs);
     cluster.settle();
-    expect(cluster.picture()).toBe("v1/1 ready a");
+    expect(cluster.summary()).toBe("v1/1 ready a");
   });
 
   it("is replaced although one of an old version waits in vain for its successor", () => {
@@ -161,29 +161,29 @@ describe("a worker with replicas", () => {
   it("that is drained keeps them until others are ready", () => {
     const cluster = served(2, ["a", "b"]);
     cluster.drain(1);
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 ready b, v1/2 starting b");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 ready b, v1/2 starting b");
     cluster.settle();
-    expect(cluster.picture()).toBe("v1/1 ready b, v1/2 ready b");
+    expect(cluster.summary()).toBe("v1/1 ready b, v1/2 ready b");
     expect(cluster.workerOf(1).state).toBe("drained");
   });
 
   it("that is cordoned keeps them", () => {
     const cluster = served(2, ["a", "b"]);
     cluster.drain(1, false);
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 ready b");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 ready b");
   });
 
   it("that exits lets them go at once if nothing else has room", () => {
     const cluster = served(1);
     cluster.drain(1);
-    expect(cluster.picture()).toBe("v1/0 leaving a, v1/1 waiting");
+    expect(cluster.summary()).toBe("v1/0 leaving a, v1/1 waiting");
   });
 
   it("that exits keeps them while another worker has yet to register with a new leader", () => {
     const cluster = served(1, ["a", "b"]);
     cluster.state.term++;
     cluster.drain(1);
-    expect(cluster.picture()).toBe("v1/0 ready a, v1/1 waiting");
+    expect(cluster.summary()).toBe("v1/0 ready a, v1/1 waiting");
   });
 });
 
@@ -198,7 +198,7 @@ describe("placement", () => {
 
   it("spreads replicas over zones, then over hosts, and a deploy or scaling keeps them so", () => {
     const cluster = zoned();
-    expect(cluster.picture()).toBe("v1/0 ready a1, v1/1 ready b1, v1/2 ready a2, v1/3 ready b1");
+    expect(cluster.summary()).toBe("v1/0 ready a1, v1/1 ready b1, v1/2 ready a2, v1/3 ready b1");
     cluster.set({ code: command("v2") });
     cluster.settle();
     expect(zones(cluster)).toBe("aabb");
@@ -237,12 +237,12 @@ describe("placement", () => {
     cluster.report(worker, job, [{ task: 0, micros: 1_000 }]);
     cluster.set({ code: command("v1"), needs: { amounts: { cpu: 2_000 } } });
     expect(cluster.recalls).toHaveLength(1);
-    for (let task = 1; cluster.picture() === "v1/0 waiting"; task++) {
+    for (let task = 1; cluster.summary() === "v1/0 waiting"; task++) {
       expect(task).toBeLessThan(5);
       cluster.report(worker, job, [{ task }]);
       cluster.wait(100);
     }
-    expect(cluster.picture()).toBe("v1/0 starting a");
+    expect(cluster.summary()).toBe("v1/0 starting a");
   });
 
   it("keeps no worker from tasks for a replica that other replicas leave no room for", () => {

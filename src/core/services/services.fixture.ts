@@ -54,7 +54,7 @@ export class ServiceCluster extends Cluster {
   }
 
   /** Such as "v1/0 ready a, v2/0 waiting". */
-  picture(name = "web"): string {
+  summary(name = "web"): string {
     return this.replicas(name)
       .map((one) => `v${one.version}/${one.task} ${one.state} ${one.worker?.info.id ?? ""}`.trim())
       .join(", ");
@@ -100,7 +100,7 @@ export class ServiceCluster extends Cluster {
 
   settle(name = "web", look = () => {}): void {
     for (let steps = 0; this.step(name); steps++) {
-      if (steps > 1_000) throw new Error(`${name} does not settle: ${this.picture(name)}`);
+      if (steps > 1_000) throw new Error(`${name} does not settle: ${this.summary(name)}`);
       look();
     }
   }

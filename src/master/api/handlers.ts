@@ -58,10 +58,10 @@ import {
 } from "./named/result.ts";
 import { handleMoment } from "./past/handle-moment.ts";
 import { handleWhatIf } from "./past/what-if.ts";
-import { handleErrors } from "./pictures/errors.ts";
-import { handleGraph } from "./pictures/graph.ts";
-import { handleGrid } from "./pictures/grid.ts";
-import { handleStream } from "./pictures/stream.ts";
+import { handleErrors } from "./charts/errors.ts";
+import { handleGraph } from "./charts/graph.ts";
+import { handleGrid } from "./charts/grid.ts";
+import { handleStream } from "./charts/stream.ts";
 import {
   handlePauseSchedule,
   handleRemoveSchedule,

@@ -4,8 +4,8 @@
 import { useNavigate } from "@tanstack/react-router";
 import { useCallback, useMemo, useState, type PointerEvent } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { pictureStates } from "../../../../src/protocol/picture-states.ts";
 import { count, plural } from "../../../../src/text/format.ts";
+import { pictureStates } from "../../../../src/protocol/chart-states.ts";
 import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, LoadError } from "../../ui/parts.tsx";

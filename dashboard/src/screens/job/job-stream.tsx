@@ -33,10 +33,10 @@ export function Stream({ job, compact }: { readonly job: JobView; readonly compa
   if (stream.data.total === 0) {
     return <Empty why="No attempt has started yet. A task’s page explains why it is waiting." />;
   }
-  return <Picture whole={stream.data} job={job} isCompact={compact ?? false} />;
+  return <Chart whole={stream.data} job={job} isCompact={compact ?? false} />;
 }
 
-interface PictureProps {
+interface ChartProps {
   readonly whole: StreamView;
   readonly job: JobView;
   readonly isCompact: boolean;
@@ -93,9 +93,9 @@ function useSight(element: RefObject<HTMLElement | null>): Range {
   return sight;
 }
 
-/** The zoom state of the picture, with its pointer and keyboard handlers. */
+/** The zoom state of the chart, with its pointer and keyboard handlers. */
 function useView(
-  { whole: stream, job, isCompact }: PictureProps,
+  { whole: stream, job, isCompact }: ChartProps,
   frame: RefObject<HTMLElement | null>,
   width: number,
 ) {
@@ -158,7 +158,7 @@ function useView(
   return { shown, front, scale, brush, pointed, zoom, showAll, handlers };
 }
 
-function Picture(props: PictureProps) {
+function Chart(props: ChartProps) {
   const { ref, width } = useWidth();
   const { shown, front, scale, brush, pointed, zoom, showAll, handlers } = useView(
     props,
@@ -244,7 +244,7 @@ function summary({ total, lanes, from, to }: StreamView): string {
 }
 
 /** A task that was sent ahead to a busy worker may be taken back. That is an attempt, but it has no bar. */
-function unstarted({ job, whole }: PictureProps): string {
+function unstarted({ job, whole }: ChartProps): string {
   const more = job.ended === null ? 0 : job.attempts - whole.total;
   return more > 0
     ? `${count(more)} more ${more === 1 ? "was" : "were"} assigned, but did not start.`

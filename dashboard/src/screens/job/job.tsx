@@ -50,7 +50,7 @@ const singleTabs: readonly JobTab[] = ["summary", "children"];
 /** The other tabs are made from the archive, which has no past. */
 const pastTabs: readonly JobTab[] = ["summary", "tasks", "children"];
 
-/** A mounted page has no pictures of a job. The graph could show the jobs of other apps. */
+/** A mounted page has no charts of a job. The graph could show the jobs of other apps. */
 const mountedTabs: readonly JobTab[] = ["summary", "tasks", "children", "logs"];
 
 const tabNames: Readonly<Record<JobTab, string>> = {

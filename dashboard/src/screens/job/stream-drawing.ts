@@ -1,8 +1,8 @@
 // Draws the task stream's lanes, bars and time axis, and finds the bar under the pointer.
 
 import type { StreamView } from "../../../../src/client/index.ts";
-import { pictureStates } from "../../../../src/protocol/picture-states.ts";
 import { latency } from "../../../../src/text/format.ts";
+import { pictureStates } from "../../../../src/protocol/chart-states.ts";
 import { themeColour, type Canvas } from "../../ui/canvas.ts";
 import { lookOf } from "../../ui/states.tsx";
 

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { featureLevels } from "../../../core/masters/feature-level.ts";
 import { z } from "zod";
-import { overviewSchema } from "../../../protocol/picture-views.ts";
+import { overviewSchema } from "../../../protocol/chart-views.ts";
 import { eventSchema } from "../../../protocol/views.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 

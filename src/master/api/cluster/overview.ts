@@ -10,7 +10,7 @@ import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { iso } from "../../../lib/clock.ts";
 import { taskState } from "../../../protocol/model.ts";
-import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
+import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/chart-views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -6,7 +6,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { listTopics } from "../../../protocol/event.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
-import type { OverviewBrief } from "../../../protocol/picture-views.ts";
+import type { OverviewBrief } from "../../../protocol/chart-views.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";

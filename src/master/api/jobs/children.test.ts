@@ -5,7 +5,7 @@ import { present } from "../../../core/invariants.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
-import { jobGraphSchema } from "../../../protocol/picture-views.ts";
+import { jobGraphSchema } from "../../../protocol/chart-views.ts";
 import { verdictMessages } from "../../workers/verdict.ts";
 import { ApiWorld, commandSpec, token, workerInfo } from "../api-world.fixture.ts";
 import { checkMs } from "../http/token-requests.ts";

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { WorkerLoad } from "../../../protocol/messages.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { overviewSchema } from "../../../protocol/picture-views.ts";
+import { overviewSchema } from "../../../protocol/chart-views.ts";
 import { whySchema, workerSchema } from "../../../protocol/views.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
 import { fail } from "../../api/jobs/flow-world.fixture.ts";

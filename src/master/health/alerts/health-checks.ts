@@ -8,8 +8,8 @@
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import type { OverviewView } from "../../../protocol/picture-views.ts";
 import { shortId } from "../../../text/format.ts";
+import type { OverviewView } from "../../../protocol/chart-views.ts";
 import { adviceOnEngine, freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";
 import { isLinked, standbysOf } from "../../masters/peers/addresses.ts";
 import { archiveLimit } from "../../storage/disk/archive-limit.ts";

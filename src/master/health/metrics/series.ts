@@ -8,7 +8,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { onNextTick } from "../../../lib/deadline.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
-import type { SeriesView } from "../../../protocol/picture-views.ts";
+import type { SeriesView } from "../../../protocol/chart-views.ts";
 import { frontOf, scanLine } from "../../../core/job-line.ts";
 import { permitsInUse } from "../../../core/hosted/permits.ts";
 import { countPermits } from "../../../protocol/apps/permits.ts";

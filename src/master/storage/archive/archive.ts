@@ -347,7 +347,7 @@ export interface EndedInOrder {
 export interface StreamQuery {
   readonly from: number;
   readonly to: number;
-  /** With more attempts than this, the picture has cells instead of bars. */
+  /** With more attempts than this, the chart has cells instead of bars. */
   readonly barsMax: number;
   /** The running attempts, which the archive does not know about. */
   readonly live: readonly LiveRun[];

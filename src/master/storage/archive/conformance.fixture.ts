@@ -3,7 +3,7 @@
 import { deepEqual, equal, ok, rejects, throws } from "node:assert/strict";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../../protocol/outcome-block.ts";
-import type { StreamView } from "../../../protocol/picture-views.ts";
+import type { StreamView } from "../../../protocol/chart-views.ts";
 import type { Archive, ArchiveEvent, AttemptEnded, JobsQuery, StreamQuery } from "./archive.ts";
 import { endEvent, jobEvent } from "./job-events.fixture.ts";
 import { encodeJob } from "./job-json.ts";
@@ -281,7 +281,7 @@ export const archiveCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "attempts of a job are condensed for pictures: who ran what when, how it ended, which errors",
+    name: "attempts of a job are condensed for charts: who ran what when, how it ended, which errors",
     async run({ open }) {
       await using archive = await open();
       const failed = (task: number, message: string) => ({
@@ -346,7 +346,7 @@ export const archiveCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "a picture that is asked for again shows what came since",
+    name: "a chart that is asked for again shows what came since",
     async run({ open }) {
       await using archive = await open();
       const look = async () => {

@@ -8,7 +8,7 @@ import { failureText } from "../../../display/summary-text.ts";
 import type { JobFailure } from "../../../protocol/summary-views.ts";
 import { bitOf, stateBit } from "./block-scan.ts";
 import { describeError, type DescribedError } from "./error-kinds.ts";
-import type { EndRows } from "./pictures/ends.ts";
+import type { EndRows } from "./charts/ends.ts";
 import type { FailedJob, JobErrorGroup, JobErrors, JobPreview } from "./summary-reads.ts";
 
 export function previewOf({ bytes }: { readonly bytes: Uint8Array }, rows: EndRows): JobPreview {

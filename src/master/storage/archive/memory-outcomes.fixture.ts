@@ -29,10 +29,10 @@ import {
   type EndedAttempts,
 } from "./ended-attempts.ts";
 import { itemsOf, type Block } from "./memory-rows.fixture.ts";
-import { codesPicture, errorsOf } from "./pictures/codes-and-errors.ts";
-import { inOrder } from "./pictures/ended-in-order.ts";
-import { drawn, endsOf, type EndRows } from "./pictures/ends.ts";
-import { taskStreamPicture } from "./pictures/task-stream.ts";
+import { codesChart, errorsOf } from "./charts/codes-and-errors.ts";
+import { inOrder } from "./charts/ended-in-order.ts";
+import { drawn, endsOf, type EndRows } from "./charts/ends.ts";
+import { taskStreamChart } from "./charts/task-stream.ts";
 import { ranTasksOf, type RanTask } from "./ran-tasks.ts";
 
 export class MemoryOutcomes {
@@ -169,11 +169,11 @@ export class MemoryOutcomes {
   };
 
   readonly stream = async (job: number, query: StreamQuery): Promise<Uint8Array> => {
-    return drawn(endsOf(this.ends(job)), taskStreamPicture(query));
+    return drawn(endsOf(this.ends(job)), taskStreamChart(query));
   };
 
   readonly codes = async (job: number, count: number): Promise<Uint8Array> => {
-    return drawn(endsOf(this.ends(job)), codesPicture(count));
+    return drawn(endsOf(this.ends(job)), codesChart(count));
   };
 
   readonly errors = async (job: number, lookMax: number): Promise<ErrorGroups> => {

@@ -15,8 +15,8 @@ import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/t
 import { pastLimits } from "../../../../protocol/limits/past.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
-import { EndsCache } from "../pictures/ends-cache.ts";
-import { taskStreamPicture } from "../pictures/task-stream.ts";
+import { EndsCache } from "../charts/ends-cache.ts";
+import { taskStreamChart } from "../charts/task-stream.ts";
 import type { PlainStoreError } from "../../store-error.ts";
 import {
   archiveFailure,
@@ -31,8 +31,8 @@ import { PackReader, sizeOf } from "./wire.ts";
 import { jobErrorsOf, previewOf } from "../job-summaries.ts";
 import { sumOf } from "../summary-reads.ts";
 import type { IndexRange, PruneQuery, Pruned } from "../archive.ts";
-import { fewInOrder, inOrder } from "../pictures/ended-in-order.ts";
-import { codesPicture, errorsOf } from "../pictures/codes-and-errors.ts";
+import { fewInOrder, inOrder } from "../charts/ended-in-order.ts";
+import { codesChart, errorsOf } from "../charts/codes-and-errors.ts";
 import { copyStill, finishCopy } from "./still-copy.ts";
 import { takeBack } from "./take-back.ts";
 import { plainError, StoreError } from "../../store-error.ts";
@@ -144,8 +144,8 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   taskOutcomes: (job, tasks) => readable().reads.taskOutcomes(job, tasks),
   ranTasks: (job, tasks) => readable().reads.ranTasks(job, tasks),
-  stream: (job, query) => readable().ends.draw(job, () => taskStreamPicture(query)),
-  codes: (job, count) => readable().ends.draw(job, () => codesPicture(count)),
+  stream: (job, query) => readable().ends.draw(job, () => taskStreamChart(query)),
+  codes: (job, count) => readable().ends.draw(job, () => codesChart(count)),
   errors: (job, lookMax) => errorsOf(readable().reads.failures(job), lookMax),
   timelineAfter(after, limit) {
     const { timeline, added } = readable().store;

@@ -1,7 +1,7 @@
 // GET /v1/jobs/:job/errors: a job's errors, grouped by similarity. Failed attempts count even if retried.
 
 import { iso } from "../../../lib/clock.ts";
-import type { ErrorGroupsView } from "../../../protocol/picture-views.ts";
+import type { ErrorGroupsView } from "../../../protocol/chart-views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob } from "../jobs/lookup.ts";
 import { readLabel } from "../tasks/input-preview.ts";

@@ -1,4 +1,4 @@
-// The input of every picture: the ends of a job's attempts, streamed from database rows or cached columns.
+// The input of every chart: the ends of a job's attempts, streamed from database rows or cached columns.
 
 import { decodeOutcomes, storedBit } from "../../../../protocol/outcome-block.ts";
 import type { AttemptRecord } from "../archive.ts";
@@ -30,14 +30,14 @@ export type TakeEnd = (
 ) => void;
 
 /** A fold over ends. `take` receives them one at a time, possibly with pauses, and `done` returns the result. */
-export interface PictureBuilder<T> {
+export interface ChartBuilder<T> {
   readonly take: TakeEnd;
   readonly done: () => T;
   /** Selects the workers of interest, so that the outcomes of the others need not be decoded. */
   readonly wants?: (worker: string) => boolean;
 }
 
-export function drawn<T>(ends: Ends, { take, done }: PictureBuilder<T>): T {
+export function drawn<T>(ends: Ends, { take, done }: ChartBuilder<T>): T {
   ends.each(take);
   return done();
 }

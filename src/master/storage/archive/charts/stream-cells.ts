@@ -1,8 +1,8 @@
 // Cells replace the task stream's bars when there are too many. A cell covers one worker and a span of time.
 // It holds the average number of running attempts and the worst end among them.
 
-import type { PictureState } from "../../../../protocol/picture-states.ts";
-import { pictureStates } from "../../../../protocol/picture-states.ts";
+import type { ChartState } from "../../../../protocol/chart-states.ts";
+import { pictureStates } from "../../../../protocol/chart-states.ts";
 import { byName } from "./stream-lanes.ts";
 
 /** The number of cells across the time window. */
@@ -11,7 +11,7 @@ const cellsWide = 400;
 const cellsMax = 40_000;
 
 /** States from best to worst. A running attempt outranks a successful one. */
-const byRank: readonly PictureState[] = [
+const byRank: readonly ChartState[] = [
   "succeeded",
   "given_back",
   "running",
@@ -67,7 +67,7 @@ export class Cells {
 
   /** Returns one lane for each worker, sorted by name, and leaves out empty cells. */
   done() {
-    // With many workers, merge neighboring cells to bound the picture's size.
+    // With many workers, merge neighboring cells to bound the chart's size.
     const per = Math.ceil((this.#rows.size * cellsWide) / cellsMax);
     const most = this.#rows.size * Math.ceil(cellsWide / per);
     const [lane, cell] = [new Uint32Array(most), new Uint32Array(most)];

@@ -65,7 +65,7 @@ function seeRun(master: Master, state: State, job: Job): Run {
   return { started, ended: job.endedWall, amounts: job.amounts, live };
 }
 
-/** More lanes than any picture shows. */
+/** More lanes than any chart shows. */
 const slotsMax = 1_000;
 
 /** Counts how many such attempts each worker can run at once, including workers that have left. */

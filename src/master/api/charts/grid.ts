@@ -5,10 +5,10 @@ import { stateOf } from "../../../core/columns.ts";
 import { heldTasksOf, isHeld } from "../../../core/flows/held.ts";
 import type { Job } from "../../../core/state.ts";
 import { taskState, taskStates } from "../../../protocol/model.ts";
-import { pictureStates, type PictureState } from "../../../protocol/picture-states.ts";
-import type { GridView } from "../../../protocol/picture-views.ts";
+import { pictureStates, type ChartState } from "../../../protocol/chart-states.ts";
+import type { GridView } from "../../../protocol/chart-views.ts";
 import { attemptStateOf } from "../../storage/archive/ended-attempts.ts";
-import { noCode } from "../../storage/archive/pictures/codes-and-errors.ts";
+import { noCode } from "../../storage/archive/charts/codes-and-errors.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
@@ -22,7 +22,7 @@ const byByte = Uint8Array.from(taskStates, (name) => pictureStates.indexOf(name)
 const running = pictureStates.indexOf("running");
 
 /** Most urgent first. */
-const urgency: readonly PictureState[] = [
+const urgency: readonly ChartState[] = [
   "failed",
   "backoff",
   "running",

@@ -3,7 +3,7 @@
 
 import type { Job, State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
-import type { JobGraphView } from "../../../protocol/picture-views.ts";
+import type { JobGraphView } from "../../../protocol/chart-views.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { listJobs } from "../jobs/list.ts";

@@ -4,11 +4,11 @@
 
 import { jsonBytes, type InColumns } from "../../../../lib/json-bytes.ts";
 import { isFailedBuild } from "../../../../protocol/model.ts";
-import { pictureStates } from "../../../../protocol/picture-states.ts";
-import type { StreamView } from "../../../../protocol/picture-views.ts";
+import { pictureStates } from "../../../../protocol/chart-states.ts";
+import type { StreamView } from "../../../../protocol/chart-views.ts";
 import type { StreamQuery } from "../archive.ts";
 import { attemptStateOf } from "../ended-attempts.ts";
-import type { PictureBuilder, TakeEnd } from "./ends.ts";
+import type { ChartBuilder, TakeEnd } from "./ends.ts";
 import { EndColumns } from "./ends.ts";
 import { Cells } from "./stream-cells.ts";
 import { inLanes } from "./stream-lanes.ts";
@@ -22,7 +22,7 @@ const stateOf = Uint8Array.from({ length: 256 }, (_, code) =>
 );
 
 /** A `StreamView` as JSON. */
-export function taskStreamPicture(query: StreamQuery): PictureBuilder<Uint8Array> {
+export function taskStreamChart(query: StreamQuery): ChartBuilder<Uint8Array> {
   const { from, to, barsMax, live, now } = query;
   const runs = new EndColumns();
   let cells: Cells | undefined;

@@ -1,6 +1,6 @@
 // Draws the task stream as SVG, with a row per slot and a bar per attempt. Large jobs use time cells instead.
 //
-// - The picture works without JavaScript, which only adds tooltips.
+// - The chart works without JavaScript, which only adds tooltips.
 // - Its size is bounded: touching bars of the same state are merged, and more than `rowsMax` workers share
 //   rows.
 
@@ -25,7 +25,7 @@ const levels = 4;
 /** The drawing order, which puts problems on top. */
 const onTop = ["given_back", "succeeded", "running", "cancelled", "lost", "failed"];
 
-export interface SvgPicture {
+export interface SvgChart {
   readonly svg: Html;
   /** The states that occur, in legend order. */
   readonly states: readonly string[];
@@ -48,8 +48,8 @@ interface Row {
   readonly first: boolean;
 }
 
-export function drawStream(stream: StreamView): SvgPicture {
-  return stream.cells ? cellPicture(stream) : barPicture(stream);
+export function drawStream(stream: StreamView): SvgChart {
+  return stream.cells ? cellChart(stream) : barChart(stream);
 }
 
 function plotFor(rows: readonly Row[], span: number): Plot {
@@ -69,7 +69,7 @@ interface Placed {
   readonly state: number;
 }
 
-function barPicture(stream: StreamView): SvgPicture {
+function barChart(stream: StreamView): SvgChart {
   const { bars, lanes, from, to } = stream;
   const placed: Placed[] = (bars?.lane ?? [])
     .map((lane, i) => {
@@ -164,7 +164,7 @@ interface Cell {
   state: number;
 }
 
-function cellPicture({ cells, lanes, from, to }: StreamView): SvgPicture {
+function cellChart({ cells, lanes, from, to }: StreamView): SvgChart {
   const ms = cells?.ms ?? 1;
   const columns = Math.min(columnsMax, Math.max(1, Math.ceil((to - from) / ms)));
   const perRow = Math.ceil(lanes.length / rowsMax);

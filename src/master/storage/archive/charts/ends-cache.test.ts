@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { EndsCache, rowsMax, type EndsCursor, type EndsReader } from "./ends-cache.ts";
-import type { Ends, PictureBuilder } from "./ends.ts";
+import type { Ends, ChartBuilder } from "./ends.ts";
 
 /** One job, whose tasks 0 … count - 1 have ended; `read` counts the rows that were taken. */
 class Recorded implements EndsReader {
@@ -24,7 +24,7 @@ class Recorded implements EndsReader {
 }
 
 /** Counts the tasks that it receives. The result is NaN unless they arrive as 0, 1, 2 … */
-function counting(): PictureBuilder<number> {
+function counting(): ChartBuilder<number> {
   let count = 0;
   return {
     take(_worker, task) {
@@ -70,7 +70,7 @@ test("of a job with very many ends the first are kept, and others pass while the
 });
 
 test.each([2_000, rowsMax + 50_000])(
-  "rows that went while they were read are in no picture, after %i of them",
+  "rows that went while they were read are in no chart, after %i of them",
   async (from) => {
     const recorded = new Recorded();
     recorded.count = from + 50_000;

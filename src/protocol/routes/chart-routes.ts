@@ -11,13 +11,13 @@ import {
   overviewSchema,
   seriesSchema,
   streamSchema,
-} from "../picture-views.ts";
+} from "../chart-views.ts";
 import type { RouteSpecs } from "../route.ts";
 
 const params = z.object({ job: jobRef });
 const moment = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 
-export const pictureRoutes = {
+export const chartRoutes = {
   overview: {
     may: may.view,
     summary: "The cluster's health, load, and failures, at most half a second old",

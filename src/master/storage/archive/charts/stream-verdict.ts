@@ -1,8 +1,8 @@
 // Summarizes the task stream in words: how idle the slots were, and which workers had stragglers.
 
 import type { NumberColumn } from "../../../../lib/json-bytes.ts";
-import { pictureStates, type PictureState } from "../../../../protocol/picture-states.ts";
 import { listed, plural, duration } from "../../../../text/format.ts";
+import { pictureStates, type ChartState } from "../../../../protocol/chart-states.ts";
 
 /** A straggler takes more than this multiple of the median run time. */
 const stragglerFactor = 4;
@@ -20,7 +20,7 @@ interface Bars {
   readonly ran: NumberColumn;
 }
 
-const numberOf = (state: PictureState): number => pictureStates.indexOf(state);
+const numberOf = (state: ChartState): number => pictureStates.indexOf(state);
 const [failed, lost, givenBack] = [numberOf("failed"), numberOf("lost"), numberOf("given_back")];
 
 /** `ms` is the length of the time window. */

@@ -1,17 +1,17 @@
 // The grid of a job as SVG: a cell per task, or per run of tasks, in their order.
 
 import type { GridView } from "../../client/index.ts";
-import { pictureStates } from "../../protocol/picture-states.ts";
+import { pictureStates } from "../../protocol/chart-states.ts";
 import { stateName } from "./facts.ts";
 import { markup } from "./html.ts";
-import { tenth, type SvgPicture } from "./stream-picture.ts";
+import { tenth, type SvgChart } from "./stream-chart.ts";
 
 const width = 1_120;
 const areaMax = width * 200;
 const sideMax = 20;
 const sideMin = 6;
 
-export function drawGrid(grid: GridView): SvgPicture {
+export function drawGrid(grid: GridView): SvgChart {
   const cells = Buffer.from(grid.states, "base64");
   const side = Math.floor(
     Math.min(sideMax, Math.max(sideMin, Math.sqrt(areaMax / Math.max(1, cells.length)))),

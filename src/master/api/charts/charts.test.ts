@@ -8,8 +8,8 @@ import {
   overviewSchema,
   seriesSchema,
   streamSchema,
-} from "../../../protocol/picture-views.ts";
-import { pictureStates } from "../../../protocol/picture-states.ts";
+} from "../../../protocol/chart-views.ts";
+import { pictureStates } from "../../../protocol/chart-states.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 
 let world: ApiWorld;

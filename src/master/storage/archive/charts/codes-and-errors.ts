@@ -4,7 +4,7 @@ import { decodeOutcomes, outcomeItem, storedBit } from "../../../../protocol/out
 import type { ErrorGroup, ErrorGroups } from "../archive.ts";
 import { attemptStateOf } from "../ended-attempts.ts";
 import { describeError } from "../error-kinds.ts";
-import type { EndRows, PictureBuilder } from "./ends.ts";
+import type { EndRows, ChartBuilder } from "./ends.ts";
 
 function plain(code: number): number {
   return code & ~storedBit;
@@ -15,7 +15,7 @@ function plain(code: number): number {
 export const noCode = 255;
 
 /** An end reason's code for each of the tasks 0 … count - 1; `noCode` where none is recorded. */
-export function codesPicture(count: number): PictureBuilder<Uint8Array> {
+export function codesChart(count: number): ChartBuilder<Uint8Array> {
   const codes = new Uint8Array(count).fill(noCode);
   return {
     take(_worker, task, _attempt, _start, _end, code, isOutcome) {

@@ -3,7 +3,7 @@
 import { holds } from "../../../../protocol/filter.ts";
 import { outcomeCount } from "../../../../protocol/outcome-block.ts";
 import type { EndedInOrder, EndedInOrderQuery, EndedRun } from "../archive.ts";
-import { drawn, endsOf, type EndRows, type PictureBuilder } from "./ends.ts";
+import { drawn, endsOf, type EndRows, type ChartBuilder } from "./ends.ts";
 
 /** This many matches may pile up beyond a page before they are sorted and cut. */
 const spare = 1_024;
@@ -14,7 +14,7 @@ export function inOrder({
   workers,
   from,
   limit,
-}: EndedInOrderQuery): PictureBuilder<EndedInOrder> {
+}: EndedInOrderQuery): ChartBuilder<EndedInOrder> {
   const fitsCode = new Set(codes);
   const fitsWorker = new Map<string, boolean>();
   const fits = (worker: string): boolean => {

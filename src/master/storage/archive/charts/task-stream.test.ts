@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { endReasons } from "../../../../protocol/model.ts";
-import { pictureStates } from "../../../../protocol/picture-states.ts";
-import type { StreamView } from "../../../../protocol/picture-views.ts";
+import { pictureStates } from "../../../../protocol/chart-states.ts";
+import type { StreamView } from "../../../../protocol/chart-views.ts";
 import type { StreamQuery } from "../archive.ts";
 import { drawn, type Ends } from "./ends.ts";
-import { taskStreamPicture } from "./task-stream.ts";
+import { taskStreamChart } from "./task-stream.ts";
 
 /** Each worker runs one-second attempts in sequence, and its eighth attempt fails. */
 function crowded(workers: number, seconds: number): Ends {
@@ -22,13 +22,13 @@ function crowded(workers: number, seconds: number): Ends {
 
 function look(ends: Ends, query: Partial<StreamQuery> = {}): StreamView {
   const whole = { from: 1_000, to: 41_000, barsMax: 10, live: [], now: 41_000, slots: new Map() };
-  const bytes = drawn(ends, taskStreamPicture({ ...whole, ...query }));
+  const bytes = drawn(ends, taskStreamChart({ ...whole, ...query }));
   return JSON.parse(Buffer.from(bytes).toString()) as StreamView;
 }
 
 const statesOf = (states: readonly number[] = []) => states.map((state) => pictureStates[state]);
 
-test("a picture of many workers has wider cells, and loses neither run time nor failures", () => {
+test("a chart of many workers has wider cells, and loses neither run time nor failures", () => {
   const { cells, total, verdict, lanes } = look(crowded(1_000, 40));
   expect([total, lanes.length, cells?.ms, cells?.cell.length]).toEqual([
     40_000, 1_000, 1_000, 40_000,

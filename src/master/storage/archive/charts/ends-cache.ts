@@ -1,13 +1,13 @@
-// Caches the ends of a job's attempts as columns, and draws pictures from them. A job's rows are append-only,
-// so redrawing a picture reads only the new rows.
+// Caches the ends of a job's attempts as columns, and draws charts from them. A job's rows are append-only,
+// so redrawing a chart reads only the new rows.
 //
 // - The cache must equal a fresh read. Call `drop` when rows are deleted or a transaction is rolled back.
 // - The cache holds the first `rowsMax` ends of a job, and about twice that for all jobs together. Later ends
-//   are read again for each picture.
+//   are read again for each chart.
 // - Drawing yields to other work every few milliseconds.
 
 import type { Position } from "../../../../protocol/outcome-stream.ts";
-import type { Ends, PictureBuilder } from "./ends.ts";
+import type { Ends, ChartBuilder } from "./ends.ts";
 import { EndColumns } from "./ends.ts";
 
 export interface EndsCursor {
@@ -26,7 +26,7 @@ export interface EndsReader {
     job: number,
     cursor: EndsCursor,
     ends: number,
-    wants?: PictureBuilder<unknown>["wants"],
+    wants?: ChartBuilder<unknown>["wants"],
   ): Ends;
 }
 
@@ -58,7 +58,7 @@ export class EndsCache {
   }
 
   /** Draws everything that was recorded before the call. Calls `begin` again if rows are deleted meanwhile. */
-  async draw<T>(job: number, begin: () => PictureBuilder<T>): Promise<T> {
+  async draw<T>(job: number, begin: () => ChartBuilder<T>): Promise<T> {
     for (let other = this.#drawing.get(job); other; other = this.#drawing.get(job)) {
       // oxlint-disable-next-line no-await-in-loop -- one drawing at a time; its own caller gets its error
       await other.catch(() => {});
@@ -77,16 +77,16 @@ export class EndsCache {
     }
   }
 
-  async #draw<T>(job: number, begin: () => PictureBuilder<T>): Promise<T> {
+  async #draw<T>(job: number, begin: () => ChartBuilder<T>): Promise<T> {
     for (;;) {
-      const picture = begin();
-      // oxlint-disable-next-line no-await-in-loop -- repeats only if the picture went stale
-      if (await this.#show(job, picture)) return picture.done();
+      const chart = begin();
+      // oxlint-disable-next-line no-await-in-loop -- repeats only if the chart went stale
+      if (await this.#show(job, chart)) return chart.done();
     }
   }
 
-  /** Feeds the job's ends to a picture. Returns false if a `drop` made the picture stale. */
-  async #show(job: number, { take, wants }: PictureBuilder<unknown>): Promise<boolean> {
+  /** Feeds the job's ends to a chart. Returns false if a `drop` made the chart stale. */
+  async #show(job: number, { take, wants }: ChartBuilder<unknown>): Promise<boolean> {
     const kept = this.#kept.get(job) ?? { columns: new EndColumns(), cursor: beginning() };
     this.#kept.delete(job);
     this.#kept.set(job, kept);

@@ -4,4 +4,4 @@ import { shownTaskStates } from "./model.ts";
 
 /** Bars and cells are sent as indexes into this list, so its order is part of the API. */
 export const pictureStates = [...shownTaskStates, "lost", "given_back"] as const;
-export type PictureState = (typeof pictureStates)[number];
+export type ChartState = (typeof pictureStates)[number];
