@@ -193,7 +193,7 @@ export function hasTooManyFinished({ state, memory }: Sized): boolean {
   return bytes > memoryUse(state, memory).bytesMax / 8;
 }
 
-// ── words ────────────────────────────────────────────────────────────────────────────────
+// ── text ─────────────────────────────────────────────────────────────────────────────────
 
 export function limitText({ bytesMax, bound, master }: MemoryUse): string {
   if (bound === "ceiling") return `the state is limited to ${sizeText(bytesMax)}`;

@@ -1,4 +1,4 @@
-// The words for schedules that the command line and the dashboard share.
+// Display text for schedules that the command line and the dashboard share.
 
 import { durationUnits } from "../protocol/units/duration.ts";
 import type { ScheduleView } from "../protocol/schedules/schedule-routes.ts";
@@ -37,14 +37,14 @@ export function localTime({ timezone }: Pick<ScheduleView, "timezone">, iso: str
   }
 }
 
-export const overlapWords: Readonly<Record<ScheduleView["overlap"], string>> = {
+export const overlapLabels: Readonly<Record<ScheduleView["overlap"], string>> = {
   follow: "a run waits for the previous one",
   replace: "a run cancels the previous one",
   skip: "a run is skipped if the previous one has not finished",
   allow: "runs may overlap",
 };
 
-export const missedWords: Readonly<Record<ScheduleView["missed"], string>> = {
+export const missedLabels: Readonly<Record<ScheduleView["missed"], string>> = {
   last: "missed runs are coalesced into one",
   none: "a run that is more than a minute late is skipped",
 };

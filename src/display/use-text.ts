@@ -1,4 +1,4 @@
-// The words for measured use, for the command line and the dashboard.
+// Display text for measured use, for the command line and the dashboard.
 
 import { commandLine } from "../text/shell/command-line.ts";
 import type { Amounts } from "../protocol/model.ts";

@@ -39,7 +39,7 @@ export const recordBytesMax = 65 * 1024;
 const fixedBytes = 34;
 /** A rolling log drops its oldest output in steps of this share of what it keeps. */
 export const rollSteps = 8;
-export const droppedWords = `earlier output was dropped: a replica's log keeps its newest ${limits.logBytesMax / 2 ** 20} MiB`;
+export const droppedText = `earlier output was dropped: a replica's log keeps its newest ${limits.logBytesMax / 2 ** 20} MiB`;
 
 export function pieceBytes(piece: Pick<LogPiece, "job" | "bytes">): number {
   return fixedBytes + piece.job.length + piece.bytes.length;

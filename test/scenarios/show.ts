@@ -89,7 +89,7 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
       return entry.jobs.map((job) => names.job(job)).join(", ");
     case "nameSet":
     case "resultsFreed":
-      return dataWords(names, entry);
+      return dataText(names, entry);
     default:
       return otherWords(entry);
   }
@@ -121,7 +121,7 @@ function taskWords(names: Names, entry: TaskEntry): string {
 
 type DataEntry = Extract<Entry, { kind: "nameSet" | "resultsFreed" }>;
 
-function dataWords(names: Names, entry: DataEntry): string {
+function dataText(names: Names, entry: DataEntry): string {
   if (entry.kind === "resultsFreed") {
     return `${entry.jobs.map(([job]) => names.job(job)).join(" ")} (${entry.why})`;
   }

@@ -18,7 +18,7 @@ import { failureOf } from "./actions/change-buttons.tsx";
 import { useSending } from "./actions/sending.ts";
 
 const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
-const levelWords = { ok: "fine", warn: "warning", bad: "critical" } as const;
+const levelLabels = { ok: "fine", warn: "warning", bad: "critical" } as const;
 
 export function Attention({ items }: { readonly items: OverviewView["attention"] }) {
   if (items.length === 0) return null;
@@ -27,7 +27,7 @@ export function Attention({ items }: { readonly items: OverviewView["attention"]
       <ul className="attention">
         {items.map(({ level, text, hint, link, failures, loss }) => (
           <li key={text} className={`level-${level}`}>
-            <span className="mark" role="img" aria-label={levelWords[level]}>
+            <span className="mark" role="img" aria-label={levelLabels[level]}>
               {levelSigns[level]}
             </span>
             {link === null ? (

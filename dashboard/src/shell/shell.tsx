@@ -236,7 +236,7 @@ function Nav() {
   );
 }
 
-const levelWords = { ok: "Healthy", warn: "Warning", bad: "Unhealthy" } as const;
+const levelLabels = { ok: "Healthy", warn: "Warning", bad: "Unhealthy" } as const;
 
 function Verdict() {
   const { data } = useOverview();
@@ -246,7 +246,7 @@ function Verdict() {
     <>
       <Link to="/" className={`verdict level-${data.level}`} title={data.verdict}>
         <span className="dot" aria-hidden="true" />
-        <b>{levelWords[data.level]}</b>
+        <b>{levelLabels[data.level]}</b>
       </Link>
       {isTold || data.level === "ok" ? null : (
         <p className="verdict-words">

@@ -62,7 +62,7 @@ async function look(file: string, now: number): Promise<FoundBackup> {
 
 const gapsShownMax = 20;
 
-const gapWords: Readonly<Record<Gap["kind"], (name: string) => string>> = {
+const gapTexts: Readonly<Record<Gap["kind"], (name: string) => string>> = {
   name: (name) => `the data named ${JSON.stringify(name)}`,
   schedule: (name) => `code or inputs of schedule ${name}`,
   service: (name) => `code or files of service ${name}`,
@@ -73,6 +73,6 @@ const gapWords: Readonly<Record<Gap["kind"], (name: string) => string>> = {
 
 /** Completes "It lacks …". */
 export function gapsText(gaps: readonly Gap[]): string {
-  const phrases = gaps.map(({ kind, name }) => gapWords[kind](name));
+  const phrases = gaps.map(({ kind, name }) => gapTexts[kind](name));
   return listed(phrases, gapsShownMax);
 }

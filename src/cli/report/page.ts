@@ -21,7 +21,7 @@ const groupsShown = 20;
 const messageMax = 4_000;
 
 /** The display names of the states. */
-const stateWords = pictureStates.map(stateWord);
+const stateLabels = pictureStates.map(stateWord);
 
 export function reportPage(facts: Facts): string {
   const { job, stream, grid } = facts;
@@ -41,7 +41,7 @@ export function reportPage(facts: Facts): string {
     </section>
     ${errors(job, facts.errors)} ${slow(facts)}
     <div class="columns">${workers(facts)}${spec(job)}</div>`;
-  const data = { words: stateWords, "stream-data": streamDrawn.data, "grid-data": gridDrawn.data };
+  const data = { words: stateLabels, "stream-data": streamDrawn.data, "grid-data": gridDrawn.data };
   const blocks = Object.entries(data).map(
     ([id, value]) =>
       markup`<script type="application/json" id="${id}">${jsonData(value)}</script>\n`,
@@ -175,7 +175,7 @@ function share(job: JobView): Html | undefined {
 function legend({ states }: SvgChart): Html | undefined {
   if (states.length === 0) return undefined;
   const items = states.map((state) => {
-    const word = stateWords[pictureStates.findIndex((one) => one === state)] ?? state;
+    const word = stateLabels[pictureStates.findIndex((one) => one === state)] ?? state;
     return markup`<span><i class="s-${state}"></i>${word}</span>`;
   });
   return markup`<div class="legend">${items}</div>`;

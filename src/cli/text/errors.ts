@@ -83,7 +83,7 @@ function linesOf(thrown: unknown, style: Style): string[] {
   return bugLines(error, style);
 }
 
-const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>> = {
+const systemErrorTexts: Readonly<Record<string, readonly [what: string, fix: string]>> = {
   EACCES: ["permission denied", "Change its permissions, or choose another location."],
   EDQUOT: ["disk quota exceeded", "Free up space, or choose another location."],
   EEXIST: ["it already exists", "Choose another name."],
@@ -102,7 +102,7 @@ const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>
 /** Describes an operating system error, such as a denied path or a full disk. */
 function systemLines(error: Error, style: Style): string[] {
   const { path }: NodeJS.ErrnoException = error;
-  const words = systemWords[systemCode(error)];
+  const words = systemErrorTexts[systemCode(error)];
   if (!words || path === undefined) {
     const fix = "Check the path, its permissions, and the free space there.";
     return [...headLines(error.message, style), ...block("fix", fix, style)];

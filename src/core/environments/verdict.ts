@@ -10,7 +10,7 @@ import { mayHold } from "../flows/holding.ts";
 import { stopJob, sweep } from "../jobs/stop.ts";
 import { wholeJob } from "../packing/scanned.ts";
 import { couldEverRun } from "../placement/filters.ts";
-import { lastWords } from "../services/replica-ends.ts";
+import { lastOutput } from "../services/replica-ends.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -38,7 +38,7 @@ export function heedFailedBuild(
   if (isNews) {
     const count = (failedBuildOf(job, worker)?.count ?? 0) + 1;
     const ms = Math.min(limits.buildPauseMs << Math.min(count - 1, 10), limits.buildPauseMaxMs);
-    const why = lastWords(endReasons.noEnvironment, said.value);
+    const why = lastOutput(endReasons.noEnvironment, said.value);
     const pause = { worker: worker.number, hash, until: turn.time + ms, count, why };
     emit(turn, { kind: "environmentFailed", v: 1, ...pause });
   }
@@ -67,7 +67,7 @@ export function failJobsAlike(
   const mayWork = (worker: Worker) =>
     !failedBuildOf(failed, worker) && usesEnvironment(state, worker, failed);
   if ([...state.workers.values()].some(mayWork)) return;
-  const message = `job ${failed.id} has the same environment, and no worker could build it: ${lastWords(endReasons.noEnvironment, error)}`;
+  const message = `job ${failed.id} has the same environment, and no worker could build it: ${lastOutput(endReasons.noEnvironment, error)}`;
   const value = asciiJson({ name: endReasons.environmentFailed.name, message });
   for (const found of state.jobs.scan({ packed: ["ready"] })) {
     if (turn.entries.length >= batchEntriesMax) return;

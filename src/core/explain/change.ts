@@ -1,7 +1,7 @@
 // Finds the smallest change that would let a ready task run, or none if waiting is enough. Each step takes
 // one command. All steps are needed, and once they are done, placement assigns the task (a test checks this).
 
-import { toolWords } from "../../protocol/compute/tools.ts";
+import { toolText } from "../../protocol/compute/tools.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Amounts, Labels } from "../../protocol/model.ts";
 import { fitByAmounts } from "../accounting.ts";
@@ -169,7 +169,7 @@ function changeOfWorkers(
   if (unlabelled && !isRightOneUnhealthy) {
     const { info } = unlabelled.worker;
     // A worker finds its tools again by itself.
-    const given = Object.entries(info.labels).filter((label) => !toolWords(...label));
+    const given = Object.entries(info.labels).filter((label) => !toolText(...label));
     return {
       kind: "label",
       worker: info.id,

@@ -35,7 +35,7 @@ import { followsAsUnkeyed } from "../settling/successors.ts";
 import { hasUnlimitedAttempts, policyOf } from "../apps/policy.ts";
 import { fallbackText, unofferedText } from "./apps.ts";
 import { isSuspended } from "../steps/steps.ts";
-import { stepLimitTexts, waitTexts, type WaitWords } from "./steps.ts";
+import { stepLimitTexts, waitTexts, type WaitText } from "./steps.ts";
 import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
 import { orderedKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
@@ -61,7 +61,7 @@ export interface Reason {
 }
 
 /** Facts that the journal does not hold, mostly from workers. The caller omits those it does not know. */
-export interface WorkerFacts extends WaitWords {
+export interface WorkerFacts extends WaitText {
   /** The wall-clock time. It may have moved on since the last batch by more than cluster time has. */
   readonly wall?: number;
   /** Whether the attempt is running. */

@@ -50,7 +50,7 @@ export function rateForecast(
 function limitsOf(state: State, job: Job): Limit[] {
   const limits: Limit[] = [];
   const add = (who: string, pace: Pace | null | undefined, counts: Limit["counts"]) => {
-    if (pace) limits.push({ text: `${who} is limited to ${rateWords(pace.rate)}`, pace, counts });
+    if (pace) limits.push({ text: `${who} is limited to ${rateText(pace.rate)}`, pace, counts });
   };
   const { queue, concurrency } = job.spec;
   add(`Queue "${queue}"`, present(state.queues.get(queue), "queue").pace, () => true);
@@ -68,7 +68,7 @@ const periods = [
 ] as const;
 
 /** "100 tasks a minute", "1 task in 90 seconds". */
-export function rateWords({ count, perMs }: Rate): string {
+export function rateText({ count, perMs }: Rate): string {
   const fitting = periods.find(([length]) => perMs % length === 0);
   const [ms, one, unit] = present(fitting, "unit of a rate");
   return `${plural(count, "task")} ${perMs === ms ? one : `per ${plural(perMs / ms, unit)}`}`;

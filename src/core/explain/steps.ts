@@ -9,7 +9,7 @@ import { stepLimitText } from "./call-limits.ts";
 
 const shownMax = 5;
 
-export interface WaitWords {
+export interface WaitText {
   /** Writes a wall-clock time. The core has no calendar, so without it a sentence says how long is left. */
   readonly timeText?: ((wall: number) => string) | undefined;
 }
@@ -23,7 +23,7 @@ export function stepLimitTexts(state: State, job: Job, task: number): string[] {
 }
 
 /** One sentence for each of the first open waits. Events come first, because somebody can end such a wait. */
-export function waitTexts(state: State, job: Job, task: number, { timeText }: WaitWords): string[] {
+export function waitTexts(state: State, job: Job, task: number, { timeText }: WaitText): string[] {
   const waits = (stepsOf(job, task)?.waits ?? []).toSorted(
     (a, b) => Number(b.type === "wait") - Number(a.type === "wait") || a.time - b.time,
   );

@@ -6,7 +6,7 @@ import { endReason, endReasons } from "../../protocol/model.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
 import { holdTasks, mayHold } from "../flows/holding.ts";
 import { backoff } from "../retries/backoff.ts";
-import { lastWords } from "../services/replica-ends.ts";
+import { lastOutput } from "../services/replica-ends.ts";
 import { parseError } from "../jobs/parse-error.ts";
 import { inputDelay } from "../data/absent.ts";
 import { present } from "../invariants.ts";
@@ -94,7 +94,7 @@ const gangBrokenName = "GangError";
 
 function failed(cause: MemberEnd): RoundVerdict {
   const reason = reasonOf(cause);
-  const message = `Rank ${cause.task} of its gang failed: ${lastWords(reason, cause.value)}`;
+  const message = `Rank ${cause.task} of its gang failed: ${lastOutput(reason, cause.value)}`;
   const error = asciiJson({ name: endReasons.roundOver.name, message });
   return { kind: "failed", rank: cause.task, reason: reason.code, error };
 }

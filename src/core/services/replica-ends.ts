@@ -26,7 +26,7 @@ export function replicaEnded(turn: Turn, worker: number, job: Job, item: Checked
   const before = service?.replicas.get(replicaKey(job.number, task))?.ends ?? 0;
   const count = (hasServed ? 0 : before) + 1;
   const error = reason.code === item.code ? item.value : noValue;
-  const last = isOwnFault ? (isOfBuild ? buildWords : lastWords)(reason, error) : "";
+  const last = isOwnFault ? (isOfBuild ? buildFailureText : lastOutput)(reason, error) : "";
   // This comes first, while the columns still say where the attempt ran.
   if (service && record?.state !== "leaving" && record?.state !== "stopping") {
     const ends = isOwnFault && { ends: { count, last } };
@@ -101,17 +101,17 @@ function countAgainstNext(
 /** An installer names the cause some lines before its end. */
 const buildLinesMax = 8;
 
-function buildWords(reason: EndReason, error: Uint8Array): string {
+function buildFailureText(reason: EndReason, error: Uint8Array): string {
   const lines = linesOf(parseError(error).tail).slice(-buildLinesMax);
-  return [lastWords(reason, error), ...lines.map(shortened)].join(" | ");
+  return [lastOutput(reason, error), ...lines.map(shortened)].join(" | ");
 }
 
-const wordsMax = 300;
+const outputCharsMax = 300;
 /** Node and Python print an uncaught error's own line among others, such as the stack and Node's version. */
 const errorLine = /^(Uncaught )?[\w.]*(Error|Exception)\b.*: ./;
 
 /** The one line that best says why an attempt ended. */
-export function lastWords(reason: EndReason, error: Uint8Array): string {
+export function lastOutput(reason: EndReason, error: Uint8Array): string {
   const { message, tail } = parseError(error);
   const isOwnExit = reason === endReasons.exit || reason === endReasons.crashed;
   const lines = linesOf(isOwnExit ? tail : undefined);
@@ -124,7 +124,9 @@ export function lastWords(reason: EndReason, error: Uint8Array): string {
 
 function shortened(line: string): string {
   const letters = Array.from(line.replace(/\.$/, ""));
-  return letters.length > wordsMax ? `${letters.slice(0, wordsMax).join("")}…` : letters.join("");
+  return letters.length > outputCharsMax
+    ? `${letters.slice(0, outputCharsMax).join("")}…`
+    : letters.join("");
 }
 
 function linesOf(text: unknown): string[] {

@@ -80,7 +80,7 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
     });
   }
   const who = party === "master" ? "This" : name;
-  const message = `${who} is ${partyWords[party]}; only ${partyWords[weakest]} can ${act}.`;
+  const message = `${who} is ${partyLabels[party]}; only ${partyLabels[weakest]} can ${act}.`;
   return new SkeinError("forbidden", message, { hint: howToBecome(weakest) });
 }
 
@@ -99,7 +99,7 @@ export function requireAccess(bearer: Bearer, access: Access): void {
   if (refusal) throw refusal;
 }
 
-export const partyWords: Readonly<Record<Party, string>> = {
+export const partyLabels: Readonly<Record<Party, string>> = {
   viewer: "a viewer",
   submitter: "a submitter",
   operator: "an operator",

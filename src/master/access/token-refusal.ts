@@ -30,7 +30,7 @@ export function tokenRefusal(
   if (status === "valid") return undefined;
   const what = token.invitation ? "invitation" : "token";
   const spent = status === "expired" ? `expired ${at(token.untilWall, wall)}` : "has no uses left";
-  const message = token.ended ? endWords(token.ended, what, wall) : `This ${what} ${spent}.`;
+  const message = token.ended ? endText(token.ended, what, wall) : `This ${what} ${spent}.`;
   const again = token.scope ? "Restart the application" : "Run the command again";
   const hint = generationOf(token)
     ? `${again} to derive a new token from the database.`
@@ -40,7 +40,7 @@ export function tokenRefusal(
   return new SkeinError("unauthorized", message, { hint, ...(!mayReturn && { ended: true }) });
 }
 
-function endWords({ by, why, wall }: TokenEnd, what: string, now: number): string {
+function endText({ by, why, wall }: TokenEnd, what: string, now: number): string {
   const when = at(wall, now);
   switch (why) {
     case "asked":

@@ -10,7 +10,7 @@ import { endReasons } from "../../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "../storage/archive/archive.ts";
 import { factsOf } from "../storage/archive/job-json.ts";
 import { measuresOf, type Measure } from "../storage/archive/named/measures.ts";
-import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
+import { noteText } from "../storage/archive/timeline/timeline-text.ts";
 import type { OutcomeHub } from "./hub.ts";
 import { withAncestors } from "../../core/parking/stuck.ts";
 
@@ -112,7 +112,7 @@ type EndedAttempt = Extract<Effect, { kind: "attempt" }>;
 
 function toNoted(state: State, note: Note): ArchiveEvent {
   const job = "job" in note ? state.jobs.get(note.job) : undefined;
-  const { kind: about, ...said } = noteWords(note, {
+  const { kind: about, ...said } = noteText(note, {
     id: job?.id ?? "",
     queue: job?.spec.queue ?? "",
   });

@@ -2,12 +2,12 @@
 
 import type { Reason } from "../../core/explain/explain.ts";
 import type { Job, State } from "../../core/state.ts";
-import { toolWords } from "../../protocol/compute/tools.ts";
+import { toolText } from "../../protocol/compute/tools.ts";
 import { prepareLabel } from "../../protocol/model.ts";
 
 export function toolReasons(state: State, job: Job): Reason[] {
   return Object.entries(job.spec.needs.required).flatMap(([name, value]) => {
-    const programs = toolWords(name, value);
+    const programs = toolText(name, value);
     if (programs === undefined) return [];
     const present = [...state.workers.values()].filter(
       (one) => !["lost", "gone"].includes(one.state) && prepareLabel.name in one.info.labels,

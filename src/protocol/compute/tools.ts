@@ -10,7 +10,7 @@ export function toolLabel(tool: Tool): { readonly name: string; readonly value: 
 }
 
 /** Names the programs that a tool's label stands for. Returns undefined for any other label. */
-export function toolWords(label: string, value: string): string | undefined {
+export function toolText(label: string, value: string): string | undefined {
   const found = Object.entries(toolPrograms).find(([tool]) => label === `tool.${tool}`);
   return value === "on" ? found?.[1].join(" or ") : undefined;
 }

@@ -173,8 +173,8 @@ function isTransient(error: unknown): boolean {
 
 /** The reports of one outage differ in their counts of tries and seconds. */
 function isRepeated(error: Error, last: Error | undefined): boolean {
-  const wordsOf = (one: Error) => withRemedy(one).replaceAll(/\d+/g, "");
-  return last !== undefined && wordsOf(error) === wordsOf(last);
+  const textOf = (one: Error) => withRemedy(one).replaceAll(/\d+/g, "");
+  return last !== undefined && textOf(error) === textOf(last);
 }
 
 /** Most applications log only the message of a `problem`. */

@@ -27,7 +27,7 @@ export function endOfExit(
 }
 
 /** Adds the last output to the error of a program that has exited with a code other than 0. */
-export function withLastWords(error: TaskError, output: string): TaskError {
+export function withLastOutput(error: TaskError, output: string): TaskError {
   if (!error.exitCode) return error;
   const lines = output.slice(-tailCharsMax).trimEnd().split("\n");
   // After an uncaught error, Node prints the stack and its own version.

@@ -26,7 +26,7 @@ import { deviceVariables } from "../slots/common/device-variables.ts";
 import { killGroup, listPids, processesOf, treeOf } from "../slots/common/process-tree.ts";
 import type { ReplicaAddresses } from "./addresses.ts";
 import { type Check, type Fault, pathCheck, portCheck } from "./checks.ts";
-import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastWords } from "./ends.ts";
+import { endOfExit, type ReplicaEnd, type StartView, whyNotReady, withLastOutput } from "./ends.ts";
 import { nodeEnvironment, replicaEnvironment } from "./environment.ts";
 import { HealthWatch } from "./health-watch.ts";
 import type { ReplicaPorts } from "./ports.ts";
@@ -361,7 +361,7 @@ export class ReplicaSlot implements Slot {
       }
       logs.ended(this.#job.id, entry.given.task, entry.given.attempt);
       const micros = (clock.now() - this.#beganAt) * 1_000;
-      this.#handlers.onOutcomes([errorItem(entry, code, withLastWords(error, output), micros)]);
+      this.#handlers.onOutcomes([errorItem(entry, code, withLastOutput(error, output), micros)]);
     }
     this.#files.close();
     await this.#process.removeFolders();

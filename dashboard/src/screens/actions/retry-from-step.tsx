@@ -192,7 +192,7 @@ function StepChoice(props: {
   );
 }
 
-const laterWords = {
+const laterLabels = {
   keep: "Keep them: the new job reuses their values.",
   repeat: "Repeat them: they run again with new keys, so their effects happen again.",
 };
@@ -217,7 +217,7 @@ function LaterChoice(props: {
       {(["keep", "repeat"] as const).map((one) => (
         <label key={one} className="check">
           <input type="radio" name="later" checked={later === one} onChange={() => onChoose(one)} />
-          {laterWords[one]}
+          {laterLabels[one]}
         </label>
       ))}
     </div>

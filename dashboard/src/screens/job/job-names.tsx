@@ -9,7 +9,7 @@ import { exactTime } from "../../ui/format.ts";
 import { Copy, Fact, Name } from "../../ui/parts.tsx";
 import { lossWait } from "../../../../src/display/loss-text.ts";
 
-const waitWords = {
+const waitLabels = {
   sleep: "Suspended in",
   event: "Waiting for event",
   child: "Waiting for child",
@@ -61,7 +61,7 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
       {job.limits ? <Fact name="Waiting for limit">{job.limits.join(", ")}</Fact> : null}
       {suspended?.waits.length === 0 ? <Fact name="Waiting for">{lossWait}</Fact> : null}
       {suspended?.waits.map(({ name, kind, until, isBackoff, limits }) => (
-        <Fact key={name} name={isBackoff ? "Backoff of step" : waitWords[kind]}>
+        <Fact key={name} name={isBackoff ? "Backoff of step" : waitLabels[kind]}>
           <Name text={name} />
           {limits ? `, for limit ${limits.join(", ")}` : null}
           {until === null ? null : (

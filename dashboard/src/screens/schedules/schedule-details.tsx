@@ -5,8 +5,8 @@ import { SkeinError, type ScheduleView } from "../../../../src/client/index.ts";
 import { whom } from "../../../../src/display/whom.ts";
 import { shownCommand } from "../../../../src/display/shown-command.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { localTime, missedWords } from "../../../../src/display/schedule-text.ts";
-import { overlapWords, timingText } from "../../../../src/display/schedule-text.ts";
+import { localTime, missedLabels } from "../../../../src/display/schedule-text.ts";
+import { overlapLabels, timingText } from "../../../../src/display/schedule-text.ts";
 import { age, plural, shortId } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
@@ -74,8 +74,8 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
         </Fact>
         {env.length > 0 ? <Fact name="Variables">{env.join(", ")}</Fact> : null}
         <Fact name="Queue">{schedule.queue}</Fact>
-        <Fact name="Overlap">{overlapWords[schedule.overlap]}</Fact>
-        <Fact name="Missed runs">{missedWords[schedule.missed]}</Fact>
+        <Fact name="Overlap">{overlapLabels[schedule.overlap]}</Fact>
+        <Fact name="Missed runs">{missedLabels[schedule.missed]}</Fact>
         <Fact name="Owner">
           <Name text={whom(schedule.by)} />
         </Fact>

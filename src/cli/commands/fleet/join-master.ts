@@ -20,7 +20,7 @@ import { storeOptions, type StoreFlags } from "../../daemon/store-flags.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { wholeNumber } from "../../invocation/options.ts";
 import type { Offer } from "../../joining/redeem.ts";
-import { chooseWords, processFlags, wordsExcept } from "../../joining/worker-words.ts";
+import { chooseWords, processFlags, wordsExcept } from "../../joining/worker-args.ts";
 import { usageError } from "../../text/errors.ts";
 
 interface MasterFlags extends ListenFlags, SpaceFlags, StoreFlags {

@@ -31,7 +31,7 @@ import { givenFlags } from "../../invocation/flag-rules.ts";
 import { refuseForPerson, renamed, workerRuns } from "../../joining/join-target.ts";
 import { canJoinBeside, clientAt, redeem } from "../../joining/redeem.ts";
 import { joinedBy, moveTo, resume } from "../../joining/resume.ts";
-import { rememberedFlags } from "../../joining/worker-words.ts";
+import { rememberedFlags } from "../../joining/worker-args.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
 import { usageError } from "../../text/errors.ts";
 import { masterOptions, refuseMasterOptions, runJoinedMaster, storeMaster } from "./join-master.ts";

@@ -2,7 +2,7 @@
 
 import type { ScheduleView } from "../../../client/index.ts";
 import { shownCommand, shownLine } from "../../../display/shown-command.ts";
-import { localTime, missedWords, overlapWords } from "../../../display/schedule-text.ts";
+import { localTime, missedLabels, overlapLabels } from "../../../display/schedule-text.ts";
 import { scheduleState, timingText } from "../../../display/schedule-text.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { ago, duration, labelText, plural, shortId } from "../../../text/format.ts";
@@ -65,8 +65,8 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
       ["env", schedule.env?.join(", ")],
       ["queue", schedule.queue],
       ["labels", labelText(schedule.labels)],
-      ["overlap", `${schedule.overlap}: ${overlapWords[schedule.overlap]}`],
-      ["missed", `${schedule.missed}: ${missedWords[schedule.missed]}`],
+      ["overlap", `${schedule.overlap}: ${overlapLabels[schedule.overlap]}`],
+      ["missed", `${schedule.missed}: ${missedLabels[schedule.missed]}`],
       ["owner", schedule.by],
       ["set", ago(schedule.set, cli.now())],
     ],

@@ -49,7 +49,7 @@ export function storeView({
 }
 
 /** What a cluster on PostgreSQL survives, with `live` masters. */
-export function wordsForDatabase({ bucket, onlyOnMachines }: StoreView, live: number): string {
+export function databaseText({ bucket, onlyOnMachines }: StoreView, live: number): string {
   if (!onlyOnMachines)
     return "Do not discard any disks yet: the leader is still checking which data exists only on local disks.";
   const { state, payloads, blobs } = onlyOnMachines;
@@ -75,7 +75,7 @@ export function wordsForDatabase({ bucket, onlyOnMachines }: StoreView, live: nu
 }
 
 /** What a bucket adds on SQLite and etcd. */
-export function wordsForBucket({ onlyOnMachines }: StoreView): string {
+export function bucketText({ onlyOnMachines }: StoreView): string {
   if (!onlyOnMachines) return "Still counting the blobs that are not in the bucket.";
   return onlyOnMachines.blobs === 0
     ? "Can lose every worker: all blobs are in the bucket."

@@ -6,7 +6,7 @@ import { plural } from "../../../text/format.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import { standbysOf } from "../../masters/peers/addresses.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { storeView, wordsForBucket, wordsForDatabase } from "./store-status.ts";
+import { storeView, bucketText, databaseText } from "./store-status.ts";
 
 /** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
 const oneDisk =
@@ -28,17 +28,17 @@ export function survives(master: Master): string {
       ({ id }) =>
         `Standby ${id} has no connection to the leader, and follows it through PostgreSQL.`,
     );
-    return [wordsForDatabase(store, live), ...notes].join(" ");
+    return [databaseText(store, live), ...notes].join(" ");
   }
   const hasFleet = journal.engine === "etcd" && (master.tls !== undefined || hasMoved(master));
   const words = hasFleet
-    ? wordsForMachines(master)
-    : wordsFor(journal.engine, live, journal.members?.());
+    ? machinesText(master)
+    : engineText(journal.engine, live, journal.members?.());
   const stopped = live > 1 && !leadership.survivesStopped();
   return [
     words,
     ...(master.keyWatch && journal.engine === "sqlite" ? [oneDisk] : []),
-    ...(store ? [wordsForBucket(store)] : []),
+    ...(store ? [bucketText(store)] : []),
     ...(stopped
       ? ["The cluster cannot replace a leader whose process is frozen but has not exited."]
       : []),
@@ -57,7 +57,7 @@ function hasMoved({ loop }: Master): boolean {
 }
 
 /** Counts machines, because the masters of one machine die together. Their addresses tell machines apart. */
-function wordsForMachines(master: Master): string {
+function machinesText(master: Master): string {
   const { identity, journal, loop } = master;
   const begin = loop.peek(({ trimIndex }) => trimIndex - 1);
   // A master whose snapshot does not reach the journal could not start again by itself.
@@ -97,7 +97,7 @@ function riskOfBlobs({ blobs, loop }: Master): string | undefined {
   return `losing one machine can lose data: ${what} ${count === 1 ? "is" : "are"} on one machine only`;
 }
 
-function wordsFor(engine: string, live: number, members: number | undefined): string {
+function engineText(engine: string, live: number, members: number | undefined): string {
   const masters = live === 1 ? "no master" : `${live - 1} of ${live} masters`;
   if (engine === "sqlite") {
     return live === 1

@@ -8,7 +8,7 @@ import { absentFields } from "../../../protocol/past/moment-views.ts";
 import { asOfSchema, momentQuery } from "../../../protocol/past/when-field.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type RouteName } from "../../../protocol/routes.ts";
-import { partyWords } from "../../access/bearer.ts";
+import { partyLabels } from "../../access/bearer.ts";
 import { hasReceipts } from "./bind.ts";
 import { JsonText, type Handler } from "./handler.ts";
 import { problemType } from "./problems.ts";
@@ -80,7 +80,7 @@ function operation(name: RouteName, route: Route): Json {
 }
 
 function whoMay({ may, only }: Route): string {
-  const who = `Allowed for: ${may.map((party) => partyWords[party]).join(", ")}.`;
+  const who = `Allowed for: ${may.map((party) => partyLabels[party]).join(", ")}.`;
   const isScoped = may.includes("app") || may.includes("scopedPass");
   const scope = isScoped && "An app and its passes can access only what belongs to that app.";
   return [who, only, scope].filter(Boolean).join(" ");

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Party } from "../../../protocol/route.ts";
-import { partyWords, type Bearer } from "../../access/bearer.ts";
+import { partyLabels, type Bearer } from "../../access/bearer.ts";
 
 /** The proxy port of a master that has a public URL is its public port. */
 export type ProxiedPort = "proxy" | "public";
@@ -44,7 +44,7 @@ export function isPublic(request: Marked): boolean {
 export function checkForProxy(request: IncomingMessage, bearer: Bearer): SkeinError | undefined {
   const party = bearer.appWorker === undefined ? bearer.party : "pass";
   if (!admitted[portOf(request) ?? "proxy"].includes(party))
-    return notForProxy(request, partyWords[party]);
+    return notForProxy(request, partyLabels[party]);
   if (bearer.isPending) return notForProxy(request, "an unregistered token");
   const token = request.headers.authorization?.split(" ").at(-1) ?? "";
   const hasPin = parseToken(token)?.pin !== undefined;

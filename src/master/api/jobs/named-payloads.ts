@@ -9,7 +9,7 @@ import { type Code, sentFiles, type JobEnvironment } from "../../../protocol/mod
 import type { Master } from "../../wiring/parts.ts";
 import { notListedYet } from "../../data/relay/payload-locator.ts";
 import { listsKnown } from "../../data/relay/relay-parts.ts";
-import { whereText } from "../../data/relay/words.ts";
+import { whereText } from "../../data/relay/error-text.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { referredPayloads } from "./app-scope.ts";

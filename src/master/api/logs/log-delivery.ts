@@ -7,7 +7,7 @@
 //   end holds the number of bytes printed, which reveals the loss.
 
 import type { SkeinError } from "../../../protocol/errors.ts";
-import { droppedWords } from "../../../protocol/log-push.ts";
+import { droppedText } from "../../../protocol/log-push.ts";
 import { encodeLogMissing, LogRecordReader } from "../../../protocol/log-record.ts";
 import type { LogBytes } from "../../storage/logs/log-calls.ts";
 import type { LogAsk } from "../../workers/log-relay.ts";
@@ -199,7 +199,7 @@ export class LogDelivery {
 }
 
 function hole(from: number, { offset: to, isAfterGap }: LogBytes): string {
-  if (isAfterGap) return droppedWords;
+  if (isAfterGap) return droppedText;
   return `${to - from} bytes are missing at offset ${from}: no reachable master has them`;
 }
 

@@ -4,7 +4,7 @@
 import type { ServerResponse } from "node:http";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { droppedWords } from "../../../protocol/log-push.ts";
+import { droppedText } from "../../../protocol/log-push.ts";
 import { encodeLogMissing } from "../../../protocol/log-record.ts";
 import type { LogAsk } from "../../workers/log-relay.ts";
 import type { BodyStream } from "../http/body-stream.ts";
@@ -91,7 +91,7 @@ export class WorkerLog {
   #take(offset: number, bytes: Uint8Array): void {
     // Only a replica's log skips positions, and its chunks are whole records.
     if (offset > this.#next) {
-      this.#pieces.push(encodeLogMissing(offset, Buffer.from(`[skein] ${droppedWords}\n`)));
+      this.#pieces.push(encodeLogMissing(offset, Buffer.from(`[skein] ${droppedText}\n`)));
     }
     this.#pieces.push(bytes);
     this.#bytes += bytes.length;

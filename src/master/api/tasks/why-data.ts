@@ -10,7 +10,7 @@ import { taskState, sentFiles } from "../../../protocol/model.ts";
 import { shortId, sizeText } from "../../../text/format.ts";
 import type { HolderFacts } from "../../data/blobs/blobs.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { whereText } from "../../data/relay/words.ts";
+import { whereText } from "../../data/relay/error-text.ts";
 import { inputLine } from "./view.ts";
 
 export interface TaskInState {

@@ -9,7 +9,7 @@ import { isStuck } from "../../../core/explain/stuck.ts";
 import { quantity, words } from "../../../core/placement/filters.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { shellWord } from "../../../text/shell/command-line.ts";
-import { toolWords } from "../../../protocol/compute/tools.ts";
+import { toolText } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
 import { hasStepRetry } from "../../../protocol/model/steps.ts";
@@ -23,7 +23,7 @@ import { whyNoRoom } from "../../health/alerts/check-database.ts";
 import { memoryReasons } from "../../health/alerts/check-memory.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
-import type { PoolNews } from "../../controllers/scaling/pool-words.ts";
+import type { PoolNews } from "../../controllers/scaling/pool-text.ts";
 import { deviceReasons } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
@@ -275,7 +275,7 @@ export function toStep(change: Change): WhyView["change"][number] {
       };
     case "label":
       return {
-        text: `Restart worker ${change.worker} with ${labelWords(change.labels) || "this version of Skein"}.`,
+        text: `Restart worker ${change.worker} with ${labelText(change.labels) || "this version of Skein"}.`,
         command: `skein worker --id ${change.worker}${labelOptions(change.labels)}`,
       };
     case "openFiles":
@@ -294,7 +294,7 @@ export function toStep(change: Change): WhyView["change"][number] {
         command: `worker.setConcurrency({ ${change.of}: "${change.name}" }, ${change.to})`,
       };
     case "host": {
-      const labels = labelWords(change.labels);
+      const labels = labelText(change.labels);
       return {
         text: `Start a process of app ${change.app} that handles task ${change.task}${labels && `, with ${labels}`}. To see its tasks and workers:`,
         command: "skein app list",
@@ -309,23 +309,23 @@ export function toStep(change: Change): WhyView["change"][number] {
       const { amounts, labels, task } = change;
       const [has, app] = task ? [`, whose app defines task ${task}`, " --app FILE"] : ["", ""];
       return {
-        text: `Start another worker with at least ${needWords(amounts, labels)}${has}.`,
+        text: `Start another worker with at least ${needText(amounts, labels)}${has}.`,
         command: `skein worker${app}${amountOptions(amounts)}${labelOptions(labels)}`,
       };
     }
   }
 }
 
-function needWords(amounts: Amounts, labels: Labels): string {
+function needText(amounts: Amounts, labels: Labels): string {
   const parts = Object.entries(amounts).map(([name, amount]) => words(name, amount));
-  if (labelWords(labels) !== "") parts.push(labelWords(labels));
+  if (labelText(labels) !== "") parts.push(labelText(labels));
   return parts.length === 0 ? "a free slot" : parts.join(", ");
 }
 
-function labelWords(labels: Labels): string {
+function labelText(labels: Labels): string {
   return Object.entries(ownLabels(labels))
     .map(
-      ([name, value]) => toolWords(name, value)?.concat(" on its PATH") ?? `label ${name}=${value}`,
+      ([name, value]) => toolText(name, value)?.concat(" on its PATH") ?? `label ${name}=${value}`,
     )
     .join(", ");
 }
@@ -343,7 +343,7 @@ function amountOptions(amounts: Amounts): string {
 
 function labelOptions(labels: Labels): string {
   return Object.entries(ownLabels(labels))
-    .filter((label) => !toolWords(...label))
+    .filter((label) => !toolText(...label))
     .map(([name, value]) => ` --label ${shellWord(`${name}=${value}`)}`)
     .join("");
 }

@@ -16,7 +16,7 @@ import {
 } from "../../../protocol/services/pool-routes.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { DemandGauge } from "./demand-gauge.ts";
-import { poolNews, type PoolNews } from "./pool-words.ts";
+import { poolNews, type PoolNews } from "./pool-text.ts";
 import { Pool, type PoolContext, type PoolPorts } from "./pool.ts";
 
 export interface PoolsPorts extends PoolPorts {

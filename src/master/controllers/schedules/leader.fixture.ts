@@ -12,7 +12,7 @@ import { expire } from "../../../core/timeouts.ts";
 import { openBatch, type BatchPosition, type Turn } from "../../../core/turn.ts";
 import type { Schedule, ScheduleSettings } from "../../../core/schedules/schedule.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
-import { noteWords } from "../../storage/archive/timeline/timeline-words.ts";
+import { noteText } from "../../storage/archive/timeline/timeline-text.ts";
 import { labelsOf } from "../../../core/jobs/kinds.ts";
 import { decodeEntries, encodeEntries, entriesFormat } from "../../deciding/state-machine/codec.ts";
 import { calendar } from "./calendar.ts";
@@ -167,7 +167,7 @@ export class Leader {
   #perform(effect: Effect): void {
     if (effect.kind === "schedule") this.#planner?.changed(effect.name);
     if (effect.kind !== "note" || !effect.note.about.startsWith("schedule.")) return;
-    this.said.push(noteWords(effect.note, { id: "", queue: "" }).text);
+    this.said.push(noteText(effect.note, { id: "", queue: "" }).text);
   }
 }
 

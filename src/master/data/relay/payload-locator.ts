@@ -13,7 +13,7 @@ import { openFromPeer } from "../../masters/peers/peer-http.ts";
 import { download, type DownloadOptions, type Source } from "./download.ts";
 import type { OfflineBlobs } from "./offline-blobs.ts";
 import { listsKnown, type RelayParts } from "./relay-parts.ts";
-import { whereText } from "./words.ts";
+import { whereText } from "./error-text.ts";
 
 const pieceBytes = 256 * 1024;
 

@@ -1,4 +1,4 @@
-// Words the alert of a loss, whether a witness reports it (X30) or an election finds another storage (X35).
+// Writes the alert of a loss, whether a witness reports it (X30) or an election finds another storage (X35).
 
 import type { Entry } from "../../../core/entry.ts";
 import { changedParts, storageEntries } from "../../../core/masters/storage.ts";

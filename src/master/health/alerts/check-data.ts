@@ -5,7 +5,7 @@ import type { State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { count, listed, plural, shortId, sizeText } from "../../../text/format.ts";
 import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
-import { anyOf } from "../../data/relay/words.ts";
+import { anyOf } from "../../data/relay/error-text.ts";
 import { raise, warn } from "./raise.ts";
 
 type BlobStatus = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;

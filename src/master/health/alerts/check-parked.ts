@@ -64,7 +64,7 @@ function alertOf({ task, job, jobs }: RefusedTask): Alert {
   const id = shortId(job.id);
   const [[, refusals] = []] = parkedTasks(job);
   const refusers = { versions: refusals?.by.map(codeText) ?? [] };
-  const { cause, fix } = wordsOf(job.parking?.cause.code);
+  const { cause, fix } = textOf(job.parking?.cause.code);
   const key = job.spec.concurrency?.hold ? " Later jobs with its ordered key wait for it." : "";
   const all = jobs > 1 ? ` In all, ${count(jobs)} jobs of ${task} are parked.` : "";
   const needsDeploy = job.parking?.cause.code !== "too_large";
@@ -79,7 +79,7 @@ function listLink(...terms: string[]): string {
   return `/jobs?filter=${encodeURIComponent(filter)}`;
 }
 
-function wordsOf(code: string | undefined): { cause: string; fix: string } {
+function textOf(code: string | undefined): { cause: string; fix: string } {
   if (code === "too_large")
     return {
       cause: "its workflow has reached a limit on steps",

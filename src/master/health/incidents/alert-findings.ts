@@ -57,7 +57,7 @@ export function alertsIn(rows: readonly TimelineRow[], stoppedAt: StoppedAt): Fi
   return [...findings.values()].map((finding) => {
     // The alert also ends when the cluster forgets the master.
     const isForgotten = finding.kind === "MasterAway" && left.some((row) => endsAt(finding, row));
-    return inWords(isForgotten ? { ...finding, fate: "gone" } : finding);
+    return withText(isForgotten ? { ...finding, fate: "gone" } : finding);
   });
 }
 
@@ -79,10 +79,10 @@ function silentAt(rows: readonly TimelineRow[], wall: number): TimelineRow[] {
 /** Makes one finding of alerts with one name, such as the full disk that three masters share. */
 export function mergeAlerts(first: Finding, others: readonly Finding[]): Finding {
   const about = [...new Set([first, ...others].flatMap((one) => one.about))].toSorted();
-  return inWords({ ...absorb(first, others), about });
+  return withText({ ...absorb(first, others), about });
 }
 
-export function inWords(finding: Finding): Finding {
+export function withText(finding: Finding): Finding {
   return { ...finding, text: sentenceOf(finding) };
 }
 

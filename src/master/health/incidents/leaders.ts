@@ -210,7 +210,7 @@ function returnedAlive(takeover: Takeover, evidence: LeaderEvidence): boolean {
   return restarted - next.wall > (recordsAlerts ? missedMs : forgottenMs);
 }
 
-// ── words ────────────────────────────────────────────────────────────────────────────────
+// ── text ─────────────────────────────────────────────────────────────────────────────────
 
 interface Facts {
   readonly old: string;

@@ -13,7 +13,7 @@ import { isOngoing, stopOf, type Finding } from "./finding.ts";
 import type { Incident } from "./group.ts";
 import { comparisons, harmOf, jobsNamed } from "./harm.ts";
 import { adviceFor } from "./kinds.ts";
-import { inWords } from "./alert-findings.ts";
+import { withText } from "./alert-findings.ts";
 import { unknownsOf } from "./unknowns.ts";
 
 export interface ReportSources {
@@ -102,7 +102,7 @@ function withRecovery(finding: Finding, facts: SpanFacts | undefined, { wall }: 
   const stopped = Math.max(finding.since, ...failing.map(({ failedAt }) => failedAt));
   const isCalm = failing.length > 0 && failing.every(({ calm }) => calm >= calmMin);
   const isRecovered = isCalm && facts.until - stopped >= calmMs && wall - facts.until < calmMs;
-  return isRecovered ? inWords({ ...finding, stopped }) : finding;
+  return isRecovered ? withText({ ...finding, stopped }) : finding;
 }
 
 function stoppedView(until: number | null, stopped: number | undefined): { stopped?: string } {

@@ -5,7 +5,7 @@ import type { AlertName } from "../../../protocol/alerts.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import type { TimelineQuery, TimelineRow } from "../../storage/archive/archive.ts";
-import { noteWords } from "../../storage/archive/timeline/timeline-words.ts";
+import { noteText } from "../../storage/archive/timeline/timeline-text.ts";
 import type { Arrival } from "./arrivals.ts";
 import type { Incident } from "./group.ts";
 import { listIncidents } from "./incident-list.ts";
@@ -45,7 +45,7 @@ export class Story {
   }
 
   note(note: Note): this {
-    const words = noteWords(note, { id: "", queue: "" });
+    const words = noteText(note, { id: "", queue: "" });
     this.rows.push({ ...words, index: this.rows.length + 1, n: 1, wall: this.#wall });
     return this;
   }

@@ -44,7 +44,7 @@ export function unfitForWorkers({ runTimes, workers }: Recorder): string | undef
   }
   const overhead = overheadShare(runTimes);
   if (overhead <= pastLimits.replayOverheadShare) return undefined;
-  return `${overheadWords(overhead)}, so the bottleneck was the master, the network or process startup, not the number of workers.`;
+  return `${overheadText(overhead)}, so the bottleneck was the master, the network or process startup, not the number of workers.`;
 }
 
 /** Pools are not journaled, but `skein autoscale` names its machines after their pool. */
@@ -56,7 +56,7 @@ function overheadShare({ totals: { slotMs, codeMs } }: Recorder["runTimes"]): nu
   return slotMs > 0 ? 1 - codeMs / slotMs : 0;
 }
 
-function overheadWords(share: number): string {
+function overheadText(share: number): string {
   return `The tasks' own code ran for only ${percent(1 - share)} of the time that they occupied a slot`;
 }
 
@@ -122,7 +122,7 @@ export function assumptions(recorder: Recorder, actual: Measured, state: State):
     seen.hasBlobs &&
       "Tasks read or returned blobs. The replay ignores where the blobs were stored.",
     overhead > pastLimits.replayErrorShare &&
-      `${overheadWords(overhead)}. The remaining time, spent on messaging, startup and data transfer, is assumed to stay the same.`,
+      `${overheadText(overhead)}. The remaining time, spent on messaging, startup and data transfer, is assumed to stay the same.`,
     state.services.size > 0 &&
       "Services keep their original replica counts. Their calls are not journaled, so they are not replayed.",
     stillMs >= 1_000 &&

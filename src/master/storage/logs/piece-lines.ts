@@ -2,7 +2,7 @@
 // get the whole line once that piece has arrived.
 
 import { limits } from "../../../protocol/limits.ts";
-import { droppedWords, pieceFlags } from "../../../protocol/log-push.ts";
+import { droppedText, pieceFlags } from "../../../protocol/log-push.ts";
 import { LogRecordReader } from "../../../protocol/log-record.ts";
 import type { LogAddress } from "./log-calls.ts";
 import { LineCutter, lineEnd, type RawLogLine, type Stream } from "./log-lines.ts";
@@ -28,7 +28,7 @@ export function linesOfPiece(
   const lines = reader.push(bytes).flatMap((record) => cutter.push(record));
   if ((flags & pieceFlags.afterGap) !== 0) {
     // No line ends within the head of a record, so this position is unique too.
-    const note = Buffer.from(`[skein] ${droppedWords}\n`);
+    const note = Buffer.from(`[skein] ${droppedText}\n`);
     lines.push({ stream: "stderr", bytes: note, at: piece.at, end: start, behind: start + 3 });
   }
   if ((flags & pieceFlags.ends) !== 0) {

@@ -16,7 +16,7 @@ import type {
 } from "../archive.ts";
 import { bitOf, scanBlock, stateBit } from "../block-scan.ts";
 import { decodeJob, encodeJob, type JobRecord } from "../job-json.ts";
-import { createdWords, endedWords, failedWords, leftWords, manyWords } from "./timeline-words.ts";
+import { createdText, endedText, failedText, leftText, manyText } from "./timeline-text.ts";
 
 /** The fields of a job that timeline rows need. */
 export interface KnownJob {
@@ -84,10 +84,10 @@ export class TimelineBuilder {
       }
       case "job": {
         const by = event.audited ? (this.#jobs.job(event.job)?.by ?? "") : "";
-        return this.#addRow("job.created", () => createdWords(recordOf(event), by), by);
+        return this.#addRow("job.created", () => createdText(recordOf(event), by), by);
       }
       case "jobEnded":
-        return this.#addRow("job.ended", () => endedWords(recordOf(event), event.state));
+        return this.#addRow("job.ended", () => endedText(recordOf(event), event.state));
       case "attempt":
         return this.#attempt(event);
       case "outcomes":
@@ -103,7 +103,7 @@ export class TimelineBuilder {
     this.#addRow("attempt.failed", () => {
       if (!event.isHeld && this.#jobs.failedBefore(number) >= retriesShown) return undefined;
       const job = this.#jobs.job(number);
-      return job && failedWords(job.id, job.queue, { ...event, last: false });
+      return job && failedText(job.id, job.queue, { ...event, last: false });
     });
   }
 
@@ -121,7 +121,7 @@ export class TimelineBuilder {
         const error = plain === code ? value : null;
         return (
           job &&
-          failedWords(job.id, job.queue, { task, attempt, code: plain, worker, error, last: true })
+          failedText(job.id, job.queue, { task, attempt, code: plain, worker, error, last: true })
         );
       });
     }
@@ -133,7 +133,7 @@ export class TimelineBuilder {
     if (window.rows >= limits.timelineRowsMax) {
       if (window.left++ > 0) return;
       this.#full++;
-      this.#push(manyWords(kind, limits.timelineRowsMax, limits.timelineWindowMs / 1_000, by));
+      this.#push(manyText(kind, limits.timelineRowsMax, limits.timelineWindowMs / 1_000, by));
       return;
     }
     const row = words();
@@ -166,7 +166,7 @@ export class TimelineBuilder {
     for (const [key, { kind, by, left }] of expired) {
       this.#windows.delete(key);
       if (left === 0) continue;
-      this.#push(leftWords(kind, left, by));
+      this.#push(leftText(kind, left, by));
       this.#full--;
     }
   }

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
 import { dataCluster } from "../../../../core/data/data-cluster.fixture.ts";
 import { limits } from "../../../../protocol/limits.ts";
-import { noteWords } from "./timeline-words.ts";
+import { noteText } from "./timeline-text.ts";
 
 function rowOf({ effects }: ReturnType<typeof dataCluster>) {
   const [note] = effects.flatMap((effect) => (effect.kind === "note" ? [effect.note] : []));
-  return note && noteWords(note, { id: "", queue: "" });
+  return note && noteText(note, { id: "", queue: "" });
 }
 
 it("the timeline tells the life of a name, and says who acted once users are told apart", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { alertWords } from "./alert-words.ts";
+import { alertText } from "./alert-text.ts";
 
 test("an alert of two hours and a minute is not said to have lasted three hours", () => {
   const alert = {
@@ -10,7 +10,7 @@ test("an alert of two hours and a minute is not said to have lasted three hours"
     hint: null,
     since: 0,
   };
-  const { text } = alertWords({
+  const { text } = alertText({
     about: "trouble.ended",
     alert,
     until: 121 * 60_000,

@@ -4,7 +4,7 @@ import type { HookChange, HookNote } from "../../../../core/hooks/hook.ts";
 import { whom } from "../../../../display/whom.ts";
 import type { TimelineEvent } from "../archive.ts";
 
-export function hookWords(note: HookNote): Pick<TimelineEvent, "text" | "level" | "by"> {
+export function hookText(note: HookNote): Pick<TimelineEvent, "text" | "level" | "by"> {
   if (note.about === "hook.refused") {
     const text = `Hook ${note.name} cannot create jobs. ${note.why.replace(/\.$/, "")}`;
     return { text, level: "bad" };

@@ -1,7 +1,7 @@
 // The texts of timeline rows. The functions are pure, so every master writes the same text.
 
 import { engineName } from "../../../../locations/journal-url.ts";
-import { rateWords } from "../../../../core/explain/rates.ts";
+import { rateText } from "../../../../core/explain/rates.ts";
 import type { Note, QueueFacts } from "../../../../core/note.ts";
 import { inactivityText } from "../../../../core/explain/silence.ts";
 import { stoppedText } from "../../../../core/explain/stopped.ts";
@@ -13,21 +13,21 @@ import type { TimelineEvent } from "../archive.ts";
 import type { JobRecord } from "../job-json.ts";
 import { whom } from "../../../../display/whom.ts";
 import { oldLossCause } from "../../../old-messages.ts";
-import { askedWords, dataWords, tokenEndedWords, tokenMadeWords } from "./audit-words.ts";
-import { scheduleWords } from "./schedule-words.ts";
-import { serviceWords } from "./service-words.ts";
-import { alertWords } from "./alert-words.ts";
+import { askedText, dataText, tokenEndedText, tokenMadeText } from "./audit-text.ts";
+import { scheduleText } from "./schedule-text.ts";
+import { serviceText } from "./service-text.ts";
+import { alertText } from "./alert-text.ts";
 import type { AppNote } from "../../../../core/apps/app.ts";
 import { keepText } from "../../../../display/keep-text.ts";
 import { stallAfterText } from "../../../../display/stall-after-text.ts";
-import { hookWords } from "./hook-words.ts";
+import { hookText } from "./hook-text.ts";
 
 const nobody = { job: "", worker: "", queue: "", master: "" };
 
 // ── notes ────────────────────────────────────────────────────────────────────────────────
 
 /** `job` is the job that the note is about. Its fields are empty if there is none. */
-export function noteWords(
+export function noteText(
   note: Note,
   job: { readonly id: string; readonly queue: string },
 ): TimelineEvent {
@@ -53,7 +53,7 @@ export function noteWords(
     case "job.cancelled":
       return ofJob(job, kind, `Job ${job.id} was stopped: ${stoppedText(note)}`);
     case "queue.changed":
-      return queueWords(note.queue, note.before, note.after);
+      return queueText(note.queue, note.before, note.after);
     case "master.elected":
       return ofMaster(note.master, kind, "info", `became the leader in term ${note.term}`);
     case "master.joined":
@@ -73,23 +73,23 @@ export function noteWords(
       return { ...nobody, kind, level: "bad", text: inactivityText(note) };
     case "data.named":
     case "data.freed":
-      return { ...nobody, kind, level: "info", ...dataWords(note) };
+      return { ...nobody, kind, level: "info", ...dataText(note) };
     case "app.changed":
-      return appWords(note, job.id);
+      return appText(note, job.id);
     case "service.changed":
-      return { ...nobody, kind, ...serviceWords(note), facts: { service: note.record.name } };
+      return { ...nobody, kind, ...serviceText(note), facts: { service: note.record.name } };
     case "schedule.changed":
     case "schedule.skipped":
     case "schedule.missed":
-      return { ...nobody, kind, ...scheduleWords(note) };
+      return { ...nobody, kind, ...scheduleText(note) };
     case "hook.changed":
     case "hook.refused":
-      return { ...nobody, kind, ...hookWords(note) };
+      return { ...nobody, kind, ...hookText(note) };
     case "trouble.began":
     case "trouble.ended":
-      return { ...nobody, kind, ...alertWords(note) };
+      return { ...nobody, kind, ...alertText(note) };
     default:
-      return { ...nobody, kind, level: "info", ...fleetWords(note) };
+      return { ...nobody, kind, level: "info", ...fleetText(note) };
   }
 }
 
@@ -103,7 +103,7 @@ function ofJob(
 
 type FleetKind = "token.made" | "token.ended" | "user.asked" | "cluster.keyed" | "journal.moved";
 
-function fleetWords(
+function fleetText(
   note: Extract<Note, { about: FleetKind | "snapshot.taken" | "topic.changed" }>,
 ): Partial<TimelineEvent> & { text: string } {
   switch (note.about) {
@@ -114,11 +114,11 @@ function fleetWords(
       return { text: `The subscription of task ${note.task} to topic ${note.topic} ${what}` };
     }
     case "token.made":
-      return tokenMadeWords(note.token);
+      return tokenMadeText(note.token);
     case "token.ended":
-      return tokenEndedWords(note.token, note.by);
+      return tokenEndedText(note.token, note.by);
     case "user.asked":
-      return askedWords(note);
+      return askedText(note);
     case "cluster.keyed": {
       const text = `The cluster has a new key with the pin ${note.pin}`;
       if (note.tokens === 0) return { text };
@@ -165,7 +165,7 @@ const unset = {
   stallAfterMs: undefined,
 };
 
-function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
+function queueText(queue: string, before: QueueFacts | null, after: QueueFacts): TimelineEvent {
   const changes =
     before === null
       ? ["was created", ...changesOf({ ...after, ...unset }, after)]
@@ -193,7 +193,7 @@ function changesOf(before: QueueFacts, after: QueueFacts): string[] {
 }
 
 function starts({ rate }: QueueFacts): string {
-  return rate ? `is limited to ${rateWords(rate)}` : "has no rate limit";
+  return rate ? `is limited to ${rateText(rate)}` : "has no rate limit";
 }
 
 function atMost(limit: number): string {
@@ -203,7 +203,7 @@ function atMost(limit: number): string {
 // ── jobs and attempts ────────────────────────────────────────────────────────────────────
 
 /** `by` is empty in a cluster that keeps no audit. */
-export function createdWords(record: JobRecord, by: string): TimelineEvent {
+export function createdText(record: JobRecord, by: string): TimelineEvent {
   const { id, queue } = record;
   const many = record.open ? "open for more tasks" : plural(record.tasks, "task");
   const again = record.retryOf ? `, a retry of ${record.retryOf}` : "";
@@ -211,10 +211,7 @@ export function createdWords(record: JobRecord, by: string): TimelineEvent {
   return { ...nobody, kind: "job.created", level: "info", text, job: id, queue, ...(by && { by }) };
 }
 
-export function endedWords(
-  { id, queue, counts, tasks }: JobRecord,
-  state: EndState,
-): TimelineEvent {
+export function endedText({ id, queue, counts, tasks }: JobRecord, state: EndState): TimelineEvent {
   const parts = [
     counts.failed > 0 ? `${counts.failed} failed` : "",
     counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
@@ -237,7 +234,7 @@ export interface FailedAttempt {
   readonly isHeld?: boolean;
 }
 
-export function failedWords(id: string, queue: string, failed: FailedAttempt): TimelineEvent {
+export function failedText(id: string, queue: string, failed: FailedAttempt): TimelineEvent {
   const { task, attempt, code, worker, error, last } = failed;
   const where = worker === "" ? "" : ` on ${worker}`;
   const what = messageOf(error);
@@ -266,7 +263,7 @@ function messageOf(error: Uint8Array | null): string {
   }
 }
 
-function appWords(note: AppNote, job: string): TimelineEvent {
+function appText(note: AppNote, job: string): TimelineEvent {
   const { about: kind, app, version } = note;
   if ("worker" in note) {
     const row = ofWorker(note.worker, kind, "info", `is running version ${version} of ${app}`);
@@ -291,7 +288,7 @@ const names: Partial<Record<EventKind, string>> = {
   "data.named": "names were changed",
 };
 
-export function manyWords(
+export function manyText(
   kind: EventKind,
   most: number,
   seconds: number,
@@ -302,7 +299,7 @@ export function manyWords(
   return { ...nobody, kind, level: "info", text, ...(by && { by }) };
 }
 
-export function leftWords(kind: EventKind, left: number, by: string): TimelineEvent {
+export function leftText(kind: EventKind, left: number, by: string): TimelineEvent {
   const what = omitted(kind, by);
   const text = `${count(left)} more ${what} and ${left === 1 ? "is" : "are"} omitted here`;
   return { ...nobody, kind, level: "info", text, ...(by && { by }) };

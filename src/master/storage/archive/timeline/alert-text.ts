@@ -8,7 +8,7 @@ import type { TimelineEvent } from "../archive.ts";
 
 type EventText = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;
 
-export function alertWords({ alert, until }: AlertNote): EventText {
+export function alertText({ alert, until }: AlertNote): EventText {
   const { name, about, level, text, hint, facts, since } = alert;
   const subject = subjectOf(name);
   const times = { since: isoTime(since), until: until === null ? null : isoTime(until) };

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { Command } from "commander";
 import { expect, test } from "vitest";
 import { appOptions } from "../daemon/app-flags.ts";
-import { chooseWords, wordsExcept } from "./worker-words.ts";
+import { chooseWords, wordsExcept } from "./worker-args.ts";
 
 test("an app's options are remembered so that they work from another directory", () => {
   const typed = "--app jobs.js --import ./trace.js --env-file .env".split(" ");

@@ -34,7 +34,7 @@ const actions = {
   stepDown: ["requested the step-down of master", "master"],
 } as const satisfies Record<Asked["what"], readonly [string, string | undefined]>;
 
-export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) {
+export function askedText({ by, what, on }: Pick<Asked, "by" | "what" | "on">) {
   const [did, field] = actions[what];
   // A task's row belongs to its job.
   return {
@@ -44,7 +44,7 @@ export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) 
   };
 }
 
-export function dataWords(note: DataNote) {
+export function dataText(note: DataNote) {
   const { by } = note;
   const byWhom = by && ` by ${whom(by)}`;
   if (note.about === "data.freed") {
@@ -67,7 +67,7 @@ export function dataWords(note: DataNote) {
   return { text: texts[note.what] + byWhom + until, ...(by && { by }) };
 }
 
-export function tokenMadeWords(token: Token) {
+export function tokenMadeText(token: Token) {
   return { text: madeText(token), by: token.by, ...machineOf(token) };
 }
 
@@ -83,7 +83,7 @@ function madeText(token: Token): string {
   return `${who(by)} ${invitation.named ? "invited" : "created"} ${name}: ${role}, ${uses}${until}`;
 }
 
-export function tokenEndedWords(token: Token, by: string) {
+export function tokenEndedText(token: Token, by: string) {
   const { name, invitation } = token;
   const invited = invitation?.named ? `the invitation for ${name}` : name;
   const what = invitation ? invited : `the token for ${name}${locationOf(token)}`;

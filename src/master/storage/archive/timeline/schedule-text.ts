@@ -11,7 +11,7 @@ interface EventText {
   readonly by?: string;
 }
 
-export function scheduleWords(note: ScheduleNote): EventText {
+export function scheduleText(note: ScheduleNote): EventText {
   const subject = `Schedule ${note.name}`;
   if (note.about === "schedule.missed") {
     const times = `from ${timeOf(note.fromWall)} up to but not including ${timeOf(note.wall)}`;

@@ -10,7 +10,7 @@ interface EventText {
   readonly by?: string;
 }
 
-export function serviceWords(note: ServiceNote): EventText {
+export function serviceText(note: ServiceNote): EventText {
   const { record, change, audited } = note;
   const by = audited && "by" in change ? change.by : "";
   const text = `Service ${record.name} ${whatHappened(note)}${by && `, requested by ${whom(by)}`}`;
