@@ -3,7 +3,7 @@
 import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { StepCluster } from "../src/core/steps/steps.fixture.ts";
-import { lossAt } from "../src/core/losses/losses.fixture.ts";
+import { lossAt } from "../src/core/lost-commits/lost-commits.fixture.ts";
 import { type StepRecord } from "../src/protocol/model/steps.ts";
 import { never, type StepPort } from "../src/worker/steps/step-port.ts";
 import { Bursts } from "../src/worker/steps/bursts.ts";

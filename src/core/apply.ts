@@ -62,7 +62,7 @@ import { applyPlaceLent } from "./flows/loans.ts";
 import { applyAttemptOverdue } from "./hosted/overdue.ts";
 import { applyWorkerProbed } from "./retries/streaks.ts";
 import { applyParking } from "./parking/apply.ts";
-import { applyLossNarrowed } from "./losses/apply.ts";
+import { applyLossNarrowed } from "./lost-commits/apply.ts";
 import { applyLimitEntry } from "./call-limits/holds.ts";
 
 // oxlint-disable-next-line max-lines-per-function -- It only dispatches, with one case per kind of entry.

@@ -41,7 +41,7 @@ import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
 import type { WorkerProbed } from "./retries/records.ts";
-import type { LossNarrowed } from "./losses/loss.ts";
+import type { LossNarrowed } from "./lost-commits/commit-loss.ts";
 import type { ErasureSet, ErasuresForgotten } from "./tenancy/erasure.ts";
 import type { SessionEnded } from "./tokens/session-table.ts";
 import type { ParkingEntry } from "./parking/parking.ts";
@@ -485,7 +485,7 @@ export interface Asked {
     | "resumeLimit"
     | "acknowledgeLoss"
     | "stepDown";
-  /** The public name of the job, task, queue, tenant, worker, app or master, or the first batch of a loss. */
+  /** The public name of the job, task, queue, tenant, worker, app or master, or the first batch of a commit loss. */
   readonly on: string;
 }
 /** The journal is in the storage with this identity. */

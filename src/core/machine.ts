@@ -80,7 +80,7 @@ import type { SetServiceRequest } from "./services/change.ts";
 import { replicasIdle, serving } from "./services/serving.ts";
 import type { ReplicasIdleRequest, ServingRequest } from "./services/serving.ts";
 import type { State } from "./state.ts";
-import { acknowledgeLoss, type AcknowledgeLossRequest } from "./losses/acknowledge.ts";
+import { acknowledgeLoss, type AcknowledgeLossRequest } from "./lost-commits/acknowledge.ts";
 import { setAlert, type SetAlertRequest } from "./alerts/set-alert.ts";
 import type { Turn } from "./turn.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";

@@ -1,10 +1,10 @@
 // Maintains the jobs of a class that placement considers: all jobs without a concurrency key, and the first
 // job of each key that has room. Jobs that wait for a full key therefore never block other jobs.
-// A job that halts until it gets more memory is left out too, and so is one that a loss holds back (X31), or that
+// A job that halts until it gets more memory is left out too, and so is one that a commit loss holds back (X31), or that
 // placement has set aside for a limit (S20).
 
 import { copyOfLine, insertJob, peekFront, removeJob } from "./job-line.ts";
-import { blockingLoss } from "./losses/exposure.ts";
+import { blockingLoss } from "./lost-commits/exposure.ts";
 import { isPacked } from "./packing/scanned.ts";
 import { roomUnderKey } from "./settling/key-sharing.ts";
 import type { KeyLine, ScannedJob, State, TaskClass } from "./state.ts";
@@ -69,8 +69,8 @@ export function keyChanged(state: State, key: string): void {
 }
 
 /**
- * The holder of a key must not queue behind the plain jobs that wait for it (F14), and no job behind one that a loss holds
- * back. The latter still needs a line, because the tickets of tenants depend on the lines, and must not depend on a loss.
+ * The holder of a key must not queue behind the plain jobs that wait for it (F14), and no job behind one that a commit loss holds
+ * back. The latter still needs a line, because the tickets of tenants depend on the lines, and must not depend on a commit loss.
  */
 function lineName(state: State, job: ScannedJob): KeyLine["name"] {
   if (blockingLoss(state, job)) return "lost";

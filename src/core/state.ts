@@ -28,7 +28,7 @@ import type { Topic } from "./topics/topic.ts";
 import type { JobSteps, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
 import type { JobRetries, Streaks } from "./retries/records.ts";
-import type { Losses } from "./losses/loss.ts";
+import type { CommitLosses } from "./lost-commits/commit-loss.ts";
 import type { Parking, ParkingIndex } from "./parking/parking.ts";
 import type { Erasure } from "./tenancy/erasure.ts";
 import type { EndedSessions } from "./tokens/session-table.ts";
@@ -113,7 +113,7 @@ export interface State {
   readonly topics: Map<string, Topic>;
   /** The open alerts by `alertKey`, in the order they were recorded. */
   readonly alerts: Map<string, RecordedAlert>;
-  readonly losses: Losses;
+  readonly losses: CommitLosses;
   brakeUntil: number;
   snapshotIndex: number;
   trimIndex: number;

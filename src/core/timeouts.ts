@@ -41,8 +41,8 @@ import { hasOutgrown } from "./memory/outgrown.ts";
 import { raiseMemory } from "./memory/raise.ts";
 import { startUndos } from "./undos/start.ts";
 import { hasTooManyFinished } from "./memory-limits.ts";
-import { releasedWallOf } from "./losses/exposure.ts";
-import { reviewLosses } from "./losses/withhold.ts";
+import { releasedWallOf } from "./lost-commits/exposure.ts";
+import { reviewLostCommits } from "./lost-commits/withhold.ts";
 import { reviewTrials } from "./parking/trials.ts";
 import { regroupSlice } from "./apps/regrouping.ts";
 import { isParked } from "./parking/parking.ts";
@@ -74,7 +74,7 @@ export function expire(turn: Turn): boolean {
   }
   if (turn.state.wakeChecks.size > 0) wakeSome(turn);
   if (turn.state.orphans.size + turn.state.rested.size > 0) releaseOrphans(turn);
-  if (turn.state.losses.needsReview) reviewLosses(turn);
+  if (turn.state.losses.needsReview) reviewLostCommits(turn);
   if (turn.state.undosReady.size > 0) startUndos(turn);
   if (turn.state.outgrown.size > 0) raiseMemory(turn);
   noteHolders(turn);
@@ -104,7 +104,8 @@ interface Slice {
 
 function fire(turn: Turn, timer: Timer, slice: Slice): void {
   const { state } = turn;
-  if ((timer.kind === "queued" || timer.kind === "held") && restartsAfterLoss(turn, timer)) return;
+  if ((timer.kind === "queued" || timer.kind === "held") && restartsAfterLostCommits(turn, timer))
+    return;
   if (timer.kind === "backoff") {
     const job = state.jobs.get(timer.job);
     if (!job || stateOf(job.tasks, timer.task) !== taskState.backoff) return;
@@ -132,8 +133,11 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   // A "hook" or "probation" timer only brings about a turn.
 }
 
-/** The timeouts of a job that a loss has held back count from the acknowledgement, which arms their timers again (X31). */
-function restartsAfterLoss({ state, time, wall }: Turn, timer: QueuedTimer | HeldTimer): boolean {
+/** The timeouts of a job that a commit loss has held back count from the acknowledgement, which arms their timers again (X31). */
+function restartsAfterLostCommits(
+  { state, time, wall }: Turn,
+  timer: QueuedTimer | HeldTimer,
+): boolean {
   const job = state.losses.known.length > 0 && state.jobs.peek(timer.job);
   if (!job) return false;
   const ms = timer.kind === "held" ? limits.heldTaskMs : job.kind.spec.timeouts.queuedMs;

@@ -1,12 +1,12 @@
-// Describes a job that a loss holds back, for the command line and the dashboard.
+// Describes a job that a commit loss holds back, for the command line and the dashboard.
 
 import type { LossView } from "../protocol/past/incident-routes.ts";
 
 /** A hint may be pasted unread, and the acknowledgement itself would repeat the work of the lost span. */
-export const lossHint = "skein journal acknowledge --dry-run";
+export const lostCommitsHint = "skein journal acknowledge --dry-run";
 
 /** What a suspended task waits for if it has no open waits. */
-export const lossWait = "the acknowledgement of a loss";
+export const lostCommitsWait = "the acknowledgement of lost commits";
 
 export function heldBackText(item: LossView["items"][number]): string {
   const { isEarlier, steps, undo, otherLosses } = item;
@@ -14,7 +14,7 @@ export function heldBackText(item: LossView["items"][number]): string {
   const isWhole = isEarlier || (undo && names.length === 0);
   const what = isWhole ? (undo ? "undo" : "job") : names.join(", ") || "any once step";
   if (otherLosses.length === 0) return what;
-  return `${what} (also waits for the loss at batch ${otherLosses.join(", ")})`;
+  return `${what} (also waits for the lost commits at batch ${otherLosses.join(", ")})`;
 }
 
 export function partOfText({ partOf }: LossView["items"][number]): string {

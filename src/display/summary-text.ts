@@ -41,7 +41,7 @@ const limitTexts: Readonly<Record<NonNullable<JobView["limitedBy"]>, string>> = 
 /** When an unfinished job is due, or what it waits for: "due in 5 min", 'for event "paid"'. */
 export function waitingText(job: JobView, now: number): string | undefined {
   const { phase, due, retryAt, blockedBy, limitedBy, suspended } = job;
-  if (job.loss !== undefined) return "for the acknowledgement of a loss";
+  if (job.loss !== undefined) return "for the acknowledgement of lost commits";
   const limits = job.limits ?? suspended?.waits.find((wait) => wait.limits)?.limits;
   if (limits && !limitedBy) return `for limit ${limits.join(", ")}`;
   if (phase === "ready") return limitedBy && limitTexts[limitedBy];

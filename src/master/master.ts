@@ -292,7 +292,7 @@ async function createMaster(
       const wanted = { ...stores, log, snapshot, spill, incarnation: identity.incarnation };
       return onceEngineAnswers(() => loadState(wanted), options);
     },
-    halt: (why) => master.losses.beforeHalt(why, () => halt(why)),
+    halt: (why) => master.lostCommits.beforeHalt(why, () => halt(why)),
   });
   master.code = options.code;
   // A deploy may delete this master's files, and a package that fails to load inside a decision would halt it.

@@ -4,7 +4,7 @@
 import type { AlertLevel } from "./model/alerts.ts";
 
 export interface AlertDefinition {
-  /** What `about` names. It is "" for the cluster, and the first lost batch for a loss. */
+  /** What `about` names. It is "" for the cluster, and the first lost batch for a commit loss. */
   readonly subject:
     | "cluster"
     | "master"
@@ -44,7 +44,7 @@ const table = {
     level: "bad",
     isOfState: true,
     advice:
-      "Compare the jobs of that time span with your own records and external services, then acknowledge the loss.",
+      "Compare the jobs of that time span with your own records and external services, then acknowledge the lost commits.",
   },
   FolderDeleted: {
     subject: "master",

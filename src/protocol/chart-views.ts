@@ -92,7 +92,7 @@ export const overviewSchema = z.object({
       link: z.string().nullable(),
       /** The filter for the jobs whose errors explain the problem. */
       failures: z.string().optional(),
-      /** The first batch of a loss that waits for its acknowledgement. */
+      /** The first batch of a commit loss that waits for its acknowledgement. */
       loss: z.int().optional(),
     }),
   ),

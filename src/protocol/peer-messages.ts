@@ -115,7 +115,7 @@ const standing = message("standing", {
   heapBytes: whole,
   /** Absent if the standby could not take over. */
   reach: reach.optional(),
-  /** The first batch of a loss that the journal has not recorded (X30). */
+  /** The first batch of a commit loss that the journal has not recorded (X30). */
   lost: whole.optional(),
 });
 export type PeerStanding = Valid<typeof standing>;

@@ -133,7 +133,7 @@ export const jobSchema = z.object({
   retryAt: z.string().optional(),
   /** For a job that is `blocked`: one of the jobs that it waits for, such as the holder of its key. */
   blockedBy: z.string().optional(),
-  /** For a job that is `ready`: the batch of a loss that must be acknowledged before it starts. */
+  /** For a job that is `ready`: the batch of a commit loss that must be acknowledged before it starts. */
   loss: z.int().optional(),
   /** For a job that is `ready`: what else keeps it from starting, other than a lack of workers. */
   limitedBy: z

@@ -14,7 +14,7 @@ export function checkEnds(history: History, replayed: Replay): string[] {
   return [
     ...ended.flatMap((harm) => checkExit(harm, replayed)),
     ...checkWorkersLines(history.runs, ended),
-    ...checkLosses(history, ended, replayed),
+    ...checkLostCommits(history, ended, replayed),
     ...history.harms.flatMap((harm) => checkStepDown(harm, replayed)),
   ];
 }
@@ -42,7 +42,11 @@ function checkWorkersLines(lines: readonly RunLine[], ended: readonly Harm[]): s
 }
 
 /** A worker that shuts down gracefully finishes its started attempts and gives back the rest. */
-function checkLosses({ harms, runs }: History, ended: readonly Harm[], { jobs }: Replay): string[] {
+function checkLostCommits(
+  { harms, runs }: History,
+  ended: readonly Harm[],
+  { jobs }: Replay,
+): string[] {
   const struck = new Set(harms.filter(({ kind }) => kind !== "ended").map(({ pid }) => pid));
   const cut = new Set(harms.filter(({ kind }) => kind === "cut").map(({ name }) => name));
   const gentle = ended.filter((one) => !struck.has(one.pid) && !cut.has(one.name));

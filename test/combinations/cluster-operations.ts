@@ -1,7 +1,7 @@
 // The operations on the cluster and its processes.
 
 import { has, supersedes } from "./customers.ts";
-import { isRetriable, isUnfinished, type Desk, type Loss, type World } from "./desk.ts";
+import { isRetriable, isUnfinished, type Desk, type CommitLoss, type World } from "./desk.ts";
 import { choicesFor, operate, type Choice } from "./job-operations.ts";
 import type { Operation } from "./pairs.ts";
 import { pause } from "./virtual-time.ts";
@@ -55,7 +55,7 @@ export async function restore(world: World, desk: Desk): Promise<void> {
   cluster.destroy();
   report.say("the cluster is lost, and its backup is restored");
   const entries = new Set(providers.ledger.filter((entry) => !known.has(entry)));
-  const loss: Loss = { backupAt, restoredAt: Date.now(), entries };
+  const loss: CommitLoss = { backupAt, restoredAt: Date.now(), entries };
   desk.losses.push(loss);
   desk.withdrawn = withdrawn;
   const isNoticed = reportsLosses(world, desk) || !world.without.includes("everyLoss");
@@ -103,7 +103,7 @@ async function placeNewOrder({ providers, report }: World, desk: Desk): Promise<
 }
 
 /** The receipts have a queue of their own, which may be released first or last. */
-async function acknowledge(world: World, desk: Desk, loss: Loss): Promise<void> {
+async function acknowledge(world: World, desk: Desk, loss: CommitLoss): Promise<void> {
   const { cluster, report, staff, without } = world;
   const times = (loss.acknowledgedAt = { orders: Infinity, mail: Infinity });
   const isVaried = !without.includes("everyLoss");

@@ -49,7 +49,7 @@ export type Intervention =
   | "erased";
 
 /** A restore. */
-export interface Loss {
+export interface CommitLoss {
   readonly backupAt: number;
   readonly restoredAt: number;
   /** What the providers did in between. */
@@ -90,7 +90,7 @@ export class Desk {
   readonly forcedRetries: Rerun[] = [];
   /** A restore can revive these, so `seen` may have a later view. */
   readonly endedUndos = new Map<string, JobView>();
-  readonly losses: Loss[] = [];
+  readonly losses: CommitLoss[] = [];
   /** By job: when it accepted the event that ends its race. It is undefined until then. */
   readonly closings = new Map<string, number | undefined>();
   outagesEndedAt = Infinity;
@@ -257,7 +257,7 @@ export class Desk {
     return this.timesOf(order, intervention).some((time) => time <= at);
   }
 
-  lossOf(entry: Entry | undefined): Loss | undefined {
+  lossOf(entry: Entry | undefined): CommitLoss | undefined {
     return entry && this.losses.find(({ entries }) => entries.has(entry));
   }
 

@@ -4,7 +4,7 @@ import { one, type Mutant } from "../simulator/mutants.ts";
 
 const work = "src/worker/steps/step-work.ts";
 const verdict = "src/master/lineage/verdict.ts";
-const losses = "src/core/losses/exposure.ts";
+const losses = "src/core/lost-commits/exposure.ts";
 const channel = "src/client/named/channel.ts";
 
 export const combinationMutants: readonly Mutant[] = [

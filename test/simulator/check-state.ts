@@ -43,7 +43,7 @@ import { waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
 import type { Timer } from "../../src/core/timers.ts";
 import { recountSettling } from "./check-settling.ts";
 import { bytesOfRetries } from "../../src/core/retries/records.ts";
-import { blockingLoss } from "../../src/core/losses/exposure.ts";
+import { blockingLoss } from "../../src/core/lost-commits/exposure.ts";
 import { isParked } from "../../src/core/parking/parking.ts";
 
 export { digestOf } from "../../src/core/digest.ts";

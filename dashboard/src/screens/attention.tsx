@@ -81,12 +81,13 @@ function Acknowledge({ batch }: { readonly batch: number }) {
         Acknowledge
       </button>
       <Dialog
-        title={`Acknowledge the loss at batch ${batch}`}
+        title={`Acknowledge the lost commits at batch ${batch}`}
         open={asks}
         onClose={() => setAsks(false)}
       >
         <p>
-          This recovers nothing, and the loss is not reported again. Reconcile its time span first.
+          This recovers nothing, and the lost commits are not reported again. Reconcile their time
+          span first.
         </p>
         {loss.data ? <HeldBack loss={loss.data} /> : null}
         <p>

@@ -25,7 +25,7 @@ export interface AlertNote {
 }
 
 /** The alert of lost batches, which only an acknowledgement ends (X30). */
-export const lossAlert = "BatchesLost";
+export const lostCommitsAlert = "BatchesLost";
 
 /** The key of an alert in `state.alerts`. */
 export function alertKey({ name, about }: Pick<RecordedAlert, "name" | "about">): string {

@@ -5,13 +5,15 @@ import type { Effect } from "../effect.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { applyLoss, forkAt } from "./losses.ts";
-import { lossAlert, alertKey, type RecordedAlert, type AlertSet } from "./alert.ts";
+import { applyLoss, forkAt } from "./lost-commits.ts";
+import { lostCommitsAlert, alertKey, type RecordedAlert, type AlertSet } from "./alert.ts";
 import { noteAlertForHooks } from "../hooks/occurrences.ts";
 
 /** Losses have their own bound, one per election, so they cannot keep other alerts from being recorded. */
 export function hasRoomForAlert({ alerts }: State): boolean {
-  return [...alerts.values()].filter(({ name }) => name !== lossAlert).length < limits.alertsMax;
+  return (
+    [...alerts.values()].filter(({ name }) => name !== lostCommitsAlert).length < limits.alertsMax
+  );
 }
 
 export interface SetAlertRequest {
@@ -26,7 +28,7 @@ export function setAlert(turn: Turn, { alert, until }: SetAlertRequest): Answer 
   const { state } = turn;
   const open = state.alerts.get(alertKey(alert));
   if ((open === undefined) !== (until === null)) return { ok: true };
-  if (alert.name === lossAlert) {
+  if (alert.name === lostCommitsAlert) {
     if (forkAt(state, alert.about)?.loss?.isAcknowledged) return { ok: true };
   } else if (!open && !hasRoomForAlert(state)) {
     return refuse("overloaded", `${limits.alertsMax} alerts are already open.`);
@@ -45,7 +47,7 @@ export function applyAlertSet(state: State, entry: AlertSet, effects: Effect[]):
   const alert = { name, about, level, text, hint, ...(facts && { facts }), since };
   if (until === null) state.alerts.set(alertKey(alert), alert);
   else state.alerts.delete(alertKey(alert));
-  if (name === lossAlert) applyLoss(state, alert, effects);
+  if (name === lostCommitsAlert) applyLoss(state, alert, effects);
   if (state.hooks.size > 0) noteAlertForHooks(state, entry);
   const what = until === null ? "trouble.began" : "trouble.ended";
   effects.push({ kind: "note", note: { about: what, alert, until } });

@@ -8,7 +8,7 @@ import type { BatchSettings } from "../../protocol/model.ts";
 import { attemptOf, peekFirstReady, sinceOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { insertJob, makeLine, peekFront, removeJob, scanLine } from "../job-line.ts";
-import { blockingLoss } from "../losses/exposure.ts";
+import { blockingLoss } from "../lost-commits/exposure.ts";
 import { closeJob, openJob } from "../open-jobs.ts";
 import { isPacked } from "../packing/scanned.ts";
 import { partOf } from "../parts.ts";

@@ -15,7 +15,7 @@ import type { Job, State, Worker } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { failedBuildOf, isPausedFor } from "./failed-builds.ts";
-import { blockingLoss } from "../losses/exposure.ts";
+import { blockingLoss } from "../lost-commits/exposure.ts";
 
 /** The hashes of the layers that each worker says it is building. The journal does not record this. */
 export type Building = ReadonlyMap<number, readonly string[]>;

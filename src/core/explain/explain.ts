@@ -42,7 +42,7 @@ import { orderedKeyText, predecessorTexts, sharedKeyText } from "./settling.ts";
 import { retryOf } from "../retries/groups.ts";
 import { isParked } from "../parking/parking.ts";
 import { parkedBelowText, parkedText } from "./parking.ts";
-import { exposedText, withheldText } from "./losses.ts";
+import { exposedText, withheldText } from "./lost-commits.ts";
 import { blockersOf, blockerText } from "./call-limits.ts";
 
 export interface Explanation {

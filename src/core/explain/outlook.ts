@@ -22,7 +22,7 @@ import { pauseForecast } from "./retry-later.ts";
 import { isSuspended } from "../steps/steps.ts";
 import { awaitsRaise } from "./memory.ts";
 import { keyBlockerOf } from "../settling/ordered-keys.ts";
-import { blockingLoss } from "../losses/exposure.ts";
+import { blockingLoss } from "../lost-commits/exposure.ts";
 import { blockersOf } from "./call-limits.ts";
 
 export interface Outlook {

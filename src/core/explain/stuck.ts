@@ -8,7 +8,7 @@ import { present } from "../invariants.ts";
 import { isTooLarge, liveWorkers, roomEver } from "./gangs.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
 import { anyIsSelective, shapeAmong } from "../placement/takes.ts";
-import { blockingLoss } from "../losses/exposure.ts";
+import { blockingLoss } from "../lost-commits/exposure.ts";
 
 /** Workers that cannot start anything: worker number → reason. */
 type UnhealthyWorkers = ReadonlyMap<number, string>;
@@ -25,7 +25,7 @@ export interface StuckTasks {
 const classesMax = 50_000;
 const looksMax = 50_000;
 
-/** Whether the job's queue is paused, a loss holds it back, or no worker can take its tasks. */
+/** Whether the job's queue is paused, a commit loss holds it back, or no worker can take its tasks. */
 export function isStuck(state: State, job: Job, unhealthy: UnhealthyWorkers): boolean {
   if (blockingLoss(state, job)) return true;
   const { paused } = present(state.queues.get(job.spec.queue), "queue");

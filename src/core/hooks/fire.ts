@@ -21,7 +21,7 @@ import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Hook, HookFired, HookInput, HookSettings } from "./hook.ts";
 import { bytesPerOccurrence } from "./occurrences.ts";
-import { lossAfter } from "../losses/exposure.ts";
+import { lossAfter } from "../lost-commits/exposure.ts";
 
 /** Returns true if more are due than this turn may make. */
 export function fireHooks(turn: Turn): boolean {
@@ -149,7 +149,7 @@ function submitOne(
 }
 
 /**
- * A hook from before a loss still creates its jobs, but as earlier ones, so that the acknowledgement lists them (X31).
+ * A hook from before a commit loss still creates its jobs, but as earlier ones, so that the acknowledgement lists them (X31).
  * A job about an alert is never held back, or nobody would hear of the loss itself.
  */
 function triggerOf(state: State, { setWall }: Hook, { occurrences }: HookInput) {

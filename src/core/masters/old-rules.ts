@@ -111,7 +111,7 @@ export const mutesTaskDownOfHooks = from(11);
 /** A schedule's run that has timed out is not progress. */
 export const countsRunTimeouts = from(11);
 
-/** The state records a loss of batches, which holds back earlier jobs. Before, it was only an alert. */
+/** The state records a commit loss, which holds back earlier jobs. Before, it was only an alert. */
 export const holdsBackAfterLoss = from(11);
 
 // ── level 12 ─────────────────────────────────────────────────────────────────────────────

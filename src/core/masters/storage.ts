@@ -36,7 +36,7 @@ export interface VouchForStorageRequest {
 }
 
 /**
- * Records an identity without a loss. The journal accepts this batch only after the leader's previous one, so the
+ * Records an identity without a commit loss. The journal accepts this batch only after the leader's previous one, so the
  * storage then has everything that this leader has acknowledged.
  */
 export function vouchForStorage(turn: Turn, { term, identity }: VouchForStorageRequest): Answer {

@@ -18,7 +18,7 @@ import { digest, digestOf, renewDigestMemory, type DigestMemory } from "../diges
 import { needs } from "../flows/flows.fixture.ts";
 import { numbersIn } from "../job-line.ts";
 import { phaseOf } from "../jobs/phases.ts";
-import { lossAt } from "../losses/losses.fixture.ts";
+import { lossAt } from "../lost-commits/lost-commits.fixture.ts";
 import type { AnswerOf, Request } from "../machine.ts";
 import type { AttemptWaits, Wait } from "../placement/attempt-waits.ts";
 import { decodeState, encodeState } from "../snapshot.ts";

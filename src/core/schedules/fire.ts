@@ -24,8 +24,8 @@ import { hasComeDue, nextNewTime, withTime } from "./past-times.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { namedSpec, withinLimits } from "../apps/named-spec.ts";
 import { checkOwnTask } from "../apps/scope.ts";
-import { lossAfter } from "../losses/exposure.ts";
-import type { Loss } from "../losses/loss.ts";
+import { lossAfter } from "../lost-commits/exposure.ts";
+import type { CommitLoss } from "../lost-commits/commit-loss.ts";
 
 interface NewRun {
   /** A fresh id for the job. */
@@ -73,7 +73,7 @@ export function isActive(state: State, schedule: Schedule): boolean {
   return schedule.paused === null && !hasEnded(schedule) && !lossPausing(state, schedule);
 }
 
-export function lossPausing(state: State, { setWall, settings }: Schedule): Loss | undefined {
+export function lossPausing(state: State, { setWall, settings }: Schedule): CommitLoss | undefined {
   return lossAfter(state, setWall, settings.spec.queue);
 }
 
@@ -93,7 +93,7 @@ function runOrSkip(
   run: NewRun,
 ): ScheduleFired["run"] | Refusal {
   // The second test keeps a clock that was far ahead during the loss from stopping the schedule for that long.
-  const isLost = ({ untilWall }: Loss) =>
+  const isLost = ({ untilWall }: CommitLoss) =>
     wall <= untilWall && !hasSteppedBack(untilWall, turn.wall);
   if (turn.state.losses.known.some(isLost))
     return { kind: "late", why: "It may have run in batches that were lost." };

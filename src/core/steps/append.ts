@@ -40,7 +40,7 @@ import {
 import { resetsFailuresAfterWait } from "../masters/old-rules.ts";
 import { pinByRecords } from "../apps/pins.ts";
 import { noteUndoProgress } from "../undos/failing.ts";
-import { foldWithheld } from "../losses/withhold.ts";
+import { foldWithheld } from "../lost-commits/withhold.ts";
 import { dropStep } from "../call-limits/lanes.ts";
 import { beginLimitWait } from "../call-limits/step-waits.ts";
 

@@ -12,7 +12,7 @@ import { endOf } from "./append.ts";
 import { addRecords } from "./record.ts";
 import { hasDeadline, stepsOf, type OpenWait } from "./steps.ts";
 import { wakeIfUnconfirmed } from "./suspensions.ts";
-import { blockingLoss } from "../losses/exposure.ts";
+import { blockingLoss } from "../lost-commits/exposure.ts";
 
 /** Few enough that the tasks which they wake cannot use up the memory before the next check. */
 const overduePerTurn = 500;
@@ -62,7 +62,7 @@ export function endWaitsAtWall(turn: Turn, timer: StepTimer): boolean {
   return true;
 }
 
-/** A wait does not end while a loss holds its job back, so that an event of the lost span can be sent again (X31). */
+/** A wait does not end while a commit loss holds its job back, so that an event of the lost span can be sent again (X31). */
 function waitsOf({ state }: Turn, { job: number, task }: StepTimer): readonly OpenWait[] {
   const job = state.jobs.peek(number);
   if (!job || isStopping(job) || blockingLoss(state, job)) return [];

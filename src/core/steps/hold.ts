@@ -12,7 +12,7 @@ import { sumSteps } from "../sums.ts";
 import { bytesOfSteps, nothing, stepsOf } from "./steps.ts";
 import type { ManySteps, TaskSteps, UndoStatus } from "./steps.ts";
 import { keepsStepsWhileRunning } from "../masters/old-rules.ts";
-import { withheldKey } from "../losses/loss.ts";
+import { withheldKey } from "../lost-commits/commit-loss.ts";
 import { dropWaits } from "../call-limits/lanes.ts";
 
 /** Calls `change` with the task's steps, which are created on first use. Only `apply` may call this. */

@@ -17,7 +17,7 @@ import { runningRecord, serviceOf } from "../services/service-record.ts";
 import { giveBack } from "../jobs/give-back.ts";
 import { isNewEnough } from "../placement/filters.ts";
 import { isOnTrialElsewhere } from "../parking/parking.ts";
-import { blockingLoss } from "../losses/exposure.ts";
+import { blockingLoss } from "../lost-commits/exposure.ts";
 
 export interface HeldRange {
   readonly job: number;
@@ -131,7 +131,7 @@ export function releaseForgotten(turn: Turn, request: ReleaseForgottenRequest): 
   return { ok: true };
 }
 
-/** A missing order must not be sent again if the worker has loaded an older version (U11), or a loss holds its job back (X31). */
+/** A missing order must not be sent again if the worker has loaded an older version (U11), or a commit loss holds its job back (X31). */
 function withdrawMissing(turn: Turn, worker: Worker, held: readonly HeldRange[]): void {
   const { state, time } = turn;
   for (const range of reconcile(state, worker, held).resend) {

@@ -24,7 +24,7 @@ const lookMs = 10;
 /**
  * Replaces the name in one transaction, and returns false instead if a master is running. With `journalId`, it also
  * deletes all data. The tables are truncated, not dropped, so that the application keeps its grants.
- * Otherwise a new name opens a loss, because the database may be a copy that has the original's identity.
+ * Otherwise a new name opens a commit loss, because the database may be a copy that has the original's identity.
  *
  * A copy has the original's lease and addresses, and a leader that is idle and alone appends nothing. So this locks
  * the journal and watches for a session that waits for it. That finds masters of any version and role, even behind a

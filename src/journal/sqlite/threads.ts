@@ -243,7 +243,7 @@ export class SqliteThreads {
       () => false,
     );
     const todo = isSaved
-      ? `Restore it, or use the saved copy: mv ${saved} ${path}. Then restart this master, and run \`skein journal acknowledge\` if it reports a loss`
+      ? `Restore it, or use the saved copy: mv ${saved} ${path}. Then restart this master, and run \`skein journal acknowledge\` if it reports lost commits`
       : "Restore it, then restart this master";
     this.#stopped ??= new JournalHalt("engine_failed", {
       what: `the journal at ${path} is no longer the file that was opened`,

@@ -29,7 +29,7 @@ import type { ApiContext, Handlers } from "./http/handler.ts";
 import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
 import { handleIncidents, handleReport } from "./incidents/incidents.ts";
-import { handleAcknowledgeLoss, handleLoss } from "./incidents/losses.ts";
+import { handleAcknowledgeLostCommits, handleLostCommits } from "./incidents/lost-commits.ts";
 import { handleRetryJobs } from "./jobs/bulk-retry.ts";
 import { handleCancelJobs } from "./jobs/bulk.ts";
 import { handleCancelJob } from "./jobs/cancel.ts";
@@ -188,8 +188,8 @@ const handlers = {
   followJobs: handleFollowJobs,
 
   incidents: handleIncidents,
-  loss: handleLoss,
-  acknowledgeLoss: handleAcknowledgeLoss,
+  loss: handleLostCommits,
+  acknowledgeLoss: handleAcknowledgeLostCommits,
   report: handleReport,
 
   stream: handleStream,

@@ -1,6 +1,6 @@
-// The acknowledgement of a loss lists no job that has ended, although the lost batches may have had its retry (X31).
+// The acknowledgement of lost commits lists no job that has ended, although the lost batches may have had its retry (X31).
 
-import { lossHidingRetry } from "../../core/losses/exposure.ts";
+import { lossHidingRetry } from "../../core/lost-commits/exposure.ts";
 import type { Job, State } from "../../core/state.ts";
 
 export function lostRetryWarning(
@@ -9,7 +9,7 @@ export function lostRetryWarning(
 ): string | undefined {
   const loss = job.ended !== null && lossHidingRetry(state, job, Date.parse(job.ended));
   if (!loss) return undefined;
-  const unlisted = `This job has ended, so it is not listed for the loss at batch ${loss.batch}. If it ran or was retried in the lost span, a retry repeats that work, including steps with \`once\`.`;
+  const unlisted = `This job has ended, so it is not listed for the lost commits at batch ${loss.batch}. If it ran or was retried in the lost span, a retry repeats that work, including steps with \`once\`.`;
   if (Date.parse(job.ended ?? "") > loss.untilWall) return unlisted;
   return `${unlisted} If no job was retried there, say so with \`skein journal acknowledge ${loss.batch} --retries\`.`;
 }

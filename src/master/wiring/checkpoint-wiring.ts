@@ -111,6 +111,6 @@ export function startCheckpoints(master: Master): void {
   const { loop, store, checkpoints, archive, retentionClock } = master;
   const resizeArchive = (bytes: number) => void (master.archiveBytesMax = bytes);
   const pruneArchive = () => archive.prune(pruneQuery(archiveLimit(master), retentionClock.wall()));
-  const onMemos = (memos: ReadonlyMap<string, string>) => master.losses.readMemos(memos);
+  const onMemos = (memos: ReadonlyMap<string, string>) => master.lostCommits.readMemos(memos);
   if (store) checkpoints?.serve({ loop, store, resizeArchive, pruneArchive, onMemos });
 }

@@ -6,7 +6,7 @@ import { backlogSampler } from "../health/metrics/backlogs.ts";
 import { ProgressWatch } from "../health/progress/progress-watch.ts";
 import { archivedDuration } from "../health/progress/usual-durations.ts";
 import { monitoredAlerts } from "../health/alerts/health-checks.ts";
-import { LossWatch } from "../health/alerts/loss-watch.ts";
+import { LostCommitsWatch } from "../health/alerts/lost-commits-watch.ts";
 import { StorageWatch } from "../health/alerts/storage-watch.ts";
 import { blockingStalls } from "../health/alerts/check-progress.ts";
 import { watchHealth, type Health } from "../health/alerts/health.ts";
@@ -44,7 +44,7 @@ export function wireHealth(wiring: Wiring): Health {
     ownDir: dir,
     sample(state) {
       sampleBacklog(state);
-      parts().losses.poll(state);
+      parts().lostCommits.poll(state);
       if (loop.leads) storage.poll();
     },
     isIdle: () => progress.isIdle && (!loop.leads || stranded.isIdle),
@@ -61,9 +61,17 @@ export function wireHealth(wiring: Wiring): Health {
   });
 }
 
-export function wireLosses({ identity, loop, dir, stores, log, parts, clock }: Wiring): LossWatch {
+export function wireLostCommits({
+  identity,
+  loop,
+  dir,
+  stores,
+  log,
+  parts,
+  clock,
+}: Wiring): LostCommitsWatch {
   const [database, live] = [databaseOf(stores.journal), () => parts().peers.live()];
-  return new LossWatch({ clock, log, loop, own: identity.id, dir, database, live });
+  return new LostCommitsWatch({ clock, log, loop, own: identity.id, dir, database, live });
 }
 
 export function wirePast({ identity, loop, dir, stores, log, parts, clock }: Wiring): PastClient {

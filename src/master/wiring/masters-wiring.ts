@@ -132,7 +132,7 @@ function peersPorts(wiring: Wiring): PeersPorts {
       doubts: loop.disputedIndex,
       wall: clock.wall(),
       troubles: parts().health.monitor.offered(),
-      ...(parts().losses.offered && { lost: parts().losses.offered }),
+      ...(parts().lostCommits.offered && { lost: parts().lostCommits.offered }),
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
       ...offeredReach(parts()),
       memoryBytes: parts().memory.own.bytes,

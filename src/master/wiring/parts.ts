@@ -24,7 +24,7 @@ import type { WatchedWaits } from "../deciding/watched-waits.ts";
 import type { Metrics } from "../health/metrics/metrics.ts";
 import type { Series } from "../health/metrics/series.ts";
 import type { WorkerEnds } from "../health/alerts/worker-ends.ts";
-import type { LossWatch } from "../health/alerts/loss-watch.ts";
+import type { LostCommitsWatch } from "../health/alerts/lost-commits-watch.ts";
 import type { Health } from "../health/alerts/health.ts";
 import type { OwnCode } from "../installation.ts";
 import type { AddressPublisher } from "../masters/address-publisher.ts";
@@ -189,7 +189,7 @@ export interface Master {
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
   readonly health: Health;
-  readonly losses: LossWatch;
+  readonly lostCommits: LostCommitsWatch;
   /** Forwards queries about past states to the process that rebuilds them. */
   readonly past: PastClient;
   readonly refusals: RefusalLog;

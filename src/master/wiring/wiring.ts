@@ -23,7 +23,7 @@ import { wireServices, wirePlanner } from "./controllers-wiring.ts";
 import { wireBlobs, wirePayloads } from "./data-wiring.ts";
 import { wireDatabase } from "./database-wiring.ts";
 import { loopPorts, wireMemory, wireWaits, wireTail } from "./deciding-wiring.ts";
-import { wireHealth, wireLosses, wirePast } from "./health-wiring.ts";
+import { wireHealth, wireLostCommits, wirePast } from "./health-wiring.ts";
 import { wireLeadership, wireStoppedWriters, wirePeers } from "./masters-wiring.ts";
 import type { Master } from "./parts.ts";
 import { wireStore, wireKeptLogs, startRetention, wireRepair } from "./storage-wiring.ts";
@@ -92,7 +92,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     series: new Series({ clock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(clock),
     health: wireHealth(wiring),
-    losses: wireLosses(wiring),
+    lostCommits: wireLostCommits(wiring),
     past: wirePast(wiring),
     refusals: new RefusalLog({ log, metrics }, clock),
   };

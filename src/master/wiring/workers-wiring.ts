@@ -49,7 +49,7 @@ export function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): Work
     refusesSessions: () => wiring.settings.publicUrl !== undefined && !holdsLease(parts()),
     onForbidden: (detail, from) =>
       parts().refusals.add({ code: "forbidden", detail }, { what: "hello", ...from }),
-    onAhead: (...testimony) => parts().losses.report(...testimony),
+    onAhead: (...testimony) => parts().lostCommits.report(...testimony),
     onLogChunk: (worker, chunk) => logs.chunk(worker, chunk),
     onWorkerGone: (worker) => logs.gone(worker),
   });

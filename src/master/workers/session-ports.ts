@@ -1,7 +1,7 @@
 // The ports of the worker sessions, and the state of one session.
 
 import type { Answer } from "../../core/refusal.ts";
-import type { LossEvidence } from "../../core/alerts/losses.ts";
+import type { LostCommitsEvidence } from "../../core/alerts/lost-commits.ts";
 import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type {
@@ -75,7 +75,7 @@ export interface SessionsPorts extends OrderSecrets {
   /** Called when a worker has seen batches that the journal lacks. `done` says whether the loss is recorded. */
   readonly onAhead?: (
     witness: string,
-    evidence: LossEvidence,
+    evidence: LostCommitsEvidence,
     done: (answer: Answer) => void,
   ) => void;
   onLogChunk(worker: number, chunk: LogChunk): void;

@@ -88,7 +88,7 @@ export type StepView = z.infer<typeof stepSchema>;
 const runningSchema = z.object({ name: z.string(), attempt: z.int(), started: z.string() });
 export type RunningStepView = z.infer<typeof runningSchema>;
 
-/** A time in which a step could not begin: a recorded backoff, or the wait for the acknowledgement of a loss. */
+/** A time in which a step could not begin: a recorded backoff, or the wait for the acknowledgement of lost commits. */
 const delaySchema = lazyObject(() => ({
   /** The empty name stands for the entire function of an undo. */
   name: z.string(),

@@ -9,7 +9,7 @@ export const positionHeader = "skein-position";
 export const seenHeader = "skein-seen";
 /** The journal's id and the time of the election, which complete the position: "ID.WALL". */
 export const electionHeader = "skein-election";
-/** "POSITION.ELECTION" of an earlier response. It lets the leader report a loss, and never fails a request (X30). */
+/** "POSITION.ELECTION" of an earlier response. It lets the leader report a commit loss, and never fails a request (X30). */
 export const witnessHeader = "skein-witness";
 /** The step of a value that a task has saved. */
 export const stepHeader = "skein-step";

@@ -24,7 +24,7 @@ export interface Alert {
   readonly link?: string | null;
   /** The filter for the jobs whose errors explain it. */
   readonly failures?: string;
-  /** The first batch of a loss that awaits its acknowledgement. */
+  /** The first batch of a commit loss that awaits its acknowledgement. */
   readonly loss?: number;
   /** The condition is normal for a moment, so it is shown only once it has persisted. */
   readonly isHiddenWhilePending?: true;

@@ -11,7 +11,7 @@ export interface JournalPosition {
   readonly term: number;
   readonly incarnation: string;
   readonly index: number;
-  /** When that leader was elected. It dates a loss that includes the election. Since 0.10.0. */
+  /** When that leader was elected. It dates a commit loss that includes the election. Since 0.10.0. */
   readonly electedWall?: number;
 }
 

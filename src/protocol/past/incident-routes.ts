@@ -114,7 +114,7 @@ export const incidentRoutes = {
   },
   loss: {
     may: may.view,
-    summary: "The jobs that a loss of batches holds back, oldest first; the batch may be `all`",
+    summary: "The jobs that lost commits hold back, oldest first; the batch may be `all`",
     params: lossParams,
     query: z.strictObject({
       after: z.coerce.number().int().min(0).optional(),
@@ -124,7 +124,7 @@ export const incidentRoutes = {
   },
   acknowledgeLoss: {
     may: may.operate,
-    summary: "Acknowledge a loss of batches, which releases its jobs; the batch may be `all`",
+    summary: "Acknowledge lost commits, which releases their jobs; the batch may be `all`",
     params: lossParams,
     body: z
       .strictObject({

@@ -1,5 +1,5 @@
 // Moves the steps that wait for a try, and the calls of `ctx.stopWaiting` that end them. Such a step is either between two
-// tries (step-backoffs.ts), waits for its limits, or the leader has withheld its start because of a loss (X31). Its call
+// tries (step-backoffs.ts), waits for its limits, or the leader has withheld its start because of a commit loss (X31). Its call
 // stays pending like a wait, so other branches continue, and the attempt suspends when nothing else is left.
 
 import { isRetryAfter } from "../../options/retry-after.ts";
@@ -16,7 +16,7 @@ import { handedOver, suspended } from "./step-halts.ts";
 import type { StepLog } from "./step-log.ts";
 import { nodeTimers, type FunctionEnd, type StepHost } from "./step-port.ts";
 import type { StepRecorder } from "./step-recorder.ts";
-import { cannotStopChild, droppedInLoss, droppedTries } from "./step-texts.ts";
+import { cannotStopChild, droppedByLostCommits, droppedTries } from "./step-texts.ts";
 import type { Turns } from "./turns.ts";
 
 interface PendingTriesOptions {
@@ -153,7 +153,7 @@ export class PendingTries {
     const haveLostRaces = withheld.every((call) => call.settledBefore < this.#settledAtWait);
     // Without the loss, these steps would have begun before the wait ended, so a function that returns still gets them.
     if (enclosing.size === 0 && status.end && this.#dropsLosers(status.end) && haveLostRaces) {
-      for (const { name } of withheld) host.warn(droppedInLoss(name));
+      for (const { name } of withheld) host.warn(droppedByLostCommits(name));
       return false;
     }
     if (!status.end && (enclosing.size === 0 || calls.next())) return false;

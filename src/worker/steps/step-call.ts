@@ -32,7 +32,7 @@ export type CallState =
   /** A step between two tries, in the attempt of the last one or in a later attempt (step-backoffs.ts). */
   | "failed"
   | "backoff"
-  /** It waits for the acknowledgement of a loss. */
+  /** It waits for the acknowledgement of lost commits. */
   | "withheld"
   /** It waits for its limits. */
   | "limited"

@@ -148,8 +148,8 @@ export function stepStopped(name: string): Error {
   return Object.assign(new Error(message), { name: "StepStopped", final: true });
 }
 
-export function droppedInLoss(name: string): string {
-  return `The task ended while a loss of batches held back its step ${quoted(name)}. The step will not begin, but it may have run in the lost batches.`;
+export function droppedByLostCommits(name: string): string {
+  return `The task ended while lost commits held back its step ${quoted(name)}. The step will not begin, but it may have run in the lost batches.`;
 }
 
 export function droppedTries(name: string): string {

@@ -74,7 +74,7 @@ export class StepTry {
     this.#controller.abort(reason);
   }
 
-  /** Call this while a loss holds back a nested step (X31). */
+  /** Call this while a commit loss holds back a nested step (X31). */
   suspendTimeout(): void {
     if (this.#startTimeout) this.#cancelTimer?.();
   }

@@ -3,7 +3,7 @@
 import { isTerminating, isDormant, stateOf } from "../../../src/core/columns.ts";
 import { jobsInPhase, noPhaseCounts, phaseOf, phaseOfTask } from "../../../src/core/jobs/phases.ts";
 import { workInQueue, workOfNamedTask, type Work } from "../../../src/core/jobs/phases.ts";
-import { blockingLoss } from "../../../src/core/losses/exposure.ts";
+import { blockingLoss } from "../../../src/core/lost-commits/exposure.ts";
 import { callerKey } from "../../../src/core/packing/job-index.ts";
 import type { Job, Kind, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";

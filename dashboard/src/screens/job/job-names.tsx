@@ -7,7 +7,7 @@ import { shortId } from "../../../../src/text/format.ts";
 import { isMounted } from "../../api/mount.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Copy, Fact, Name } from "../../ui/parts.tsx";
-import { lossWait } from "../../../../src/display/loss-text.ts";
+import { lostCommitsWait } from "../../../../src/display/loss-text.ts";
 
 const waitLabels = {
   sleep: "Suspended in",
@@ -59,7 +59,7 @@ export function NamedFacts({ job }: { readonly job: JobView }) {
         </Fact>
       )}
       {job.limits ? <Fact name="Waiting for limit">{job.limits.join(", ")}</Fact> : null}
-      {suspended?.waits.length === 0 ? <Fact name="Waiting for">{lossWait}</Fact> : null}
+      {suspended?.waits.length === 0 ? <Fact name="Waiting for">{lostCommitsWait}</Fact> : null}
       {suspended?.waits.map(({ name, kind, until, isBackoff, limits }) => (
         <Fact key={name} name={isBackoff ? "Backoff of step" : waitLabels[kind]}>
           <Name text={name} />

@@ -1,4 +1,4 @@
-// skein journal acknowledge: lists the jobs that a loss of batches holds back, and releases them.
+// skein journal acknowledge: lists the jobs that lost commits hold back, and releases them.
 
 import type { Command } from "commander";
 import type { ClusterOptions } from "../../connection/connection.ts";
@@ -10,7 +10,7 @@ import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { endedJobsNote, heldBackText, partOfText } from "../../../display/loss-text.ts";
 import { plural } from "../../../text/format.ts";
 
-const description = `Release the jobs that a restore or a loss of batches holds back.
+const description = `Release the jobs that a restore or lost commits hold back.
 
 Until then, earlier jobs, schedules and hooks do not start, and no once step
 begins. First list the jobs with --dry-run, and mark those that ran in the time
@@ -25,13 +25,13 @@ interface Options extends ClusterOptions {
 type Jobs = LossView["items"];
 
 export function defineAcknowledge(acknowledge: Command, cli: Cli): void {
-  acknowledge.summary("acknowledge a restore or a loss of batches");
+  acknowledge.summary("acknowledge a restore or lost commits");
   described(acknowledge, description, [
     "skein journal acknowledge --dry-run",
     "skein journal acknowledge --queue mail",
     "skein journal acknowledge",
   ]);
-  acknowledge.argument("[batch]", "only the loss that begins at this batch");
+  acknowledge.argument("[batch]", "only the lost commits that begin at this batch");
   acknowledge.option("--queue <name>", "release only this queue");
   acknowledge.option("--retries", "only state that no job was retried in the lost span");
   acknowledge.option("-n, --dry-run", "only list the jobs that it would release");
@@ -44,7 +44,7 @@ function batchOf(text: string): number {
   if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
   throw usageError(
     `${JSON.stringify(text)} is not a valid batch number.`,
-    "Omit it to acknowledge every loss.",
+    "Omit it to acknowledge all lost commits.",
   );
 }
 
@@ -72,11 +72,11 @@ async function run(asked: number | "all", options: Options, cli: Cli): Promise<v
   const { ok } = cli.err.symbols;
   const where = queue === undefined ? "" : ` in queue ${queue}`;
   if (json) cli.json({ batch, done, jobs });
-  else if (retries) cli.say(`${ok} Jobs that had failed before the loss can be retried.`);
-  else if (batch === 0) cli.say("No loss is waiting for an acknowledgement.");
+  else if (retries) cli.say(`${ok} Jobs that had failed before the lost commits can be retried.`);
+  else if (batch === 0) cli.say("No lost commits are waiting for an acknowledgement.");
   else if (done)
     cli.say(
-      `${ok} The loss is acknowledged, which releases ${plural(jobs.length, "job")}${where}.`,
+      `${ok} The lost commits are acknowledged, which releases ${plural(jobs.length, "job")}${where}.`,
     );
   else {
     if (jobs.length > 0)
@@ -84,7 +84,9 @@ async function run(asked: number | "all", options: Options, cli: Cli): Promise<v
         "End the jobs that ran in the lost span with `skein task mark JOB succeeded`, because a cancel would run their undos. Then repeat this command without --dry-run.",
       );
     cli.say(endedJobsNote);
-    cli.say(`The loss holds back ${plural(jobs.length, "job")}${where}. Nothing was changed.`);
+    cli.say(
+      `The lost commits hold back ${plural(jobs.length, "job")}${where}. Nothing was changed.`,
+    );
   }
 }
 

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
-import { lossAt } from "../../../core/losses/losses.fixture.ts";
+import { lossAt } from "../../../core/lost-commits/lost-commits.fixture.ts";
 import { encodeState } from "../../../core/snapshot.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons, sharingLabel } from "../../../protocol/model.ts";

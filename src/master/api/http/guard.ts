@@ -99,7 +99,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   poolBeat: "scale a pool",
   beginDrill: "run a drill",
   endDrill: "end a drill",
-  acknowledgeLoss: "acknowledge a loss",
+  acknowledgeLoss: "acknowledge lost commits",
   stepDown: "make the leader step down",
   setQueue: "change a queue",
   setService: "deploy or change a service",

@@ -123,10 +123,10 @@ export class Reads {
     const { method, headers } = request;
     // `checkSeen` has dealt with the clients that send both.
     if (headers[witnessHeader] === undefined || headers[seenHeader] !== undefined) return;
-    const { loop, losses } = this.#master;
+    const { loop, lostCommits } = this.#master;
     const report = () => {
       const evidence = loop.leads && loop.peek((state) => clientEvidence(state, request));
-      if (evidence) losses.report("a producer", evidence);
+      if (evidence) lostCommits.report("a producer", evidence);
     };
     if (loop.leads && !loop.rebuilding) report();
     // A submit waits for an election, and its response replaces the producer's position. If it fails, that is kept.
@@ -135,10 +135,12 @@ export class Reads {
 
   /** A client forgets its position when it gets `older_copy`, so the loss must be durable by then. */
   async #recordLoss(request: BareRequest): Promise<void> {
-    const { loop, losses } = this.#master;
+    const { loop, lostCommits } = this.#master;
     const evidence = loop.peek((state) => clientEvidence(state, request));
     if (!evidence) return;
-    const answer = await new Promise<Answer>((done) => losses.report("a client", evidence, done));
+    const answer = await new Promise<Answer>((done) =>
+      lostCommits.report("a client", evidence, done),
+    );
     if (!answer.ok) throw toError(answer);
   }
 

@@ -1,6 +1,6 @@
 // Converts live and archived jobs into the API's JSON views.
 
-import { blockingLoss } from "../../../core/losses/exposure.ts";
+import { blockingLoss } from "../../../core/lost-commits/exposure.ts";
 import { readyLimitOf } from "../../../core/explain/ready-limit.ts";
 import { aheadOf } from "../../../core/explain/running.ts";
 import { waitLeft } from "../../../core/explain/wait-left.ts";

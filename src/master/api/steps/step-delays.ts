@@ -1,4 +1,4 @@
-// Finds the times in which a task's steps waited for a backoff or for the acknowledgement of a loss.
+// Finds the times in which a task's steps waited for a backoff or for the acknowledgement of lost commits.
 
 import type { StepDelayView } from "../../../protocol/apps/step-views.ts";
 import { isOfBackoff, isRelease, type StepType } from "../../../protocol/model/steps.ts";

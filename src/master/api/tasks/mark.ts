@@ -1,7 +1,7 @@
 // POST /v1/jobs/:job/tasks/:task/mark: gives an unfinished task its outcome by hand. A repeat changes nothing.
 
 import { endedText } from "../../../core/jobs/mark.ts";
-import { blockingLoss } from "../../../core/losses/exposure.ts";
+import { blockingLoss } from "../../../core/lost-commits/exposure.ts";
 import { isLeftRunning } from "../../../core/settling/settled.ts";
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -54,7 +54,7 @@ function warningsOf(state: State, number: number, task: number): string[] {
   if (!isHeldBack) return [continuing];
   return [
     continuing,
-    "Acknowledging the loss starts the children, even if they ran in the lost span. First mark each one that has had its effect.",
+    "Acknowledging the lost commits starts the children, even if they ran in the lost span. First mark each one that has had its effect.",
   ];
 }
 

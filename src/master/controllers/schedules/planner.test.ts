@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { digest, renewDigestMemory } from "../../../core/digest.ts";
 import { taskOrigin } from "../../../core/steps/origin.ts";
-import { lossAt } from "../../../core/losses/losses.fixture.ts";
+import { lossAt } from "../../../core/lost-commits/lost-commits.fixture.ts";
 import type { State } from "../../../core/state.ts";
 import { refuse } from "../../../core/refusal.ts";
 import { limits } from "../../../protocol/limits.ts";

@@ -1,6 +1,6 @@
 // Reads the storage's identity before and after an election, so that no master leads on a copy unawares (X35).
 //
-// - The first read goes into the election, which opens a loss if it differs from the recorded identity.
+// - The first read goes into the election, which opens a commit loss if it differs from the recorded identity.
 // - The second read is needed because an election that is resent may land on a replica that was promoted meanwhile.
 //   Its winner then does not lead. The journal falls silent, and the next election opens the loss.
 // - A standby cannot vouch for a promoted replica, because the leader may have acknowledged batches that neither has.

@@ -2,7 +2,7 @@
 
 import { copyFile, mkdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
-import type { LossEvidence } from "../../../core/alerts/losses.ts";
+import type { LostCommitsEvidence } from "../../../core/alerts/lost-commits.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import { syncFolder, writeWhole } from "../../../lib/files/whole-file.ts";
@@ -46,7 +46,7 @@ export class OwnHistory {
   }
 
   /** The position of the last batch, with the time of its election if that is still in the history. */
-  async lastPosition(journalId: string): Promise<LossEvidence | undefined> {
+  async lastPosition(journalId: string): Promise<LostCommitsEvidence | undefined> {
     const last = await this.batch(this.last);
     if (last?.journalId !== journalId) return undefined;
     const { term, index } = last;

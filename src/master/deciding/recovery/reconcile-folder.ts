@@ -22,7 +22,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { agreedOn } from "../../storage/archive/agreed.ts";
 import { openArchive, type ArchiveFile } from "../../storage/archive/sqlite/sqlite-archive.ts";
-import { addLossEvidence } from "../../storage/disk/loss-evidence.ts";
+import { addLostCommitsEvidence } from "../../storage/disk/lost-commits-evidence.ts";
 import { isKeptName, listKept } from "../../storage/history/kept-snapshots.ts";
 import { recoverInstall } from "../../storage/install.ts";
 import { loadLatest } from "../../storage/snapshots/snapshot-state.ts";
@@ -54,11 +54,12 @@ export async function reconcileFolder(options: ReconcileOptions): Promise<Archiv
   const [newest] = await listSnapshots(join(dir, "snapshots"));
   const kept = (await listKept(join(dir, "history"))).at(-1);
   const had = Math.max(archive?.added ?? 0, history.last, newest?.index ?? 0, kept?.index ?? 0);
-  if (had > common && common > 0) await addLossEvidence(dir, { first: common + 1, index: had });
+  if (had > common && common > 0)
+    await addLostCommitsEvidence(dir, { first: common + 1, index: had });
   else if (had > common || history.last <= (await journal.trimmed())) {
-    // The journal no longer has the batches to compare, so only its elections can reveal a loss.
+    // The journal no longer has the batches to compare, so only its elections can reveal a commit loss.
     const last = await history.lastPosition(journalId);
-    if (last) await addLossEvidence(dir, last);
+    if (last) await addLostCommitsEvidence(dir, last);
   }
   if (had <= common) return archive;
   await archive?.[Symbol.asyncDispose]();

@@ -16,7 +16,7 @@ import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { FeatureLevels, StorageIdentity } from "../../../protocol/model/cluster.ts";
 import { encodeAtLevel } from "./codec.ts";
-import { entriesOfStorage } from "./loss-alert.ts";
+import { entriesOfStorage } from "./lost-commits-alert.ts";
 import { createDigestCheck, foldBatch, type DigestCheck } from "./replay.ts";
 
 export interface MasterIdentity {

@@ -20,7 +20,7 @@ import { alertKey } from "../../../core/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../display/schedule-text.ts";
 import { count, lasting, plural, shortId } from "../../../text/format.ts";
-import { lossHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/loss-text.ts";
 import type { StallLevel } from "../progress/stall-timers.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./check-owners.ts";
@@ -88,8 +88,8 @@ const byRestore: Stop = {
 
 const byLoss: Stop = {
   kind: "loss",
-  what: "does not run until a loss of batches is acknowledged.",
-  hint: lossHint,
+  what: "does not run until lost commits are acknowledged.",
+  hint: lostCommitsHint,
 };
 
 /** Returns a function that says why a schedule has stopped, if it has. */

@@ -3,7 +3,7 @@
 // or it is deleted (Q19), so no restart forgets it.
 
 import { jobNumbered } from "../../../core/invariants.ts";
-import { lossHidingRetry } from "../../../core/losses/exposure.ts";
+import { lossHidingRetry } from "../../../core/lost-commits/exposure.ts";
 import { overtakerOf } from "../../../core/settling/retried-undos.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { overdueUndos, type OverdueUndo } from "../../../core/undos/failing.ts";
@@ -58,7 +58,7 @@ function failedUndoAlert(state: State, { first: undo, undos, recoverable }: Fail
   const advice = end === "failed" && recoverable > 1 ? recovery(undo) : remedies(state, undo);
   const loss = lossHidingRetry(state, undo, undo.endedWall);
   const effect = loss
-    ? `but the loss at batch ${loss.batch} may hide a retry that has reversed its work, so check that first`
+    ? `but the lost commits at batch ${loss.batch} may hide a retry that has reversed its work, so check that first`
     : "so its work has not been reversed";
   const failures = `${isTerm("undoOf", original)} state:failed`;
   const fields = { about: task, hint, link, failures };

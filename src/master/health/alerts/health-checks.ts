@@ -21,7 +21,7 @@ import { checkDatabase } from "./check-database.ts";
 import { checkFailures } from "./check-failures.ts";
 import { checkKeys } from "./check-keys.ts";
 import { recordedByLeader } from "./check-leader.ts";
-import { checkLosses } from "./check-losses.ts";
+import { checkLostCommits } from "./check-lost-commits.ts";
 import { checkMemory } from "./check-memory.ts";
 import { checkOverdue } from "./check-overdue.ts";
 import { checkTokens } from "./check-owners.ts";
@@ -72,7 +72,7 @@ export function shownAlerts(master: Master, state: State, time: number): Alert[]
   // The compiler demands a row for each check of `runChecks`. The rows are shown in this order.
   const all: Record<keyof typeof found, Alert[]> & Record<string, Alert[]> = {
     leader: master.loop.leads ? checkJournal(master) : [warn(standsBy(master), null, "/masters")],
-    losses: checkLosses(state).slice(0, eachMax),
+    lostCommits: checkLostCommits(state).slice(0, eachMax),
     self: found.self,
     recordedByLeader: freshLeader(master)
       ? recordedByLeader(state, master.identity.id, Object.values(found).flat(), monitor.stopped)
@@ -126,7 +126,7 @@ function worstFew(alerts: readonly Alert[]): Alert[] {
 /** The alerts that the state alone shows, in the same order. */
 export function stateAlerts(state: State, time: number): Alert[] {
   return [
-    ...checkLosses(state).slice(0, eachMax),
+    ...checkLostCommits(state).slice(0, eachMax),
     ...checkWorkers(state, time),
     ...checkServicesInState(state, time),
     ...checkSchedules(state, state.wall).slice(0, eachMax),

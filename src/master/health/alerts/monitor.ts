@@ -15,7 +15,7 @@
 
 import type { State } from "../../../core/state.ts";
 import { hasRoomForAlert } from "../../../core/alerts/set-alert.ts";
-import { lossAlert, alertKey, type RecordedAlert } from "../../../core/alerts/alert.ts";
+import { lostCommitsAlert, alertKey, type RecordedAlert } from "../../../core/alerts/alert.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
@@ -196,7 +196,7 @@ export class AlertMonitor {
 
   #inherit({ alerts, leader }: State, now: number): void {
     for (const [key, alert] of alerts) {
-      if (alert.name === lossAlert) continue; // Only an acknowledgement ends it.
+      if (alert.name === lostCommitsAlert) continue; // Only an acknowledgement ends it.
       const tracked = this.#tracked.get(key);
       if (tracked) tracked.hasLasted = true;
       else {

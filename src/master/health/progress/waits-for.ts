@@ -28,7 +28,7 @@ import { taskState } from "../../../protocol/model.ts";
 import { groupsOf, capacityKey, type RecentProgress } from "./recent-progress.ts";
 import { firstFew, type Attempt } from "./inactivity.ts";
 import type { Graph, NodeStatus } from "./wait-graph.ts";
-import { blockingLoss } from "../../../core/losses/exposure.ts";
+import { blockingLoss } from "../../../core/lost-commits/exposure.ts";
 
 export type WorkNode =
   | { readonly kind: "attempt"; readonly job: Job; readonly attempt: Attempt }

@@ -39,10 +39,10 @@ import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { unpack } from "./pack.ts";
 import { forgetStore } from "../../../core/store/change.ts";
-import { addLoss } from "../../../core/losses/apply.ts";
-import { lossAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
+import { addLoss } from "../../../core/lost-commits/apply.ts";
+import { lostCommitsAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
 import { systemClock } from "../../../lib/clock.ts";
-import { lossHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/loss-text.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
 
 export interface RestoreOptions {
@@ -160,7 +160,15 @@ function alertOfRestore({ index, wall: fromWall }: State, untilWall: number): Re
   const about = String(index + 1);
   const text = `Changes made after ${sentenceTime(fromWall)} were lost: the cluster was restored from a backup.`;
   const facts = { witness: "skein restore", leader: "", fromWall, untilWall };
-  return { name: lossAlert, about, level: "bad", text, hint: lossHint, facts, since: untilWall };
+  return {
+    name: lostCommitsAlert,
+    about,
+    level: "bad",
+    text,
+    hint: lostCommitsHint,
+    facts,
+    since: untilWall,
+  };
 }
 
 function ownersOf({ jobs, schedules, hooks }: State): string[] {

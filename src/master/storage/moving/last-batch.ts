@@ -23,7 +23,7 @@ import { openHistory } from "../history/history.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import { reconcileFolder } from "../../deciding/recovery/reconcile-folder.ts";
-import { entriesOfStorage } from "../../deciding/state-machine/loss-alert.ts";
+import { entriesOfStorage } from "../../deciding/state-machine/lost-commits-alert.ts";
 import { StateMachine } from "../../deciding/state-machine/state-machine.ts";
 import { checkLoads, loadLatest, snapshotChunks } from "../snapshots/snapshot-state.ts";
 import { latestUsableFile, recentSnapshots } from "../snapshots/snapshots.ts";

@@ -117,9 +117,9 @@ function delayRows({ steps, task }: Flow, end: number): Row[] {
           }
         : {
             name: name || "Undo",
-            note: "held back by a loss",
+            note: "held back by lost commits",
             about:
-              "It may have run in batches that were lost, so it waits until the loss is acknowledged.",
+              "It may have run in batches that were lost, so it waits until the lost commits are acknowledged.",
           };
     return { key: `step delay ${index}`, kind: cause, ...words, ...span, isOpen };
   });

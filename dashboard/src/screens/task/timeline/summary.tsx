@@ -14,7 +14,7 @@ const phrases: Readonly<Record<Use, string>> = {
   backoff: "retrying (backoff and queue)",
   held: "held",
   parked: "parked",
-  loss: "held back by a loss",
+  loss: "held back by lost commits",
   handOver: "in hand-overs",
   delay: "delayed",
   blocked: "blocked or in the queue",

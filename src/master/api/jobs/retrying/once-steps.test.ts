@@ -123,7 +123,7 @@ describe("a job's own step", () => {
     expect(await retry(id)).toMatchObject(warningOf("has succeeded in them, with new keys"));
   });
 
-  test("a job that the acknowledgement of a loss did not list is retried only with force", async () => {
+  test("a job that the acknowledgement of lost commits did not list is retried only with force", async () => {
     await record(await submit("post"), start);
     const [older, plain] = [
       await failed(await submit("post")),
@@ -189,7 +189,7 @@ describe("a job's own step", () => {
     await lose();
     expect(await mark(parent)).toEqual([
       continues,
-      expect.stringContaining("Acknowledging the loss starts the children"),
+      expect.stringContaining("Acknowledging the lost commits starts the children"),
     ]);
     expect(await mark(child)).toBeUndefined();
   });

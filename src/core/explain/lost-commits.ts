@@ -1,13 +1,13 @@
-// The sentences about work that waits for the acknowledgement of a loss.
+// The sentences about work that waits for the acknowledgement of lost commits.
 
 import { listed } from "../../text/format.ts";
-import { blockingLoss, openLoss } from "../losses/exposure.ts";
-import { withheldOf, type Loss } from "../losses/loss.ts";
+import { blockingLoss, openLoss } from "../lost-commits/exposure.ts";
+import { withheldOf, type CommitLoss } from "../lost-commits/commit-loss.ts";
 import type { Job, State } from "../state.ts";
 
 /** Completes "It waits for …". */
-export function lossWaitText({ batch }: Loss): string {
-  return `the loss at batch ${batch} to be acknowledged with \`skein journal acknowledge\``;
+export function lostCommitsWaitText({ batch }: CommitLoss): string {
+  return `the lost commits at batch ${batch} to be acknowledged with \`skein journal acknowledge\``;
 }
 
 export function exposedText(state: State, job: Job): string | undefined {
@@ -19,12 +19,13 @@ export function withheldText(state: State, job: Job, task: number): string | und
   const steps = withheldOf(state, job.number, task)?.steps;
   if (!steps) return undefined;
   const loss = openLoss(state, job.spec.queue);
-  if (!loss) return "The loss that held it back is acknowledged, so it is about to continue.";
+  if (!loss)
+    return "The lost commits that held it back are acknowledged, so it is about to continue.";
   const names = listed(steps.slice(0, 5).map((name) => JSON.stringify(name)));
   const what = `Its \`once\` ${steps.length > 1 ? "steps" : "step"} ${names}`;
   return `${what} may have run for a job with the same id in batches that were lost. ${waitText(loss)}`;
 }
 
-function waitText(loss: Loss): string {
-  return `It waits for ${lossWaitText(loss)}, which counts toward no timeout.`;
+function waitText(loss: CommitLoss): string {
+  return `It waits for ${lostCommitsWaitText(loss)}, which counts toward no timeout.`;
 }

@@ -1,4 +1,4 @@
-// Identifies losses of batches, and remembers which ones an operator has acknowledged (X30).
+// Identifies commit losses, and remembers which ones an operator has acknowledged (X30).
 //
 // A journal that was replaced with an older copy continues with an election (masters/elections.ts), which is called
 // its fork here. Every witness of one loss leads to the same fork, however far the journal has grown since. So the
@@ -10,7 +10,7 @@ import { containsPosition } from "../masters/elections.ts";
 import { holdsBackAfterLoss } from "../masters/old-rules.ts";
 import type { Election, State } from "../state.ts";
 import type { RecordedAlert } from "./alert.ts";
-import { addLoss, updateLoss } from "../losses/apply.ts";
+import { addLoss, updateLoss } from "../lost-commits/apply.ts";
 
 /** A batch that a witness has seen. A master's files do not name the leader's incarnation. */
 interface SeenBatch extends Omit<JournalPosition, "incarnation"> {
@@ -23,13 +23,13 @@ interface MissingBatches {
   readonly index: number;
 }
 
-export type LossEvidence = SeenBatch | MissingBatches;
+export type LostCommitsEvidence = SeenBatch | MissingBatches;
 
 /**
  * Returns the fork that replaced the witness's batches, or undefined if the state shows no loss. The witness must
  * belong to this journal's id.
  */
-export function forkOf(state: State, seen: LossEvidence): Election | undefined {
+export function forkOf(state: State, seen: LostCommitsEvidence): Election | undefined {
   const earlier = state.elections.filter(({ index }) => index <= seen.index);
   if ("first" in seen) return earlier.find(({ index }) => index >= seen.first);
   const own = state.elections.find((election) => isTermOf(election, seen));
@@ -50,7 +50,7 @@ function isTermOf({ term, incarnation, wall }: Election, seen: SeenBatch): boole
   return wall === undefined || seen.electedWall === undefined || wall === seen.electedWall;
 }
 
-/** The fork of a loss's alert, unless more than `electionsMax` elections have followed it. */
+/** The fork of a commit loss's alert, unless more than `electionsMax` elections have followed it. */
 export function forkAt({ elections }: State, about: string): Election | undefined {
   return elections.find(({ index }) => String(index) === about);
 }
@@ -62,7 +62,7 @@ export function applyLoss(state: State, alert: RecordedAlert, effects: Effect[])
   const fork = forkAt(state, about);
   if (state.losses.known.some((loss) => loss.batch === batch))
     updateLoss(state, { batch, isAcknowledged }, effects);
-  // A loss that was recorded at an earlier level holds nothing back.
+  // A commit loss that was recorded at an earlier level holds nothing back.
   else if (holdsBackAfterLoss(state) && !fork?.loss && !isAcknowledged) addLoss(state, alert);
   if (!fork) return;
   const [witness, leader] = [String(facts["witness"]), String(facts["leader"])];

@@ -10,13 +10,13 @@ import { closeJob, openJob } from "../open-jobs.ts";
 import type { ScannedJob, State } from "../state.ts";
 import type { RecordedAlert } from "../alerts/alert.ts";
 import { holdsBack } from "./exposure.ts";
-import type { Loss, LossNarrowed } from "./loss.ts";
+import type { CommitLoss, LossNarrowed } from "./commit-loss.ts";
 
 /** Exposes all jobs so far to the loss that this alert describes. */
 export function addLoss(
   state: State,
   { about, facts, since }: RecordedAlert,
-  more?: Pick<Loss, "unreported">,
+  more?: Pick<CommitLoss, "unreported">,
 ): void {
   const { losses, nextJob } = state;
   const fromWall = Number(facts?.["fromWall"] ?? 0);
@@ -35,7 +35,7 @@ export function addLoss(
 /** Called when the alert of a known loss begins or ends. */
 export function updateLoss(
   state: State,
-  { batch, isAcknowledged }: Pick<Loss, "batch" | "isAcknowledged">,
+  { batch, isAcknowledged }: Pick<CommitLoss, "batch" | "isAcknowledged">,
   effects: Effect[],
 ): void {
   const when = isAcknowledged && { acknowledgedWall: state.wall };
@@ -54,7 +54,7 @@ export function applyLossNarrowed(state: State, entry: LossNarrowed, effects: Ef
   resume(state, effects);
 }
 
-function replace(state: State, batch: number, changed: (loss: Loss) => Loss): void {
+function replace(state: State, batch: number, changed: (loss: CommitLoss) => CommitLoss): void {
   setLosses(
     state,
     state.losses.known.map((loss) => (loss.batch === batch ? changed(loss) : loss)),
@@ -62,7 +62,7 @@ function replace(state: State, batch: number, changed: (loss: Loss) => Loss): vo
 }
 
 /** Visits all ready jobs once, so that placement never sees one that is held back. */
-function setLosses(state: State, known: readonly Loss[]): void {
+function setLosses(state: State, known: readonly CommitLoss[]): void {
   const { losses } = state;
   const isChanged = (job: ScannedJob) =>
     known.some((loss) => holdsBack(loss, job)) !==

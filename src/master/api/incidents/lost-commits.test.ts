@@ -6,7 +6,7 @@ import { lossAt } from "../../../core/losses/losses.fixture.ts";
 import { heldBackText } from "../../../display/loss-text.ts";
 import type { LossView } from "../../../protocol/past/incident-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { checkLosses } from "../../health/alerts/check-losses.ts";
+import { checkLostCommits } from "../../health/alerts/check-lost-commits.ts";
 import { ApiWorld, workerInfo } from "../api-world.fixture.ts";
 import { fail, viewOf } from "../jobs/flow-world.fixture.ts";
 
@@ -95,7 +95,7 @@ test("a job that a loss does not list is not retried until lost retries are rule
 
 test("the status suggests listing the jobs, because releasing them unchecked repeats their work", async () => {
   await lose();
-  expect(world.master.loop.peek(checkLosses)).toMatchObject([
+  expect(world.master.loop.peek(checkLostCommits)).toMatchObject([
     { hint: "skein journal acknowledge --dry-run" },
   ]);
 });

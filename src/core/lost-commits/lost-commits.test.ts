@@ -12,7 +12,7 @@ import { reconcile } from "../workers/reconcile.ts";
 import type { LossScope } from "./acknowledge.ts";
 import { addLoss } from "./apply.ts";
 import { blockingLoss, lossHidingRetry, mayLackStarts } from "./exposure.ts";
-import { lossAt } from "./losses.fixture.ts";
+import { lossAt } from "./lost-commits.fixture.ts";
 
 const start = { type: "started", name: "wire", value: "", mayWait: true } as const;
 const day = 86_400_000;

@@ -1,15 +1,15 @@
-// Decides the acknowledgement of a loss: for all queues, for one, or for the retries of ended jobs (X31).
+// Decides the acknowledgement of lost commits: for all queues, for one, or for the retries of ended jobs (X31).
 
 import { noteAsked, type Actor } from "../audit.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
-import { forkAt } from "../alerts/losses.ts";
-import { lossAlert, alertKey } from "../alerts/alert.ts";
+import { forkAt } from "../alerts/lost-commits.ts";
+import { lostCommitsAlert, alertKey } from "../alerts/alert.ts";
 import { emit, type Turn } from "../turn.ts";
-import { isOpenFor } from "./loss.ts";
-import { reportLosses } from "./withhold.ts";
+import { isOpenFor } from "./commit-loss.ts";
+import { reportLostCommits } from "./withhold.ts";
 
 export interface LossScope {
   /** The index of the first lost batch. */
@@ -30,11 +30,11 @@ export function acknowledgeLoss(
 ): Answer<{ batches: readonly number[] }> {
   const { queue = null, retries, actor } = request;
   const isPartial = retries || queue !== null;
-  const what = "acknowledging a part of a loss";
+  const what = "acknowledging a part of the lost commits";
   const tooOld = isPartial && checkLevel(turn.state, levelOf("lossNarrowed"), what);
   const found = tooOld || findLosses(turn.state, request);
   if (!found.ok) return found;
-  reportLosses(turn);
+  reportLostCommits(turn);
   const part = retries ? " for retries" : queue === null ? "" : ` for queue ${queue}`;
   for (const batch of found.batches) {
     const hasChanged = isPartial ? narrow(turn, batch, queue) : endAlert(turn, batch);
@@ -56,7 +56,7 @@ export function findLosses(
     });
   const { known } = state.losses;
   // An alert that began below level 11 has no loss.
-  const alerts = [...state.alerts.values()].filter(({ name }) => name === lossAlert);
+  const alerts = [...state.alerts.values()].filter(({ name }) => name === lostCommitsAlert);
   // A statement about retries often follows the acknowledgement, but says nothing about the spans of past losses.
   const latest = retries ? known.at(-1) : undefined;
   const batches = new Set([
@@ -68,8 +68,8 @@ export function findLosses(
   if (batch === "all") return { ok: true, batches: [...batches] };
   if (batches.has(batch) || forkAt(state, String(batch))?.loss?.isAcknowledged)
     return { ok: true, batches: [batch] };
-  return refuse("not_found", `No loss has been reported at batch ${batch}.`, {
-    hint: "`skein status` shows the losses that have not been acknowledged.",
+  return refuse("not_found", `No lost commits have been reported at batch ${batch}.`, {
+    hint: "`skein status` shows the lost commits that have not been acknowledged.",
   });
 }
 
@@ -81,7 +81,7 @@ function narrow(turn: Turn, batch: number, queue: string | null): boolean {
 }
 
 function endAlert(turn: Turn, batch: number): boolean {
-  const open = turn.state.alerts.get(alertKey({ name: lossAlert, about: String(batch) }));
+  const open = turn.state.alerts.get(alertKey({ name: lostCommitsAlert, about: String(batch) }));
   if (!open) return false;
   const facts = { ...open.facts, isAcknowledged: true };
   emit(turn, { kind: "troubleSet", v: 2, ...open, facts, until: Math.max(open.since, turn.wall) });

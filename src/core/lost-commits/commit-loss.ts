@@ -1,21 +1,21 @@
-// What the state knows about losses of batches (X31).
+// What the state knows about commit losses (X31).
 //
-// Like the elections, this is not part of the digest, and only decisions depend on it. So `skein restore` can add a loss
+// Like the elections, this is not part of the digest, and only decisions depend on it. So `skein restore` can add a commit loss
 // to a state of any level, and a leader holds jobs back at any level.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import type { RecordedAlert } from "../alerts/alert.ts";
 
-export interface Losses {
+export interface CommitLosses {
   /** Oldest first. An acknowledged loss stays, because its jobs still lack records. */
-  known: readonly Loss[];
+  known: readonly CommitLoss[];
   /** By `withheldKey`: the unfinished tasks that wait for an acknowledgement. */
   readonly withheld: Map<string, WithheldTask>;
-  /** Derived: the leader must check whether a loss needs its alert, or a task can continue. */
+  /** Derived: the leader must check whether a commit loss needs its alert, or a task can continue. */
   needsReview: boolean;
 }
 
-export interface Loss {
+export interface CommitLoss {
   /** The first lost batch. */
   readonly batch: number;
   /** The number of the first job that was created after the loss was recorded. */
@@ -34,7 +34,7 @@ export interface Loss {
   readonly unreported?: RecordedAlert;
 }
 
-/** Acknowledges a part of a loss. The end of its alert acknowledges it for all queues. */
+/** Acknowledges a part of a commit loss. The end of its alert acknowledges it for all queues. */
 export interface LossNarrowed {
   readonly kind: "lossNarrowed";
   readonly v: 1;
@@ -51,12 +51,12 @@ export interface WithheldTask {
 }
 
 /** When the loss was acknowledged for the queue, or Infinity if it has not been. */
-export function acknowledgedWallOf(loss: Loss, queue: string): number {
+export function acknowledgedWallOf(loss: CommitLoss, queue: string): number {
   const own = loss.queues?.find(({ name }) => name === queue);
   return own?.wall ?? loss.acknowledgedWall ?? Infinity;
 }
 
-export function isOpenFor(loss: Loss, queue: string): boolean {
+export function isOpenFor(loss: CommitLoss, queue: string): boolean {
   return !loss.isAcknowledged && acknowledgedWallOf(loss, queue) === Infinity;
 }
 
@@ -65,7 +65,7 @@ export function withheldKey(job: JobNumber, task: number): string {
 }
 
 export function withheldOf(
-  { losses: { withheld } }: { readonly losses: Losses },
+  { losses: { withheld } }: { readonly losses: CommitLosses },
   job: JobNumber,
   task: number,
 ): WithheldTask | undefined {

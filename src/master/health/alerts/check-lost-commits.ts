@@ -1,18 +1,18 @@
-// Describes a loss of batches (X30). Unlike other alerts, it is not found again each second: an election or
-// loss-watch.ts begins it, and only an acknowledgement ends it.
+// Describes a commit loss (X30). Unlike other alerts, it is not found again each second: an election or
+// lost-commits-watch.ts begins it, and only an acknowledgement ends it.
 
 import type { State } from "../../../core/state.ts";
-import { lossAlert } from "../../../core/alerts/alert.ts";
+import { lostCommitsAlert } from "../../../core/alerts/alert.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { lossHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/loss-text.ts";
 import { listed } from "../../../text/format.ts";
 import { bad } from "./raise.ts";
 
-export function checkLosses(state: State): Alert[] {
-  const open = [...state.alerts.values()].filter(({ name }) => name === lossAlert);
-  const advice = `List the jobs with \`${lossHint}\`, reconcile that span, and then run \`skein journal acknowledge\`.`;
+export function checkLostCommits(state: State): Alert[] {
+  const open = [...state.alerts.values()].filter(({ name }) => name === lostCommitsAlert);
+  const advice = `List the jobs with \`${lostCommitsHint}\`, reconcile that span, and then run \`skein journal acknowledge\`.`;
   return open.map(({ about, text }) => ({
-    ...bad(`${text}${holdText(state, about)} ${advice}`, lossHint),
+    ...bad(`${text}${holdText(state, about)} ${advice}`, lostCommitsHint),
     loss: Number(about),
   }));
 }

@@ -1,18 +1,18 @@
-// Decides what a loss holds back. A job is exposed to it if its work may have run in the lost batches (X31).
+// Decides what a commit loss holds back. A job is exposed to it if its work may have run in the lost batches (X31).
 //
-// Every job that exists when a loss is recorded is exposed, so its number is enough. A later job that continues or
+// Every job that exists when a commit loss is recorded is exposed, so its number is enough. A later job that continues or
 // repeats such work gets `datesFrom`, which takes the place of its number.
 
 import type { JobSpec } from "../../protocol/model.ts";
 import type { AttemptName } from "../flows/flow.ts";
 import { idAbove } from "../settling/settled.ts";
 import type { Job, State } from "../state.ts";
-import { acknowledgedWallOf, isOpenFor, withheldOf, type Loss } from "./loss.ts";
+import { acknowledgedWallOf, isOpenFor, withheldOf, type CommitLoss } from "./commit-loss.ts";
 
 type Dated = Pick<Job, "number" | "spec">;
 type Named = Dated & Pick<Job, "callerId">;
 
-export function isExposed(job: Dated, loss: Loss): boolean {
+export function isExposed(job: Dated, loss: CommitLoss): boolean {
   return dateOf(job) < loss.nextJob;
 }
 
@@ -21,18 +21,18 @@ function dateOf({ number, spec }: Dated): number {
 }
 
 /** A service is not held back, because it has no work of its own to repeat. */
-export function holdsBack(loss: Loss, job: Dated): boolean {
+export function holdsBack(loss: CommitLoss, job: Dated): boolean {
   if (loss.isAcknowledged || !isExposed(job, loss)) return false;
   return !job.spec.serves && isOpenFor(loss, job.spec.queue);
 }
 
 /** The oldest loss that keeps the job from getting attempts. */
-export function blockingLoss({ losses: { known } }: State, job: Dated): Loss | undefined {
+export function blockingLoss({ losses: { known } }: State, job: Dated): CommitLoss | undefined {
   return known.length === 0 ? undefined : known.find((loss) => holdsBack(loss, job));
 }
 
 /** The oldest loss that keeps any job of the queue from beginning a `once` step, because it may have forgotten the job's id. */
-export function openLoss({ losses }: State, queue: string): Loss | undefined {
+export function openLoss({ losses }: State, queue: string): CommitLoss | undefined {
   return losses.known.find((loss) => isOpenFor(loss, queue));
 }
 
@@ -40,23 +40,27 @@ export function openLoss({ losses }: State, queue: string): Loss | undefined {
  * Whether an operator must check the job before acknowledging the loss. That includes every new job with a caller's id,
  * which the lost span may have had too. If it is still delayed or blocked, its `once` steps come after the acknowledgement.
  */
-export function needsCheck(loss: Loss, job: Named, hasWithheldStep: boolean): boolean {
+export function needsCheck(loss: CommitLoss, job: Named, hasWithheldStep: boolean): boolean {
   const mayRepeat = hasWithheldStep || job.callerId !== "";
   return mayRepeat ? isOpenFor(loss, job.spec.queue) : holdsBack(loss, job);
 }
 
 /** Whether the task is on the list of any loss. */
-export function waitsForLoss(state: State, job: Named, task: number): boolean {
+export function waitsForLostCommits(state: State, job: Named, task: number): boolean {
   const isWithheld = withheldOf(state, job.number, task) !== undefined;
   return state.losses.known.some((loss) => needsCheck(loss, job, isWithheld));
 }
 
 /** The oldest loss that holds back a schedule or a hook, given when it was set and the queue of its jobs. */
-export function lossAfter({ losses }: State, setWall: number, queue: string): Loss | undefined {
+export function lossAfter(
+  { losses }: State,
+  setWall: number,
+  queue: string,
+): CommitLoss | undefined {
   return losses.known.find((loss) => setWall <= loss.untilWall && isOpenFor(loss, queue));
 }
 
-/** When the job was last released from a loss: 0 if it never was held back, and Infinity if it still is. */
+/** When the job was last released from a commit loss: 0 if it never was held back, and Infinity if it still is. */
 export function releasedWallOf({ losses }: State, job: Dated): number {
   const own = losses.known.filter((loss) => isExposed(job, loss));
   return Math.max(0, ...own.map((loss) => acknowledgedWallOf(loss, job.spec.queue)));
@@ -75,7 +79,11 @@ export function mayLackStarts({ losses }: State, job: Job): boolean {
  * The loss that may have had a run of this ended job, which it does not list. That includes an open loss: it would hold the
  * retry back, but release it with the jobs that the operator had checked before.
  */
-export function lossHidingRetry(state: State, job: Dated, endedWall: number): Loss | undefined {
+export function lossHidingRetry(
+  state: State,
+  job: Dated,
+  endedWall: number,
+): CommitLoss | undefined {
   return state.losses.known.find((loss) => {
     if (!isExposed(job, loss)) return false;
     // A job that was cancelled while it was held back needed no retry to run in the lost span.

@@ -5,8 +5,8 @@ import { openTurn } from "../machine.ts";
 import { positionOf } from "../masters/elections.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { emit } from "../turn.ts";
-import { forkAt, forkOf } from "./losses.ts";
-import { lossAlert } from "./alert.ts";
+import { forkAt, forkOf } from "./lost-commits.ts";
+import { lostCommitsAlert } from "./alert.ts";
 
 /** One branch of a journal. All branches share a clock, which advances with every batch. */
 class Branch {
@@ -44,7 +44,7 @@ class Branch {
 
   setLoss(batch: number, until: number | null = null, leader = "") {
     const words = { level: "bad", text: "Lost.", hint: null, since: 1 } as const;
-    const alert = { name: lossAlert, about: String(batch), ...words, facts: { leader } };
+    const alert = { name: lostCommitsAlert, about: String(batch), ...words, facts: { leader } };
     return this.cluster.ask({ kind: "setAlert", alert, until });
   }
 }

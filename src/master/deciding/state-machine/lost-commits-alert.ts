@@ -1,13 +1,13 @@
-// Writes the alert of a loss, whether a witness reports it (X30) or an election finds another storage (X35).
+// Writes the alert of a commit loss, whether a witness reports it (X30) or an election finds another storage (X35).
 
 import type { Entry } from "../../../core/entry.ts";
 import { changedParts, storageEntries } from "../../../core/masters/storage.ts";
 import type { Election, State } from "../../../core/state.ts";
-import { lossAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
+import { lostCommitsAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import type { StorageIdentity } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
-import { lossHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/loss-text.ts";
 
 const copied = "the data directory was copied, restored or moved to another disk";
 
@@ -25,7 +25,7 @@ const causes: Readonly<Record<string, string>> = {
 };
 
 /** The span runs from the last batch that survived to the fork, so it is the same for every witness. */
-export function alertOfLoss(
+export function alertOfLostCommits(
   { elections }: State,
   fork: Election,
   { witness, leader }: Pick<FactsOf["BatchesLost"], "witness" | "leader">,
@@ -65,6 +65,6 @@ function alertAt(
   const end = sentenceTime(Math.ceil(untilWall / 1_000) * 1_000);
   const span =
     fromWall === undefined ? `before ${end}` : `between ${sentenceTime(fromWall)} and ${end}`;
-  const [text, hint] = [`Changes made ${span} ${verdict}.`, lossHint];
-  return { name: lossAlert, about: String(batch), level: "bad", text, hint, facts, since };
+  const [text, hint] = [`Changes made ${span} ${verdict}.`, lostCommitsHint];
+  return { name: lostCommitsAlert, about: String(batch), level: "bad", text, hint, facts, since };
 }

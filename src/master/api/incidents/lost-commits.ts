@@ -1,10 +1,10 @@
-// GET /v1/losses/:batch lists the jobs that a loss holds back, and POST …/acknowledge releases them (X31).
+// GET /v1/losses/:batch lists the jobs that a commit loss holds back, and POST …/acknowledge releases them (X31).
 
 import { isHookJob } from "../../../core/hooks/fire.ts";
 import { labelsOf } from "../../../core/jobs/kinds.ts";
-import { findLosses } from "../../../core/losses/acknowledge.ts";
-import { holdsBack, needsCheck } from "../../../core/losses/exposure.ts";
-import { withheldOf, type Loss } from "../../../core/losses/loss.ts";
+import { findLosses } from "../../../core/lost-commits/acknowledge.ts";
+import { holdsBack, needsCheck } from "../../../core/lost-commits/exposure.ts";
+import { withheldOf, type CommitLoss } from "../../../core/lost-commits/commit-loss.ts";
 import { isPacked, wholeJob } from "../../../core/packing/scanned.ts";
 import { idAbove } from "../../../core/settling/settled.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
@@ -22,7 +22,10 @@ const pageSize = 1_000;
 
 type Item = LossView["items"][number];
 
-export async function handleLoss(context: ApiContext, call: Call<"loss">): Promise<LossView> {
+export async function handleLostCommits(
+  context: ApiContext,
+  call: Call<"loss">,
+): Promise<LossView> {
   const page = await heldBack(context, call);
   const items: Item[] = [];
   for (const { trigger, ...item } of page.items)
@@ -47,11 +50,11 @@ function heldBack({ master }: ApiContext, { params, query: { after = 0, queue } 
   });
 }
 
-function itemOf(state: State, job: ScannedJob, losses: readonly Loss[]) {
+function itemOf(state: State, job: ScannedJob, losses: readonly CommitLoss[]) {
   const { queue } = job.kind.spec;
   const tasks = isPacked(job) ? [0] : Array.from(allSteps(job), ({ task }) => task);
   const steps = tasks.flatMap((task) => withheldOf(state, job.number, task)?.steps ?? []);
-  const waitsFor = (loss: Loss) => needsCheck(loss, job, steps.length > 0);
+  const waitsFor = (loss: CommitLoss) => needsCheck(loss, job, steps.length > 0);
   if (!losses.some(waitsFor)) return undefined;
   const others = state.losses.known.filter((loss) => !losses.includes(loss) && waitsFor(loss));
   const ancestor = namedAncestorOf(state, job);
@@ -90,7 +93,7 @@ function namesOf({ id, spec, callerId }: ScannedJob) {
   return { id, task: spec.task, ...(callerId !== "" && { callerId }) };
 }
 
-export async function handleAcknowledgeLoss(
+export async function handleAcknowledgeLostCommits(
   { master }: ApiContext,
   { bearer, params: { batch }, body }: Call<"acknowledgeLoss">,
 ): Promise<RouteResponse<"acknowledgeLoss">> {

@@ -1,11 +1,11 @@
-// Keeps the running attempts of a queue from beginning steps with `once` during a loss, and wakes them afterward (X31).
+// Keeps the running attempts of a queue from beginning steps with `once` during a commit loss, and wakes them afterward (X31).
 //
 // The leader records `withheld` in place of `started`, and the slot then treats the step like a wait. A member of a gang
 // cannot wait. So its request is refused with `archive_gone`, which ends its attempt without a charge.
 
 import { isRelease, isStart, releaseRecord } from "../../protocol/model/steps.ts";
 import type { StepAsk, StepRecord } from "../../protocol/model/steps.ts";
-import { lossWaitText } from "../explain/losses.ts";
+import { lostCommitsWaitText } from "../explain/lost-commits.ts";
 import { present } from "../invariants.ts";
 import { unpackLimit } from "../packing/spill.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
@@ -14,7 +14,7 @@ import { noteWithheld } from "../steps/once.ts";
 import type { StepsAdded } from "../steps/steps.ts";
 import { emit, type Turn } from "../turn.ts";
 import { openLoss } from "./exposure.ts";
-import { withheldKey, withheldOf, type Loss } from "./loss.ts";
+import { withheldKey, withheldOf, type CommitLoss } from "./commit-loss.ts";
 
 const releasesPerTurn = 1_000;
 
@@ -43,8 +43,8 @@ function record(turn: Turn, job: number, task: number, records: readonly StepRec
   emit(turn, { kind: "stepsAdded", v: 4, job, task, records, ...unasked });
 }
 
-export function refusalFor(loss: Loss): Refusal {
-  return refuse("archive_gone", `The task waits for ${lossWaitText(loss)}.`, {
+export function refusalFor(loss: CommitLoss): Refusal {
+  return refuse("archive_gone", `The task waits for ${lostCommitsWaitText(loss)}.`, {
     hint: "It continues automatically afterward.",
   });
 }
@@ -61,10 +61,10 @@ export function foldWithheld(state: State, job: Job, { task, records }: StepsAdd
 }
 
 /** Begins the alert of `skein restore`, and wakes the tasks whose queues have been acknowledged. */
-export function reviewLosses(turn: Turn): void {
+export function reviewLostCommits(turn: Turn): void {
   const { state } = turn;
   const { losses } = state;
-  reportLosses(turn);
+  reportLostCommits(turn);
   let left = releasesPerTurn;
   const unpackedMax = unpackLimit(state.packing);
   for (const { job, task } of losses.withheld.values()) {
@@ -75,7 +75,7 @@ export function reviewLosses(turn: Turn): void {
   losses.needsReview = false;
 }
 
-export function reportLosses(turn: Turn): void {
+export function reportLostCommits(turn: Turn): void {
   for (const { unreported } of turn.state.losses.known)
     if (unreported)
       emit(turn, { kind: "troubleSet", v: 2, ...unreported, since: turn.wall, until: null });

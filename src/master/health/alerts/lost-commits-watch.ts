@@ -9,8 +9,8 @@
 import { positionOf } from "../../../core/masters/elections.ts";
 import type { Answer } from "../../../core/refusal.ts";
 import type { Election, State } from "../../../core/state.ts";
-import { forkOf, type LossEvidence } from "../../../core/alerts/losses.ts";
-import { lossAlert, alertKey } from "../../../core/alerts/alert.ts";
+import { forkOf, type LostCommitsEvidence } from "../../../core/alerts/lost-commits.ts";
+import { lostCommitsAlert, alertKey } from "../../../core/alerts/alert.ts";
 import { JournalHalt } from "../../../journal/halt.ts";
 import type { Database } from "../../../journal/postgres/database.ts";
 import { deleteMemo, readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
@@ -18,12 +18,15 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
-import { readLossEvidence, removeLossEvidence } from "../../storage/disk/loss-evidence.ts";
-import { alertOfLoss } from "../../deciding/state-machine/loss-alert.ts";
+import {
+  readLostCommitsEvidence,
+  removeLostCommitsEvidence,
+} from "../../storage/disk/lost-commits-evidence.ts";
+import { alertOfLostCommits } from "../../deciding/state-machine/lost-commits-alert.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 
-export interface LossPorts {
+export interface LostCommitsPorts {
   readonly clock: Clock;
   readonly log: Log;
   readonly loop: Loop;
@@ -34,9 +37,9 @@ export interface LossPorts {
   readonly live: () => readonly Standby[];
 }
 
-interface LossReport {
+interface LostCommitsReport {
   readonly witness: string;
-  readonly evidence: LossEvidence;
+  readonly evidence: LostCommitsEvidence;
 }
 
 /** A master that halts waits this long for its memo. */
@@ -44,28 +47,32 @@ const memoMs = 2_000;
 /** A batch that the journal refuses makes the master rebuild its state, so retries are rare. */
 const retryMs = 15_000;
 
-export class LossWatch {
-  /** The first batch of a loss that this standby knows of, and that the journal has not recorded. */
+export class LostCommitsWatch {
+  /** The first batch of a commit loss that this standby knows of, and that the journal has not recorded. */
   offered: number | undefined;
-  readonly #ports: LossPorts;
+  readonly #ports: LostCommitsPorts;
   /** Each has the function that discards its stored copy. */
-  readonly #pending = new Map<LossReport, (() => Promise<void>) | undefined>();
+  readonly #pending = new Map<LostCommitsReport, (() => Promise<void>) | undefined>();
   readonly #memoPrefix: string;
   #retryAt = 0;
   #memosTerm = 0;
 
-  constructor(ports: LossPorts) {
+  constructor(ports: LostCommitsPorts) {
     this.#ports = ports;
     this.#memoPrefix = ports.loop.peek(({ journalId }) => `lost-batches-${journalId}-`);
-    const stored = readLossEvidence(ports.dir).map((evidence) => this.#own(evidence));
+    const stored = readLostCommitsEvidence(ports.dir).map((evidence) => this.#own(evidence));
     const discard = async () => {
-      if (!stored.some((one) => this.#pending.has(one))) await removeLossEvidence(ports.dir);
+      if (!stored.some((one) => this.#pending.has(one))) await removeLostCommitsEvidence(ports.dir);
     };
     for (const lossReport of stored) this.#pending.set(lossReport, discard);
   }
 
   /** Calls `done` once a new loss is durable, and immediately if there is none. Call it only on a leader. */
-  report(witness: string, evidence: LossEvidence, done: (answer: Answer) => void = () => {}): void {
+  report(
+    witness: string,
+    evidence: LostCommitsEvidence,
+    done: (answer: Answer) => void = () => {},
+  ): void {
     const fork = this.#ports.loop.peek((state) => forkOf(state, evidence));
     if (!fork || fork.loss) return done({ ok: true });
     const leader = ("incarnation" in evidence && evidence.incarnation?.slice(0, 64)) || "";
@@ -75,7 +82,7 @@ export class LossWatch {
   /** Is called once per second. */
   poll(state: State): void {
     const { clock, loop } = this.#ports;
-    // On a leader, the batch that records a loss must be durable before its evidence is discarded.
+    // On a leader, the batch that records a commit loss must be durable before its evidence is discarded.
     if (loop.durableIndex >= state.index) this.#discardSettled(state);
     if (!loop.leads) return this.#offer(state);
     if (clock.now() < this.#retryAt) return;
@@ -83,7 +90,7 @@ export class LossWatch {
     // In a stored journal, a leader of 0.9.0 may have ended these.
     for (const fork of state.elections) {
       if (!fork.loss || fork.loss.isAcknowledged) continue;
-      const key = alertKey({ name: lossAlert, about: String(fork.index) });
+      const key = alertKey({ name: lostCommitsAlert, about: String(fork.index) });
       if (!state.alerts.has(key)) this.#begin(fork, fork.loss);
     }
   }
@@ -109,7 +116,7 @@ export class LossWatch {
     }
   }
 
-  *#reports(): Iterable<LossReport> {
+  *#reports(): Iterable<LostCommitsReport> {
     yield* this.#pending.keys();
     for (const { id, lost } of this.#ports.live())
       if (lost !== undefined)
@@ -123,7 +130,7 @@ export class LossWatch {
     for (const [name, text] of memos) {
       // The cast is safe, because only `#writeMemo` writes these rows.
       if (name.startsWith(this.#memoPrefix))
-        this.#pending.set(JSON.parse(text) as LossReport, () => deleteMemo(database, name));
+        this.#pending.set(JSON.parse(text) as LostCommitsReport, () => deleteMemo(database, name));
     }
   }
 
@@ -150,7 +157,9 @@ export class LossWatch {
     done?: (answer: Answer) => void,
   ): void {
     const { clock, loop } = this.#ports;
-    const alert = loop.peek((state) => alertOfLoss(state, fork, facts, Math.floor(clock.wall())));
+    const alert = loop.peek((state) =>
+      alertOfLostCommits(state, fork, facts, Math.floor(clock.wall())),
+    );
     loop.request({ kind: "setAlert", alert, until: null }, 1_024, (answer) => {
       if (!answer.ok) this.#retryAt = clock.now() + retryMs;
       done?.(answer);
@@ -178,7 +187,7 @@ export class LossWatch {
     this.offered = undefined;
   }
 
-  async #writeMemo(lossReport: LossReport): Promise<void> {
+  async #writeMemo(lossReport: LostCommitsReport): Promise<void> {
     const { database, log } = this.#ports;
     if (!database) return;
     const name = this.#memoPrefix + lossReport.evidence.index;
@@ -187,13 +196,13 @@ export class LossWatch {
     );
   }
 
-  #position(): LossReport | undefined {
+  #position(): LostCommitsReport | undefined {
     const { loop } = this.#ports;
     const position = loop.peek(positionOf);
     return position ? this.#own({ ...position, index: loop.durableIndex }) : undefined;
   }
 
-  #own(evidence: LossEvidence): LossReport {
+  #own(evidence: LostCommitsEvidence): LostCommitsReport {
     return { witness: `master ${this.#ports.own}`, evidence };
   }
 }
