@@ -17,7 +17,7 @@ import "./style/jobs.css";
 import "./style/timeline.css";
 import "./style/schedules.css";
 import "./style/services.css";
-import "./style/past.css";
+import "./style/point-in-time.css";
 import "./style/apps.css";
 
 applyTheme(currentTheme());

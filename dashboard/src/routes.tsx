@@ -1,4 +1,4 @@
-// Maps URLs to screens. A screen's filter and open tab are part of its URL, and so is the moment that it shows.
+// Maps URLs to screens. A screen's filter and open tab are part of its URL, and so is the point in time that it shows.
 
 import {
   createRootRoute,
@@ -9,7 +9,7 @@ import {
 } from "@tanstack/react-router";
 import { parseSearch, stringifySearch } from "./api/address.ts";
 import { typedFilter } from "./api/filter.ts";
-import { useIsPast, whenIn } from "./api/moment.ts";
+import { useIsHistorical, whenIn } from "./api/point-in-time.ts";
 import { isMounted, mountedAddresses } from "./api/mount.ts";
 import { Apps } from "./screens/apps/apps.tsx";
 import { Data } from "./screens/data/data.tsx";
@@ -21,7 +21,7 @@ import { Jobs } from "./screens/jobs/jobs.tsx";
 import { Login } from "./screens/login.tsx";
 import { Masters } from "./screens/masters.tsx";
 import { Overview } from "./screens/overview.tsx";
-import { PastOverview } from "./screens/past-overview.tsx";
+import { HistoricalOverview } from "./screens/historical-overview.tsx";
 import { Queues } from "./screens/queues/queues.tsx";
 import { Schedules } from "./screens/schedules/schedules.tsx";
 import { Service } from "./screens/services/service.tsx";
@@ -48,7 +48,7 @@ function NotHere() {
 }
 
 function Home() {
-  return useIsPast() ? <PastOverview /> : <Overview />;
+  return useIsHistorical() ? <HistoricalOverview /> : <Overview />;
 }
 
 type When = string | number | undefined;
@@ -63,10 +63,10 @@ const root = createRootRoute({
 const screen = <Path extends string>(
   path: Path,
   component: () => React.ReactNode,
-  noPast?: string,
-) => createRoute({ getParentRoute: () => root, path, component, staticData: { noPast } });
+  noHistory?: string,
+) => createRoute({ getParentRoute: () => root, path, component, staticData: { noHistory } });
 
-const noPast = {
+const noHistory = {
   apps: "The list of apps has no history. The Workers screen shows which workers were running at this time.",
   data: "Only the running masters and workers know where a file's copies are stored.",
   masters:
@@ -100,7 +100,7 @@ const events = createRoute({
   path: "/events",
   validateSearch: filterOf,
   component: Events,
-  staticData: { noPast: noPast.events },
+  staticData: { noHistory: noHistory.events },
 });
 const report = createRoute({
   getParentRoute: () => root,
@@ -110,7 +110,7 @@ const report = createRoute({
     until: whenIn(search["until"]),
   }),
   component: SpanReport,
-  staticData: { noPast: noPast.incidents },
+  staticData: { noHistory: noHistory.incidents },
 });
 
 export const router = createRouter({
@@ -120,20 +120,20 @@ export const router = createRouter({
     jobs,
     job,
     screen("/jobs/$job/$task", Task),
-    screen("/apps", Apps, noPast.apps),
-    screen("/apps/$app", Apps, noPast.apps),
+    screen("/apps", Apps, noHistory.apps),
+    screen("/apps/$app", Apps, noHistory.apps),
     screen("/schedules", Schedules),
     screen("/services", Services),
     screen("/services/$service", Service),
     screen("/workers", Workers),
     screen("/workers/$worker", Worker),
     screen("/queues", Queues),
-    screen("/data", Data, noPast.data),
-    screen("/masters", Masters, noPast.masters),
+    screen("/data", Data, noHistory.data),
+    screen("/masters", Masters, noHistory.masters),
     events,
-    screen("/incidents", Incidents, noPast.incidents),
+    screen("/incidents", Incidents, noHistory.incidents),
     report,
-    screen("/incidents/$incident", IncidentReport, noPast.incidents),
+    screen("/incidents/$incident", IncidentReport, noHistory.incidents),
   ]),
   parseSearch,
   stringifySearch,
@@ -148,7 +148,7 @@ declare module "@tanstack/react-router" {
     router: typeof router;
   }
   interface StaticDataRouteOption {
-    /** Why the screen cannot be shown for a moment, if it cannot. */
-    noPast?: string | undefined;
+    /** Why the screen cannot be shown for a point in time, if it cannot. */
+    noHistory?: string | undefined;
   }
 }

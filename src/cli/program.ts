@@ -212,12 +212,12 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     {
       name: "incident",
       summary: "list incidents, or report on one",
-      load: async () => (await import("./commands/past/incident.ts")).defineIncident,
+      load: async () => (await import("./commands/point-in-time/incident.ts")).defineIncident,
     },
     {
       name: "what-if",
       summary: "simulate a past workload with different workers or queues",
-      load: async () => (await import("./commands/past/what-if.ts")).defineWhatIf,
+      load: async () => (await import("./commands/point-in-time/what-if.ts")).defineWhatIf,
     },
     {
       name: "doctor",
@@ -227,7 +227,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     {
       name: "drill",
       summary: "test that the cluster survives a failure, without affecting other work",
-      load: async () => (await import("./commands/past/drill.ts")).defineDrill,
+      load: async () => (await import("./commands/point-in-time/drill.ts")).defineDrill,
     },
   ],
   "Back up and restore:": [

@@ -59,7 +59,7 @@ export interface LogsOptions extends CallOptions {
   readonly unmasked?: boolean | undefined;
 }
 
-/** A moment: a Date, a time in ISO 8601 with an offset, or the id of an event. */
+/** A point in time: a Date, a time in ISO 8601 with an offset, or the id of an event. */
 export type At = Date | string;
 
 export interface WhyOptions extends CallOptions {

@@ -12,7 +12,7 @@ import {
   type Names,
   type Signatures,
 } from "../options/checker/signature.ts";
-import { isMomentRoute } from "../protocol/past/as-of.ts";
+import { isPointInTimeRoute } from "../protocol/point-in-time/as-of.ts";
 import type { PresentClient, WrittenMethod } from "./client.ts";
 import type { LinesSubmit } from "./job-calls.ts";
 import { layouts, type MethodLayout } from "./route-methods.ts";
@@ -148,6 +148,6 @@ const signatures: AnySignatures = {
 function signatureOf(name: string, { endpoint, params, input }: MethodLayout): AnyShape[] {
   const shapes: AnyShape[] = params.map(() => "scalar");
   if (input) shapes.push(input === "body" ? "json" : names(...(endpoint.query ?? [])));
-  const options = isMomentRoute(name) ? read : call;
+  const options = isPointInTimeRoute(name) ? read : call;
   return [...shapes, endpoint.isLongPoll ? { ...options, waitMs: true } : options];
 }

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 
-test("the process of the past loads no server, no database and nothing that wires a master", async () => {
+test("the point-in-time process loads no server, no database and nothing that wires a master", async () => {
   const { metafile } = await build({
     entryPoints: [fileURLToPath(new URL("./past-main.ts", import.meta.url))],
     bundle: true,

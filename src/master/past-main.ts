@@ -3,42 +3,47 @@
 import { digestOf } from "../core/digest.ts";
 import { asError } from "../lib/as-error.ts";
 import { SkeinError, toProblem } from "../protocol/errors.ts";
-import { readMoment } from "./api/past/read-moment.ts";
+import { readHistoricalState } from "./api/point-in-time/read-state.ts";
 import { countSpan } from "./health/incidents/tally.ts";
-import { Moments } from "./past/moments.ts";
-import type { PastQuery, QuestionName, Questions, Replied } from "./past/questions.ts";
-import { explainWait } from "./past/waited.ts";
+import { HistoricalStates } from "./point-in-time/historical-states.ts";
+import type {
+  PointInTimeQuery,
+  QuestionName,
+  Questions,
+  Replied,
+} from "./point-in-time/questions.ts";
+import { explainWait } from "./point-in-time/waited.ts";
 import { SpillFailure } from "./storage/spill/spill-failure.ts";
 
 type Answers = {
   readonly [Name in QuestionName]: (
-    moments: Moments,
+    states: HistoricalStates,
     input: Questions[Name]["input"],
   ) => Promise<Questions[Name]["answer"]>;
 };
 
 const answers: Answers = {
   span: countSpan,
-  read: readMoment,
+  read: readHistoricalState,
   // Import this lazily, so that other queries do not have to load the placement code.
-  whatIf: async (moments, input) =>
-    (await import("./past/replay/what-if.ts")).whatIf(moments, input),
+  whatIf: async (states, input) =>
+    (await import("./point-in-time/replay/what-if.ts")).whatIf(states, input),
   waited: explainWait,
-  async moment(moments, when) {
-    const { state, asOf } = await moments.at(when);
+  async moment(states, when) {
+    const { state, asOf } = await states.at(when);
     return { asOf, digest: digestOf(state) };
   },
 };
 
-let moments: Moments | undefined;
+let states: HistoricalStates | undefined;
 
-async function reply<Name extends QuestionName>(asked: PastQuery<Name>): Promise<Replied> {
+async function reply<Name extends QuestionName>(asked: PointInTimeQuery<Name>): Promise<Replied> {
   try {
-    moments ??= new Moments(asked.owner);
-    await moments.refresh(asked.present);
-    return { answer: await answers[asked.name](moments, asked.input) };
+    states ??= new HistoricalStates(asked.owner);
+    await states.refresh(asked.present);
+    return { answer: await answers[asked.name](states, asked.input) };
   } catch (error) {
-    if (error instanceof SpillFailure) moments = undefined;
+    if (error instanceof SpillFailure) states = undefined;
     if (error instanceof SkeinError) return { problem: toProblem(error) };
     const message = `Failed to read the history: ${asError(error).message}`;
     return { problem: toProblem(new SkeinError("internal", message)) };
@@ -48,7 +53,7 @@ async function reply<Name extends QuestionName>(asked: PastQuery<Name>): Promise
 process.title = "skein past";
 process.on(
   "message",
-  (asked: PastQuery) => void reply(asked).then((replied) => process.send?.(replied)),
+  (asked: PointInTimeQuery) => void reply(asked).then((replied) => process.send?.(replied)),
 );
 // The master has died.
 process.on("disconnect", () => process.exit());

@@ -22,7 +22,7 @@ export interface AlertDefinition {
   readonly rule?: "warning" | "critical";
   /** A restart or a short pause can cause it, so it is recorded after `alertGraceMs` instead of `alertAfterMs`. */
   readonly hasGrace?: true;
-  /** The state alone shows it, so a standby and a query of the past evaluate it instead of repeating its record. */
+  /** The state alone shows it, so a standby and a point-in-time query evaluate it instead of repeating its record. */
   readonly isOfState?: true;
   /** It keeps tasks waiting. With any other alert, a backlog is normal (X13). */
   readonly blocksTasks?: true;

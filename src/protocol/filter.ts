@@ -25,7 +25,7 @@ import {
 import { limits } from "./limits.ts";
 import { nearest } from "../text/format.ts";
 
-export type Term = IsTerm | MomentTerm;
+export type Term = IsTerm | TimeTerm;
 export interface IsTerm {
   readonly kind: "is";
   /** For example, "state" or "label.team". */
@@ -33,7 +33,7 @@ export interface IsTerm {
   readonly not: boolean;
   readonly values: readonly string[];
 }
-export interface MomentTerm {
+export interface TimeTerm {
   readonly kind: "after" | "before";
   readonly field: string;
   readonly not: boolean;

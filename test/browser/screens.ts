@@ -12,7 +12,7 @@ import type { Page } from "playwright-core";
 import { breakWithDeploy, openShop, openTour } from "./apps.fixture.ts";
 import { Dashboard, type Look } from "./dashboard.fixture.ts";
 import { openStuckFlow } from "./flows.fixture.ts";
-import { passNight, type Night } from "./past.fixture.ts";
+import { passNight, type Night } from "./point-in-time.fixture.ts";
 import { openServices } from "./studio-services.ts";
 import { openStudio, type Studio } from "./studio.ts";
 

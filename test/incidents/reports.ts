@@ -1,6 +1,6 @@
 /** Reads the incidents of a round's cluster, as a program and as a person would. */
 import type { z } from "zod";
-import { type IncidentView } from "../../src/protocol/past/incident-routes.ts";
+import { type IncidentView } from "../../src/protocol/point-in-time/incident-routes.ts";
 import { routes } from "../../src/protocol/routes.ts";
 import type { World } from "../chaos/world.ts";
 import { Said } from "../faults/tools.ts";

@@ -1,5 +1,5 @@
 /** Compares the reports of a round with what was expected, and adds up the rounds. */
-import type { ReportView } from "../../src/protocol/past/incident-routes.ts";
+import type { ReportView } from "../../src/protocol/point-in-time/incident-routes.ts";
 import type { Expected, Sign } from "./expected.ts";
 
 export type Finding = Pick<ReportView["findings"][number], "kind" | "about" | "text">;

@@ -1,4 +1,4 @@
-// What-if from end to end: a real history, the process of the past, the client and the command line.
+// What-if from end to end: a real history, the point-in-time process, the client and the command line.
 
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";

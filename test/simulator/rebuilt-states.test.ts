@@ -12,7 +12,7 @@ import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts"
 import { foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { SkeinError } from "../../src/protocol/errors.ts";
 import { unpackBatches, untold } from "../golden/golden.ts";
-import { MasterFolder } from "../past/master-folder.ts";
+import { MasterFolder } from "../point-in-time/master-folder.ts";
 import { firstDataSeed } from "./data/knobs.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
 import { firstWorkSeed } from "./work/knobs.ts";

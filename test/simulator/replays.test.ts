@@ -3,11 +3,11 @@
 
 import { readFileSync } from "node:fs";
 import { beforeAll, describe, expect, it } from "vitest";
-import { Budget } from "../../src/master/past/replay/budget.ts";
-import { historyOf, type Batch } from "../../src/master/past/replay/history.fixture.ts";
-import { whatIf } from "../../src/master/past/replay/what-if.ts";
+import { Budget } from "../../src/master/point-in-time/replay/budget.ts";
+import { historyOf, type Batch } from "../../src/master/point-in-time/replay/history.fixture.ts";
+import { whatIf } from "../../src/master/point-in-time/replay/what-if.ts";
 import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
-import type { WhatIfView } from "../../src/protocol/past/what-if-routes.ts";
+import type { WhatIfView } from "../../src/protocol/point-in-time/what-if-routes.ts";
 import { unpackBatches } from "../golden/golden.ts";
 import { batchesOf } from "../released/releases.ts";
 import { firstDataSeed } from "./data/knobs.ts";

@@ -62,9 +62,9 @@ const patterns = {
     "src/journal/{sqlite,sqlite/files}.test.ts",
     "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,proc,tar/tar}.test.ts",
     "src/lib/commands/start-command.test.ts",
-    "src/master/api/{http/package-download,incidents/incidents,past/moments,services/services}.test.ts",
+    "src/master/api/{http/package-download,incidents/incidents,point-in-time/reads,services/services}.test.ts",
     "src/master/api/tokens/{passes,roles}.test.ts",
-    "src/master/past/past-client.test.ts",
+    "src/master/point-in-time/point-in-time-client.test.ts",
     "src/master/storage/{archive/sqlite/sqlite-archive,backup/backup,backup/quiet-days,disk/data-dir}.test.ts",
     "src/master/{two-masters,worker-clones,wrong-clock}.test.ts",
     "src/payloads/payload-store.test.ts",
@@ -74,7 +74,7 @@ const patterns = {
     "src/worker/hosted/port-link.test.ts",
     "src/worker/slots/{child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
     "test/values/{awkward-values,calls,endless-waits,every-path,ordered-keys,public-calls}.test.ts",
-    "test/{deploy,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
+    "test/{deploy,chaos/whims,incidents/score,point-in-time/look-back,reference/reference}.test.ts",
   ],
 
   /** The gate: real clusters, including those that docs/reliability.md names. */
@@ -112,10 +112,10 @@ const patterns = {
   /** The sweep: all other tests that start a process, and components that the gate has no room for. */
   sweep: [
     "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released}/**/*.test.ts",
-    "test/{chaos/rounds,incidents/round,past/damage,values/lent-places}.test.ts",
+    "test/{chaos/rounds,incidents/round,point-in-time/damage,values/lent-places}.test.ts",
     "src/cli/{commands/ui,compiled,invocation/database-flag,tunnel/tunnel,up,watch/watch}.test.ts",
     "src/{core/footprint,gateway/proxy,lib/port/accept-bursts,worker/worker}.test.ts",
-    "src/master/{api/cluster/peer-files,feature-level,masters/keying,past/replay/what-if}.test.ts",
+    "src/master/{api/cluster/peer-files,feature-level,masters/keying,point-in-time/replay/what-if}.test.ts",
     "src/master/storage/{archive/archive,archive/sqlite/eraser,history/history}.test.ts",
     "src/{sdk/bundling,testing,worker/slots}/*.test.ts",
     "src/worker/replicas/*-replica.test.ts",

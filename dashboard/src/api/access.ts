@@ -4,7 +4,7 @@ import { useQuery } from "@tanstack/react-query";
 import type { JobView } from "../../../src/client/index.ts";
 import { may } from "../../../src/protocol/access/may.ts";
 import { client } from "./client.ts";
-import { useIsPast } from "./moment.ts";
+import { useIsHistorical } from "./point-in-time.ts";
 import { isMounted, mountMode } from "./mount.ts";
 
 export interface Access {
@@ -29,10 +29,10 @@ export function useAccess(): Access {
     staleTime: Infinity,
     refetchInterval: ({ state }) => (state.data ? false : askAgainMs),
   });
-  // Nobody acts in the past, because the action would hit the present (X9).
-  const isPast = useIsPast();
+  // Nobody acts in a historical view, because the action would hit the present (X9).
+  const isHistorical = useIsHistorical();
   const isAmong = (roles: readonly string[]) =>
-    !isPast && (isMounted ? mountMode === "read-write" : roles.includes(data?.role ?? ""));
+    !isHistorical && (isMounted ? mountMode === "read-write" : roles.includes(data?.role ?? ""));
   const maySubmit = isAmong(may.submit);
   const mayOperate = isAmong(may.operate);
   const listens = data !== undefined && data.pin !== null;

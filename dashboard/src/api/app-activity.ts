@@ -1,4 +1,4 @@
-// The figures of named tasks. The archive has them, so they are not asked in the past.
+// The figures of named tasks. The archive has them, so they are not asked in a historical view.
 
 import { keepPreviousData, queryOptions, useQuery, useQueryClient } from "@tanstack/react-query";
 import { client } from "./client.ts";

@@ -1,5 +1,5 @@
-// The queries of routes that answer for a moment, too. In the past they send it, and they ask only once,
-// because the answer cannot change. Their keys then begin with the moment, so no cached answer about another
+// The queries of routes that answer for a point in time, too. In a historical view they send it, and they ask only once,
+// because the answer cannot change. Their keys then begin with the point in time, so no cached answer about another
 // time is shown, and no event makes them stale.
 
 import {
@@ -9,11 +9,11 @@ import {
   useQuery,
 } from "@tanstack/react-query";
 import type { CallOptions } from "../../../src/client/index.ts";
-import { useMoment } from "./moment.ts";
+import { usePointInTime } from "./point-in-time.ts";
 
 export type ReadOptions = CallOptions & { readonly at: string | undefined };
 
-/** A page of a list, about now or about a moment. */
+/** A page of a list, about now or about a point in time. */
 export interface Page<Row> {
   readonly items: readonly Row[];
   readonly total: number;
@@ -44,7 +44,7 @@ export function usePrefetchRead<View>(read: ViewRead<View>): void {
 }
 
 function useViewOptions<View>(read: ViewRead<View>) {
-  const at = useMoment()?.at;
+  const at = usePointInTime()?.at;
   return {
     ...optionsOf(read, at),
     queryFn: ({ signal }: { readonly signal: AbortSignal }) => read.ask({ signal, at }),
@@ -57,24 +57,25 @@ export function usePagedRead<Row>(
     ask(cursor: string | undefined, options: ReadOptions): Promise<Page<Row>>;
   },
 ) {
-  const at = useMoment()?.at;
+  const at = usePointInTime()?.at;
   return useInfiniteQuery({
     ...optionsOf(read, at),
     queryFn: ({ signal, pageParam }) => read.ask(pageParam, { signal, at }),
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (last: Page<Row>) => last.nextCursor ?? undefined,
-    // The shell remounts a screen for each moment, so these are never the rows of another time.
+    // The shell remounts a screen for each point in time, so these are never the rows of another time.
     placeholderData: keepPreviousData,
   });
 }
 
-export const pastKey = "past";
+export const historicalKey = "past";
 
 function optionsOf<Data>(
   { key, enabled = true, once, pollMs }: Read<Data>,
   at: string | undefined,
 ) {
-  if (at !== undefined) return { queryKey: [pastKey, at, ...key], enabled, staleTime: Infinity };
+  if (at !== undefined)
+    return { queryKey: [historicalKey, at, ...key], enabled, staleTime: Infinity };
   const refetchInterval = ({ state }: { state: { data: Data | undefined; error: Error | null } }) =>
     typeof pollMs === "function" ? pollMs(state) : (pollMs ?? false);
   return { queryKey: key, enabled, refetchInterval, ...(once && { refetchOnWindowFocus: false }) };

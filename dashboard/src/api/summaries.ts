@@ -1,8 +1,8 @@
-// The queries that sum up many jobs. The archive answers them, so they are not asked in the past.
+// The queries that sum up many jobs. The archive answers them, so they are not asked in a historical view.
 
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { client } from "./client.ts";
-import { useIsPast } from "./moment.ts";
+import { useIsHistorical } from "./point-in-time.ts";
 
 /** Jobs can leave the archive without an event. */
 const fallbackMs = 15_000;
@@ -12,7 +12,7 @@ const activityMs = 5_000;
 export function useJobCounts(filter: string, enabled: boolean) {
   return useQuery({
     queryKey: ["job counts", filter],
-    enabled: !useIsPast() && enabled,
+    enabled: !useIsHistorical() && enabled,
     queryFn: ({ signal }) => client.jobCounts({ filter, phases: "true" }, { signal }),
     placeholderData: keepPreviousData,
     refetchInterval: fallbackMs,
@@ -46,7 +46,7 @@ export type Span = "15m" | "24h";
 export function useQueueActivity(span: Span, queue?: string) {
   return useQuery({
     queryKey: ["queue activity", span, queue],
-    enabled: !useIsPast(),
+    enabled: !useIsHistorical(),
     queryFn: ({ signal }) => client.queueActivity({ span, queues: queue }, { signal }),
     placeholderData: keepPreviousData,
     refetchInterval: activityMs,

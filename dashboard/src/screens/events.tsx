@@ -122,7 +122,7 @@ function linkOf({ service, job, worker }: EventView): string | undefined {
 }
 
 /** Leads to the event's subject, or else to the Overview, as it was after the event's batch. */
-function MomentLink({ event }: { readonly event: EventView }) {
+function PointInTimeLink({ event }: { readonly event: EventView }) {
   const time = clockTime(event.at);
   const to: string = linkOf(event) ?? (event.queue === undefined ? "/" : "/queues");
   return (
@@ -149,7 +149,7 @@ const columns: readonly Column<EventView>[] = [
     width: "150px",
     cell: (event) => (
       <span className="num" title={exactTime(event.at)}>
-        <MomentLink event={event} />{" "}
+        <PointInTimeLink event={event} />{" "}
         <span className="dim">
           <Ago at={event.at} />
         </span>

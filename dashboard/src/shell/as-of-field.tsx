@@ -1,10 +1,10 @@
-// The field "as of" in the top line. It puts a moment into the page's address.
+// The field "as of" in the top line. It puts a point in time into the page's address.
 
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
-import { parseWhen } from "../../../src/protocol/past/as-of.ts";
+import { parseWhen } from "../../../src/protocol/point-in-time/as-of.ts";
 import { masterNow } from "../api/clock.ts";
-import { useMoment, type Moment } from "../api/moment.ts";
+import { usePointInTime, type PointInTime } from "../api/point-in-time.ts";
 import { Icon } from "../ui/icons.tsx";
 import { TimeInput, toField, toWhen } from "../ui/time-input.tsx";
 import { useKeys } from "./keys.ts";
@@ -18,10 +18,10 @@ const steps = {
 };
 
 export function AsOfField({ keysOn }: { readonly keysOn: boolean }) {
-  const moment = useMoment();
+  const pointInTime = usePointInTime();
   const navigate = useNavigate();
   const [stepMs, setStepMs] = useState(steps["1 min"]);
-  const wall = wallOf(moment);
+  const wall = wallOf(pointInTime);
   const go = (at: string | undefined) =>
     void navigate({ to: ".", search: (search) => ({ ...search, at }) });
   const step = (byMs: number) => {
@@ -30,12 +30,12 @@ export function AsOfField({ keysOn }: { readonly keysOn: boolean }) {
   };
   const back = () => step(-stepMs);
   const forth = () => step(stepMs);
-  useKeys({ "[": back, ...(moment && { "]": forth, n: () => go(undefined) }) }, keysOn);
+  useKeys({ "[": back, ...(pointInTime && { "]": forth, n: () => go(undefined) }) }, keysOn);
   return (
-    <div className={moment ? "as-of past" : "as-of"} role="group" aria-label="Moment shown">
+    <div className={pointInTime ? "as-of past" : "as-of"} role="group" aria-label="Moment shown">
       <Entry wall={wall} onChoose={go} />
-      <Step label="Step back in time" icon={moment ? "left" : "back"} onClick={back} />
-      {moment ? (
+      <Step label="Step back in time" icon={pointInTime ? "left" : "back"} onClick={back} />
+      {pointInTime ? (
         <>
           <select
             aria-label="Time increment"
@@ -56,9 +56,9 @@ export function AsOfField({ keysOn }: { readonly keysOn: boolean }) {
 }
 
 /** The time of a batch is known only when a master has answered. */
-export function wallOf(moment: Moment | undefined): number | undefined {
-  if (moment?.asOf) return Date.parse(moment.asOf.time);
-  const when = moment && parseWhen(moment.at);
+export function wallOf(pointInTime: PointInTime | undefined): number | undefined {
+  if (pointInTime?.asOf) return Date.parse(pointInTime.asOf.time);
+  const when = pointInTime && parseWhen(pointInTime.at);
   return when && "wall" in when ? when.wall : undefined;
 }
 

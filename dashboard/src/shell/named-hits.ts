@@ -4,7 +4,7 @@ import { useQuery } from "@tanstack/react-query";
 import { isTerm } from "../../../src/protocol/filter-fields.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { client } from "../api/client.ts";
-import { useIsPast } from "../api/moment.ts";
+import { useIsHistorical } from "../api/point-in-time.ts";
 import { useQueues, useWorkers } from "../api/queries.ts";
 import { useRead } from "../api/reads.ts";
 import { useServices } from "../api/services.ts";
@@ -22,7 +22,7 @@ const listOf = (field: string, name: string) =>
 
 /** Schedules and stored values may be too many to list, so the master searches them by the beginning of their names. */
 export function useNamedHits(text: string, isSettled: boolean) {
-  const isNow = !useIsPast();
+  const isNow = !useIsHistorical();
   const query = { prefix: text, limit: byPrefixMax };
   const asks = text !== "" && isSettled;
   const [workers, queues, services] = [useWorkers(), useQueues(), useServices()];
@@ -63,7 +63,7 @@ export function useNamedHits(text: string, isSettled: boolean) {
   };
 }
 
-/** For the screens that have no past. */
+/** For the screens that have no historical view. */
 function usePresent<View>(queryKey: readonly string[], enabled: boolean, ask: () => Promise<View>) {
   const { data, isLoading } = useQuery({ queryKey, enabled, queryFn: ask });
   return { data: enabled ? data : undefined, isLoading };

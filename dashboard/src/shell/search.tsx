@@ -10,7 +10,7 @@ import { limits } from "../../../src/protocol/limits.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { labelText, plural, shortId } from "../../../src/text/format.ts";
 import { client } from "../api/client.ts";
-import { useMoment } from "../api/moment.ts";
+import { usePointInTime } from "../api/point-in-time.ts";
 import { useRead } from "../api/reads.ts";
 import { Dialog } from "../ui/dialog.tsx";
 import { shownState } from "../ui/states.tsx";
@@ -53,15 +53,15 @@ function Search({ onClose }: { readonly onClose: () => void }) {
   const [text, setText] = useState("");
   const [at, setAt] = useState(0);
   const router = useRouter();
-  const moment = useMoment();
+  const pointInTime = usePointInTime();
   const [isEntered, setEntered] = useState(false);
   const { all, isSearching } = useHits(text.trim());
   const hits = all.slice(0, hitsMax);
   const go = (hit: Hit | undefined) => {
     if (!hit) return;
     onClose();
-    const kept = moment
-      ? `${hit.to.includes("?") ? "&" : "?"}at=${encodeURIComponent(moment.at)}`
+    const kept = pointInTime
+      ? `${hit.to.includes("?") ? "&" : "?"}at=${encodeURIComponent(pointInTime.at)}`
       : "";
     router.history.push(hit.to + kept);
   };

@@ -7,7 +7,7 @@ import { headlineOf } from "../ui/headline.ts";
 import { useAccess } from "../api/access.ts";
 import { freshness } from "../api/freshness.ts";
 import { useLive } from "../api/live.ts";
-import { useMoment } from "../api/moment.ts";
+import { usePointInTime } from "../api/point-in-time.ts";
 import { isMounted, mountMode } from "../api/mount.ts";
 import { isPaused, setPaused, subscribePaused } from "../api/pause.ts";
 import { useMasters, useOverview, useStatusAt } from "../api/queries.ts";
@@ -24,7 +24,7 @@ import { AsOfField } from "./as-of-field.tsx";
 import { Banner } from "./banners.tsx";
 import { HelpDialog } from "./help.tsx";
 import { keysAreOn, turnKeys, useKeys } from "./keys.ts";
-import { MomentProvider, PastBand, Screen } from "./past.tsx";
+import { PointInTimeProvider, HistoricalBanner, Screen } from "./point-in-time.tsx";
 import { SearchDialog } from "./search.tsx";
 import { applyTheme, currentTheme, nextTheme } from "./theme.ts";
 import { Prose } from "../ui/prose.tsx";
@@ -50,9 +50,9 @@ export function Shell() {
   if (out) return out.isLeaving ? <Logout /> : <LoginNeeded why={out.why} />;
   return (
     <CliProvider>
-      <MomentProvider>
+      <PointInTimeProvider>
         <ActionProvider>{isMounted ? <MountedFrame /> : <Frame />}</ActionProvider>
-      </MomentProvider>
+      </PointInTimeProvider>
     </CliProvider>
   );
 }
@@ -64,8 +64,8 @@ function Frame() {
   const [keysOn, setKeysOn] = useState(keysAreOn);
   const [theme, setTheme] = useState(currentTheme);
   const paused = useSyncExternalStore(subscribePaused, isPaused);
-  const moment = useMoment();
-  const isPast = moment !== undefined;
+  const pointInTime = usePointInTime();
+  const isHistorical = pointInTime !== undefined;
   const navigate = useNavigate();
   useEffect(() => applyTheme(theme), [theme]);
   const actions = useMemo(
@@ -73,39 +73,39 @@ function Frame() {
       "/": () => setOpen("search"),
       "?": () => setOpen("help"),
       c: () => setOpen("cli"),
-      p: () => isPast || setPaused(!isPaused()),
+      p: () => isHistorical || setPaused(!isPaused()),
       t: () => setTheme(nextTheme),
       ...Object.fromEntries(sections.map(({ key, to }) => [key, () => void navigate({ to })])),
     }),
-    [navigate, isPast],
+    [navigate, isHistorical],
   );
   useKeys(actions, keysOn);
   /** A dialog's close event fires late, so it must not close another dialog that has opened since. */
   const closes = (one: Open) => () => setOpen((now) => (now === one ? "none" : now));
   return (
     <div className="frame">
-      {isPast ? null : <Following />}
-      <InTouch isPast={isPast} />
+      {isHistorical ? null : <Following />}
+      <InTouch isHistorical={isHistorical} />
       <a className="skip" href="#main">
         Skip to content
       </a>
       <Nav />
       <header className="top">
-        {isPast ? <PastVerdict /> : <Verdict />}
+        {isHistorical ? <HistoricalVerdict /> : <Verdict />}
         <span className="grow" />
-        {isPast ? null : <Freshness paused={paused} />}
+        {isHistorical ? null : <Freshness paused={paused} />}
         <AsOfField keysOn={keysOn} />
         <button type="button" className="find" aria-label="Search" onClick={actions["/"]}>
           <Icon name="search" /> <span>Search</span> <kbd aria-hidden="true">/</kbd>
         </button>
         <Tool icon="terminal" label="CLI: this screen as commands" onClick={actions.c} text="CLI" />
-        {isPast ? null : <PauseTool paused={paused} />}
+        {isHistorical ? null : <PauseTool paused={paused} />}
         <Tool icon="theme" label={`Theme: ${theme}`} onClick={actions.t} />
         <Tool icon="keyboard" label="Keyboard help" onClick={actions["?"]} />
         <Account />
       </header>
       <div role="status" aria-live="polite" className="banners">
-        {moment ? <PastBand moment={moment} /> : <Banner paused={paused} />}
+        {pointInTime ? <HistoricalBanner pointInTime={pointInTime} /> : <Banner paused={paused} />}
         <LiveAddress className="banner calm" />
       </div>
       <main id="main" tabIndex={-1}>
@@ -164,8 +164,8 @@ function Following() {
  * Learns the other masters, so that the client can fail over if this one dies. A past view has no stream, so only
  * these requests tell it that its session has ended.
  */
-function InTouch({ isPast }: { readonly isPast: boolean }) {
-  useMasters({ inBackground: isPast });
+function InTouch({ isHistorical }: { readonly isHistorical: boolean }) {
+  useMasters({ inBackground: isHistorical });
   return null;
 }
 
@@ -257,8 +257,8 @@ function Verdict() {
   );
 }
 
-function PastVerdict() {
-  const verdict = useStatusAt(useMoment()?.at).data?.verdict;
+function HistoricalVerdict() {
+  const verdict = useStatusAt(usePointInTime()?.at).data?.verdict;
   const isTold = useRouterState({ select: (state) => state.location.pathname === "/" });
   return (
     <>

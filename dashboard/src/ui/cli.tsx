@@ -2,7 +2,7 @@
 
 import { createContext, useContext, useEffect, useState, type ReactNode } from "react";
 import { shellWord } from "../../../src/text/shell/command-line.ts";
-import { useMoment } from "../api/moment.ts";
+import { usePointInTime } from "../api/point-in-time.ts";
 import { Dialog } from "./dialog.tsx";
 import { Command } from "./parts.tsx";
 
@@ -26,7 +26,7 @@ export function CliProvider({ children }: { readonly children: ReactNode }) {
 
 export function useCli(lines: readonly CliLine[]): void {
   const set = useContext(RegisterContext);
-  const at = useMoment()?.at;
+  const at = usePointInTime()?.at;
   const text = JSON.stringify(at === undefined ? lines : linesAt(lines, at));
   useEffect(() => {
     set(JSON.parse(text) as CliLine[]);
@@ -36,7 +36,7 @@ export function useCli(lines: readonly CliLine[]): void {
 
 const takesAt = /^skein (status|why|(job|task|worker|queue|service|schedule) (list|get))\b/;
 
-/** Keeps the commands that can show the moment. The others would read or change the present. */
+/** Keeps the commands that can show the point in time. The others would read or change the present. */
 function linesAt(lines: readonly CliLine[], at: string): CliLine[] {
   return lines
     .filter(({ command }) => takesAt.test(command))

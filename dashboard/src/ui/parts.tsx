@@ -8,8 +8,8 @@ import { ownerText } from "../../../src/display/whom.ts";
 import { errorKinds } from "../../../src/protocol/errors.ts";
 import { age, count, shortId } from "../../../src/text/format.ts";
 import { visibleText } from "../../../src/text/visible-text.ts";
-import { toNow, useIsPast, useShownTime } from "../api/moment.ts";
-import { pastKey } from "../api/reads.ts";
+import { toNow, useIsHistorical, useShownTime } from "../api/point-in-time.ts";
+import { historicalKey } from "../api/reads.ts";
 import { adviceOn } from "./advice.ts";
 import { exactTime, localTimes } from "./format.ts";
 import { Icon } from "./icons.tsx";
@@ -30,12 +30,12 @@ export function Ago({ at }: { readonly at: string | null }) {
   // Re-render every second.
   useNow();
   const now = useShownTime();
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   if (at === null) return <span className="dim">–</span>;
   const ms = Math.max(0, now - Date.parse(at));
   return (
     <time dateTime={at} title={exactTime(at)}>
-      {ms < 1_000 && !isPast ? "now" : `${age(ms)} ago`}
+      {ms < 1_000 && !isHistorical ? "now" : `${age(ms)} ago`}
     </time>
   );
 }
@@ -187,25 +187,25 @@ export function messageOf(error: unknown): string {
 /** Shows the error of a failed query. */
 export function LoadError({ error, what }: { readonly error: unknown; readonly what: string }) {
   const text = localTimes(messageOf(error));
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   return (
     <div className="error-note" role="alert">
       <b>{what} cannot be shown.</b>{" "}
       <span>
         <Prose text={text} />
       </span>
-      {isPast ? <WaysOn error={error} /> : null}
+      {isHistorical ? <WaysOn error={error} /> : null}
     </div>
   );
 }
 
-/** Nothing is polled in the past, so the user has to repeat a question that may succeed later. */
+/** Nothing is polled in a historical view, so the user has to repeat a question that may succeed later. */
 function WaysOn({ error }: { readonly error: unknown }) {
   const queries = useQueryClient();
   const mayPass = !(error instanceof SkeinError) || errorKinds[error.code].retryable;
   const again = () =>
     queries.refetchQueries({
-      queryKey: [pastKey],
+      queryKey: [historicalKey],
       type: "active",
       predicate: ({ state }) => state.status === "error",
     });
@@ -223,7 +223,7 @@ function WaysOn({ error }: { readonly error: unknown }) {
   );
 }
 
-/** Stands in for the parts of a screen that the state of a moment does not have. */
+/** Stands in for the parts of a screen that a historical state does not have. */
 export function OnlyNow({ what }: { readonly what: string }) {
   return (
     <p className="note">

@@ -13,7 +13,7 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import { exactJson, functionInput } from "../inputs/one-input.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, described, encodingFlag, jsonOption } from "../invocation/options.ts";
-import { parseDatedTime } from "../past/moment-flag.ts";
+import { parseDatedTime } from "../point-in-time/time-flag.ts";
 import {
   cacheOptions,
   jobOptions,

@@ -67,7 +67,7 @@ async function timeOf({ at, delay }: ChangeOptions, now: number): Promise<string
     return ms === 0 ? "now" : new Date(now + ms).toISOString();
   }
   if (at === undefined || at === "now") return at;
-  const { parseDatedTime } = await import("../past/moment-flag.ts");
+  const { parseDatedTime } = await import("../point-in-time/time-flag.ts");
   return parseDatedTime(at, "--at", now).toISOString();
 }
 

@@ -5,7 +5,7 @@ import type { Client } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { parseServiceName, versionNumber } from "../services/service-name.ts";
-import { parseSince } from "../past/moment-flag.ts";
+import { parseSince } from "../point-in-time/time-flag.ts";
 import { usageError } from "../text/errors.ts";
 import { attemptOf, followTask, isMissing, writeRecord } from "../task-output/follow-task.ts";
 import {

@@ -121,7 +121,7 @@ function defineGet(get: Command, cli: Cli): void {
     const { signal } = cli.io;
     const queue = await client.queue(name, { signal });
     const ask = () => client.queueActivity({ queues: name, span: options.span }, { signal });
-    // The activity comes from the archive, which has no past.
+    // The activity comes from the archive, which has no historical states.
     const activity = options.at === undefined ? (await ask()).items[0] : undefined;
     if (options.json) return cli.json({ ...queue, activity });
     const jobs: Suggestion = ["jobs", `skein job list --queue ${name}`];

@@ -52,7 +52,7 @@ export function defineStatus(status: Command, cli: Cli): void {
 const errorsMax = 3;
 const errorsWaitMs = 2_000;
 
-/** The newest error of each of the worst named tasks. They come from the archive, which has no past. */
+/** The newest error of each of the worst named tasks. They come from the archive, which has no historical states. */
 async function taskErrors(view: Status, ask: Ask, cli: Cli): Promise<string[]> {
   if (cli.past || view.tasks.failed + view.phases.tasks.retrying === 0) return [];
   const signal = AbortSignal.any([cli.io.signal, AbortSignal.timeout(errorsWaitMs)]);
@@ -157,7 +157,7 @@ function servicesText({ services = {} }: Status): string {
     .join(", ");
 }
 
-/** Empty for a past moment. */
+/** Empty for a point in time. */
 function idsText({ ids, archive }: Status): string {
   if (!ids || !archive) return "";
   const { bytes, bytesMax, fits, cutBySize } = archive;
@@ -169,7 +169,7 @@ function idsText({ ids, archive }: Status): string {
   return `remembered for ${duration(ids.keptMs)}, ${why} (${space}${bound})${shorter}`;
 }
 
-/** Empty for a past moment, and if the master has no history. */
+/** Empty for a point in time, and if the master has no history. */
 function historyText({ history }: Status, cli: Cli): string {
   if (!history) return "";
   const space = `${sizeText(history.bytes)} of ${sizeText(history.bytesMax)}`;

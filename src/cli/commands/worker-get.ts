@@ -43,7 +43,7 @@ export function defineGet(get: Command, cli: Cli): void {
   });
 }
 
-/** The state of a moment has no ended attempts, so this lists the tasks that the worker had. */
+/** A historical state has no ended attempts, so this lists the tasks that the worker had. */
 async function showThen(client: Reader, id: string, options: GetOptions, cli: Cli): Promise<void> {
   const { signal } = cli.io;
   const worker = await client.worker(id, { signal });

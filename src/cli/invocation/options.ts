@@ -40,7 +40,7 @@ export function clusterOptions(command: Command): Command {
   return showOptions(locationOptions(command));
 }
 
-/** Like `clusterOptions`, for the commands that can show a past moment. */
+/** Like `clusterOptions`, for the commands that can show a point in time. */
 export function readOptions(command: Command): Command {
   const help = `show the state at a past time: 14:03, 2h (ago), "2026-11-17 14:03", or an event id`;
   return clusterOptions(command.option("--at <time>", help));
@@ -168,7 +168,7 @@ export function collected(text: string, before: readonly string[] = []): readonl
   return [...before, text];
 }
 
-export function cannotWaitInPast() {
+export function cannotWaitWithAt() {
   return usageError("--wait cannot be combined with --at.", "Specify only one of them.");
 }
 

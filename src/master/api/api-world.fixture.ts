@@ -389,7 +389,7 @@ function stopParts(master: Master): void {
   master.peers.stop("the test is over");
   master.metrics.stop();
   master.planner.stop();
-  master.past.stop();
+  master.pointInTime.stop();
   master.health.stop();
 }
 

@@ -1,7 +1,7 @@
 // The HTTP API of a master. A request passes the auth check (http/auth.ts), is validated (http/bind.ts), and goes
 // to its route's handler (handlers.ts). Imports between the folders run in one direction:
 //
-//   link, past → cluster, events, logs, charts, tokens → services → data, tasks → jobs → http
+//   link, point-in-time → cluster, events, logs, charts, tokens → services → data, tasks → jobs → http
 //
 // - No request is handled, and no body is read, before the auth check has admitted it.
 // - Every route says which roles may use it (http/guard.ts).

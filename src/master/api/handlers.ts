@@ -56,8 +56,8 @@ import {
   handleNamedResults,
   handleNamedView,
 } from "./named/result.ts";
-import { handleMoment } from "./past/handle-moment.ts";
-import { handleWhatIf } from "./past/what-if.ts";
+import { handlePointInTime } from "./point-in-time/handle-read.ts";
+import { handleWhatIf } from "./point-in-time/what-if.ts";
 import { handleErrors } from "./charts/errors.ts";
 import { handleGraph } from "./charts/graph.ts";
 import { handleGrid } from "./charts/grid.ts";
@@ -253,7 +253,7 @@ const handlers = {
   makeToken: handleMakeToken,
   endTokens: handleEndTokens,
 
-  atMoment: handleMoment,
+  atPointInTime: handlePointInTime,
   guardScope,
 
   loginCode: handleLoginCode,

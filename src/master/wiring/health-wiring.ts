@@ -1,4 +1,4 @@
-// Connects the parts that observe the cluster: alerts, lost batches and the process of the past.
+// Connects the parts that observe the cluster: alerts, lost batches and the point-in-time process.
 
 import { dirname } from "node:path";
 import { databaseOf } from "../../journal/postgres/database.ts";
@@ -12,7 +12,7 @@ import { blockingStalls } from "../health/alerts/check-progress.ts";
 import { watchHealth, type Health } from "../health/alerts/health.ts";
 import { journalFailure } from "../masters/leading/known-leader.ts";
 import { standbysOf } from "../masters/peers/addresses.ts";
-import { PastClient } from "../past/past-client.ts";
+import { PointInTimeClient } from "../point-in-time/point-in-time-client.ts";
 import { StallWarnings } from "../workers/stall-warnings.ts";
 import { StrandedJobs } from "../workers/stranded-jobs.ts";
 import type { SendWarning } from "../workers/warning-schedule.ts";
@@ -74,9 +74,17 @@ export function wireLostCommits({
   return new LostCommitsWatch({ clock, log, loop, own: identity.id, dir, database, live });
 }
 
-export function wirePast({ identity, loop, dir, stores, log, parts, clock }: Wiring): PastClient {
+export function wirePointInTime({
+  identity,
+  loop,
+  dir,
+  stores,
+  log,
+  parts,
+  clock,
+}: Wiring): PointInTimeClient {
   const { history, journal } = stores;
-  return new PastClient({
+  return new PointInTimeClient({
     owner: { master: identity.id, dir, journalId: journal.journalId },
     clock,
     log,

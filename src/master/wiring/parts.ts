@@ -38,7 +38,7 @@ import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import type { Peers } from "../masters/peers/peers.ts";
 import type { Presence } from "../masters/peers/presence.ts";
 import type { MemoryBudget } from "../deciding/memory-budget.ts";
-import type { PastClient } from "../past/past-client.ts";
+import type { PointInTimeClient } from "../point-in-time/point-in-time-client.ts";
 import type { Archive } from "../storage/archive/archive.ts";
 import type { ArchiveFile } from "../storage/archive/sqlite/sqlite-archive.ts";
 import type { Checkpoints } from "../storage/checkpoints/checkpoints.ts";
@@ -183,7 +183,7 @@ export interface Master {
   /** Set once the master serves. */
   erasures?: Erasures | undefined;
 
-  // Health, the past and access
+  // Health, point-in-time queries and access
   readonly metrics: Metrics;
   /** The recent load, for the charts of the dashboard. */
   readonly series: Series;
@@ -191,7 +191,7 @@ export interface Master {
   readonly health: Health;
   readonly lostCommits: LostCommitsWatch;
   /** Forwards queries about past states to the process that rebuilds them. */
-  readonly past: PastClient;
+  readonly pointInTime: PointInTimeClient;
   readonly refusals: RefusalLog;
 }
 

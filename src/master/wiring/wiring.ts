@@ -23,7 +23,7 @@ import { wireServices, wirePlanner } from "./controllers-wiring.ts";
 import { wireBlobs, wirePayloads } from "./data-wiring.ts";
 import { wireDatabase } from "./database-wiring.ts";
 import { loopPorts, wireMemory, wireWaits, wireTail } from "./deciding-wiring.ts";
-import { wireHealth, wireLostCommits, wirePast } from "./health-wiring.ts";
+import { wireHealth, wireLostCommits, wirePointInTime } from "./health-wiring.ts";
 import { wireLeadership, wireStoppedWriters, wirePeers } from "./masters-wiring.ts";
 import type { Master } from "./parts.ts";
 import { wireStore, wireKeptLogs, startRetention, wireRepair } from "./storage-wiring.ts";
@@ -87,13 +87,13 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Controllers
     ...wireServices(wiring),
     planner: wirePlanner(wiring),
-    // Health, the past and access
+    // Health, point-in-time queries and access
     metrics,
     series: new Series({ clock, peek: (see) => loop.peek(see) }),
     workerEnds: new WorkerEnds(clock),
     health: wireHealth(wiring),
     lostCommits: wireLostCommits(wiring),
-    past: wirePast(wiring),
+    pointInTime: wirePointInTime(wiring),
     refusals: new RefusalLog({ log, metrics }, clock),
   };
   stores.journal.follow?.(() => master.tail.look());
@@ -123,7 +123,7 @@ export function superviseParts(master: Master, closer: AsyncDisposableStack): vo
   closer.defer(() => master.absences.stop());
   closer.defer(() => master.health.stop());
   closer.defer(() => master.series.stop());
-  closer.defer(() => master.past.stop());
+  closer.defer(() => master.pointInTime.stop());
   closer.defer(() => master.metrics.stop());
   closer.defer(() => master.peers.stop("master stopping"));
   closer.defer(() => master.presence?.stop());

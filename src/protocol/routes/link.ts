@@ -47,7 +47,7 @@ export function isWaitPath(path: string): boolean {
 /** Its groups are the task, the id, the rest of the path and the name of an event. */
 export const jobPathPattern =
   /^\/v1\/tasks\/([^/?]+)\/jobs\/([^/?]+)(|\?strong=true(?:&atLeast=\d{1,15})?|\/cancel|\/events\/([^/?]+))$/;
-/** Any other query, such as one for a past moment, stays on HTTP. */
+/** Any other query, such as one for a point in time, stays on HTTP. */
 const countsPathPattern =
   /^\/v1\/jobs:counts\?strong=true&filter=[^&?]+&phases=true(?:&atLeast=\d{1,15})?$/;
 /** A page of more than 20 jobs would hold up the link's other responses, and HTTP compresses it. */

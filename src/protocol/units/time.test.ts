@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseFilter } from "../filter.ts";
-import { parseWhen } from "../past/as-of.ts";
+import { parseWhen } from "../point-in-time/as-of.ts";
 import { exactTime } from "./time.ts";
 
 test("a time is the same in each program's spelling, for the API and for a filter", async () => {

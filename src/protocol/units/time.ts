@@ -1,5 +1,5 @@
 // Reads the times that mean the same on every machine, for the command line, filters and the API: those with a
-// zone, and those before now. Only the command line knows its user's zone, and reads the rest (moment-flag.ts).
+// zone, and those before now. Only the command line knows its user's zone, and reads the rest (time-flag.ts).
 
 import { msOfWords } from "./duration.ts";
 

@@ -1,7 +1,7 @@
 // The Incidents screen: what went wrong in the last week, and a form that asks for a report on any span.
 
 import { Link } from "@tanstack/react-router";
-import type { IncidentView } from "../../../../src/protocol/past/incident-routes.ts";
+import type { IncidentView } from "../../../../src/protocol/point-in-time/incident-routes.ts";
 import { pastLimits } from "../../../../src/protocol/limits/past.ts";
 import { count, duration } from "../../../../src/text/format.ts";
 import { useIncidents } from "../../api/incidents.ts";

@@ -4,8 +4,8 @@
 import { Link, linkOptions } from "@tanstack/react-router";
 import { subjectOf } from "../../../../src/protocol/alerts.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import type { ReportView } from "../../../../src/protocol/past/incident-routes.ts";
 import { count, shortId } from "../../../../src/text/format.ts";
+import type { ReportView } from "../../../../src/protocol/point-in-time/incident-routes.ts";
 import { clockTime, dayAndTime } from "../../ui/format.ts";
 import { Card, Name } from "../../ui/parts.tsx";
 
@@ -56,7 +56,7 @@ function namedIn({ since: began, findings, jobs = [] }: ReportView) {
   ];
 }
 
-/** Only a subject that has a screen with a past gets a link. */
+/** Only a subject that has a screen with a historical view gets a link. */
 function linkTo(kind: string, name: string, at: string) {
   const subject = kind === "WorkerLost" ? "worker" : subjectOf(kind);
   const text = `${subject} ${name}`;

@@ -2,7 +2,7 @@
 
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
-import { parseWhen } from "../../../../src/protocol/past/as-of.ts";
+import { parseWhen } from "../../../../src/protocol/point-in-time/as-of.ts";
 import { masterNow } from "../../api/clock.ts";
 import { TimeInput, toField, toWhen } from "../../ui/time-input.tsx";
 
@@ -35,7 +35,7 @@ export function SpanForm(props: { readonly since?: string; readonly until?: stri
   );
 }
 
-/** The address may also name a batch, or no moment at all. */
+/** The address may also name a batch, or no point in time at all. */
 function fieldOf(text = ""): string {
   const when = parseWhen(text);
   return when && "wall" in when ? toField(when.wall) : "";

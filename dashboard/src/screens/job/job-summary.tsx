@@ -59,7 +59,7 @@ export function Summary({ job }: { readonly job: JobView }) {
   );
 }
 
-export function PastSummary({ job }: { readonly job: JobView }) {
+export function HistoricalSummary({ job }: { readonly job: JobView }) {
   return (
     <div className="stack">
       {job.asks ? <HeldCard job={job.id} held={job.asks} /> : null}

@@ -8,7 +8,7 @@ import { count, duration, plural } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
 import { isRefused } from "../../api/lists.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { usePages } from "../../api/pages.ts";
 import { useTasks } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
@@ -24,7 +24,7 @@ type TaskView = AnyItem<"tasks">;
 export function Tasks({ job }: { readonly job: JobView }) {
   const { filter = "" } = useSearch({ from: "/jobs/$job" });
   const navigate = useNavigate();
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   const { tasks, rows, total, more } = useRows(job, filter);
   const [picked, setPicked] = useState<ReadonlySet<string>>(new Set());
   // A task that somebody else has answered drops out of the selection.
@@ -51,7 +51,7 @@ export function Tasks({ job }: { readonly job: JobView }) {
           key={filter}
           label="Tasks"
           columns={columnsOf(versionOfJob(job) !== undefined).filter(
-            ({ id }) => !isPast || id !== "took",
+            ({ id }) => !isHistorical || id !== "took",
           )}
           rows={rows}
           keyOf={keyOf}

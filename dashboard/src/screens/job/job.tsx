@@ -12,7 +12,7 @@ import { cacheText, count, duration, plural, shortId } from "../../../../src/tex
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { isGone } from "../../api/lists.ts";
 import { useLiveJob } from "../../api/live.ts";
-import { useIsPast, useShownTime } from "../../api/moment.ts";
+import { useIsHistorical, useShownTime } from "../../api/point-in-time.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useJob, usePrefetchTask } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
@@ -30,7 +30,7 @@ import { Grid } from "./job-grid.tsx";
 import { JobLogs } from "./job-logs.tsx";
 import { NamedFacts } from "./job-names.tsx";
 import { Stream } from "./job-stream.tsx";
-import { PastSummary, Summary } from "./job-summary.tsx";
+import { HistoricalSummary, Summary } from "./job-summary.tsx";
 import { Tasks } from "./job-tasks.tsx";
 import { UndoFacts } from "./job-undos.tsx";
 import { SingleTask } from "./single-task.tsx";
@@ -47,8 +47,8 @@ const versionTabs: readonly JobTab[] = ["summary", "tasks", "logs"];
 /** A job of one task shows all that matters on its summary. It has the other tabs only while one is open. */
 const singleTabs: readonly JobTab[] = ["summary", "children"];
 
-/** The other tabs are made from the archive, which has no past. */
-const pastTabs: readonly JobTab[] = ["summary", "tasks", "children"];
+/** The other tabs are made from the archive, which has no historical states. */
+const historicalTabs: readonly JobTab[] = ["summary", "tasks", "children"];
 
 /** A mounted page has no charts of a job. The graph could show the jobs of other apps. */
 const mountedTabs: readonly JobTab[] = ["summary", "tasks", "children", "logs"];
@@ -75,11 +75,11 @@ export function Job() {
   const id = job.data?.id ?? asked;
   useLiveJob(isGone(job) ? undefined : job.data?.id);
   const version = job.data && versionOfJob(job.data);
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   const isOne = job.data !== undefined && isOneTask(job.data);
   const tabs = (version ? versionTabs : isOne && singleTabs.includes(wanted) ? singleTabs : jobTabs)
     .filter((one) => one !== "children" || job.data?.children)
-    .filter((one) => !isPast || pastTabs.includes(one))
+    .filter((one) => !isHistorical || historicalTabs.includes(one))
     .filter((one) => !isMounted || mountedTabs.includes(one));
   const tab = tabs.includes(wanted) ? wanted : "summary";
   const ofVersion = [{ does: "Its service", command: `skein service get ${version?.service}` }];
@@ -125,11 +125,11 @@ export function Job() {
 }
 
 function Panel({ job, tab }: { readonly job: JobView; readonly tab: JobTab }) {
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   switch (tab) {
     case "summary":
       if (isOneTask(job)) return <SingleTask job={job} />;
-      return isPast ? <PastSummary job={job} /> : <Summary job={job} />;
+      return isHistorical ? <HistoricalSummary job={job} /> : <Summary job={job} />;
     case "stream":
       return <Stream job={job} />;
     case "grid":

@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useTask } from "../../api/queries.ts";
 import { Card, Loading, LoadError } from "../../ui/parts.tsx";
@@ -14,11 +14,11 @@ import { JobUse } from "./job-use.tsx";
 
 export function SingleTask({ job }: { readonly job: JobView }) {
   const { data: task, error } = useTask(job.id, 0);
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   if (error && !task) return <LoadError error={error} what="Its task" />;
   if (!task) return <Loading what="its task" />;
-  // The state of a moment does not know whether an assigned task had started.
-  const runs = !task.asleep && task.state === (isPast ? "assigned" : "running");
+  // A historical state does not know whether an assigned task had started.
+  const runs = !task.asleep && task.state === (isHistorical ? "assigned" : "running");
   const waits = job.ended === null && !task.asks && !task.parked && !runs;
   return (
     <div className="stack">
@@ -29,10 +29,10 @@ export function SingleTask({ job }: { readonly job: JobView }) {
           <Reason job={job.id} task={0} />
         </Card>
       ) : null}
-      {isPast ? null : <ContactSheet job={job} />}
+      {isHistorical ? null : <ContactSheet job={job} />}
       <TaskDetails key={job.id} job={job.id} task={task} />
-      {isPast ? null : <JobUse job={job} />}
-      {isPast || isMounted ? null : (
+      {isHistorical ? null : <JobUse job={job} />}
+      {isHistorical || isMounted ? null : (
         <p className="note">
           <Link to="/jobs/$job" params={{ job: job.id }} search={{ tab: "graph" }}>
             Graph and other views

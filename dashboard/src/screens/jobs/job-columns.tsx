@@ -12,7 +12,7 @@ import {
 } from "../../../../src/display/summary-text.ts";
 import { count, duration, plural, shortId } from "../../../../src/text/format.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
-import { useShownTime } from "../../api/moment.ts";
+import { useShownTime } from "../../api/point-in-time.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Ago, Labels, Name, Owner } from "../../ui/parts.tsx";

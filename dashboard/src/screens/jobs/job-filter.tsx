@@ -12,7 +12,7 @@ import { count } from "../../../../src/text/format.ts";
 import { termsOf, typedFilter, valuesOf, without, withoutState } from "../../api/filter.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { State } from "../../ui/states.tsx";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 
 const states = [...jobPhases, ...endStates];
 const buttonTerms = states.map(stateTerm);
@@ -25,7 +25,7 @@ export function JobFilter(props: {
   readonly counts: JobCountsView | undefined;
 }) {
   const { filter, setFilter, counts } = props;
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   const numbers: Readonly<Record<string, number>> = {
     ...counts?.states,
     ...counts?.phases,
@@ -46,9 +46,9 @@ export function JobFilter(props: {
     const hasReplaced = state === "failed" && numbers[state] !== (counts?.states.failed ?? 0);
     setFilter(hasReplaced && !isChosen(state) ? unreplaced(next) : next);
   };
-  // The past has no counts, so it has all buttons.
+  // A historical state has no counts, so it has all buttons.
   const hasButton = (state: string) =>
-    !rareStates.includes(state) || isPast || isChosen(state) || (numbers[state] ?? 0) > 0;
+    !rareStates.includes(state) || isHistorical || isChosen(state) || (numbers[state] ?? 0) > 0;
   return (
     <div className="chips job-filter" role="group" aria-label="Filter">
       {states.filter(hasButton).map((state) => (

@@ -9,7 +9,7 @@ import { useAccess } from "../../api/access.ts";
 import { filterOption, meantField, valuesOf, withoutState } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";
 import { isRefused, isHighChurn } from "../../api/lists.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { isMounted } from "../../api/mount.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
@@ -38,12 +38,12 @@ export function Jobs() {
   useJobs(shown === undefined ? filter : undefined);
   const pages = usePages(jobs, idOf);
   const { rows, total } = pages;
-  const isPast = useIsPast();
-  const leftOut = isPast ? jobs.data?.pages[0]?.partial : undefined;
+  const isHistorical = useIsHistorical();
+  const leftOut = isHistorical ? jobs.data?.pages[0]?.partial : undefined;
   // The counts ignore the filter's state. The list finds out first whether its other terms are valid.
   const isCountable = withoutState(filter) === "" || (jobs.isSuccess && !jobs.isPlaceholderData);
   const counted = useJobCounts(scope, isCountable);
-  const counts = isPast || isRefused(jobs.error) ? undefined : counted.data;
+  const counts = isHistorical || isRefused(jobs.error) ? undefined : counted.data;
   const states = [...valuesOf(filter, "state"), ...valuesOf(filter, "phase")];
   const listsFailed = states.length === 0 || states.includes("failed");
   const failed = listsFailed && !counted.isPlaceholderData ? failedAmong(filter, counts) : 0;
@@ -175,7 +175,7 @@ function cliOf(filter: string, scope: string) {
 }
 
 function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear: () => void }) {
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   if (filter !== "") {
     const meant = meantField(filter);
     const guess = meant === undefined ? "" : ` Did you mean the field ${meant}?`;
@@ -187,7 +187,7 @@ function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear
       </Empty>
     );
   }
-  if (isPast) return <Empty why="There were no matching jobs." />;
+  if (isHistorical) return <Empty why="There were no matching jobs." />;
   if (isMounted) return <Empty why="This app has no jobs yet." />;
   return (
     <Empty why="No job has been submitted yet. Try one:">

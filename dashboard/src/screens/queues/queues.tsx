@@ -12,7 +12,7 @@ import { servicesQueue } from "../../../../src/protocol/model/services.ts";
 import { runningAmong } from "../../../../src/display/shown-states.ts";
 import { count, plural } from "../../../../src/text/format.ts";
 import { client } from "../../api/client.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { useQueues } from "../../api/queries.ts";
 import { useQueueActivity, type Span } from "../../api/summaries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
@@ -31,7 +31,7 @@ export function Queues() {
   const queues = useQueues();
   const [span, setSpan] = useState<Span>("15m");
   const summed = useQueueActivity(span);
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   useCli([
     { does: "This list", command: "skein queue list" },
     { does: "A queue’s rates, failures and backlog", command: "skein queue get NAME" },
@@ -49,17 +49,17 @@ export function Queues() {
   // Only queues with work get a share.
   const fair = wholePercents(items.map((queue) => (isBusy(queue) ? queue.weight : 0)));
   const now = wholePercents(items.map(({ assigned }) => assigned));
-  const activities = new Map(isPast ? [] : summed.data?.items.map((one) => [one.queue, one]));
-  const isCut = !isPast && Boolean(summed.data?.partial);
+  const activities = new Map(isHistorical ? [] : summed.data?.items.map((one) => [one.queue, one]));
+  const isCut = !isHistorical && Boolean(summed.data?.partial);
   return (
     <div className="page">
       <div className="head-line">
         <h1>Queues</h1>
         <span className="grow" />
-        {isPast ? null : <Spans span={span} onChoose={setSpan} />}
+        {isHistorical ? null : <Spans span={span} onChoose={setSpan} />}
       </div>
-      {isPast ? <OnlyNow what="Rates and finished jobs" /> : null}
-      {summed.error && !summed.data && !isPast ? (
+      {isHistorical ? <OnlyNow what="Rates and finished jobs" /> : null}
+      {summed.error && !summed.data && !isHistorical ? (
         <LoadError error={summed.error} what="The rates" />
       ) : null}
       {items.length === 0 ? (
@@ -83,7 +83,7 @@ export function Queues() {
           ))}
         </ul>
       )}
-      {isPast ? null : <Limits />}
+      {isHistorical ? null : <Limits />}
     </div>
   );
 }
@@ -102,7 +102,7 @@ function QueueCard(props: {
   readonly children: ReactNode;
 }) {
   const { queue, fair, now, activity } = props;
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   return (
     <li className="card">
       <header>
@@ -135,7 +135,7 @@ function QueueCard(props: {
           {isBusy(queue) ? (
             <>
               <Share name="fair share" percent={fair} tone="idle" />
-              <Share name={isPast ? "at that time" : "current"} percent={now} tone="run" />
+              <Share name={isHistorical ? "at that time" : "current"} percent={now} tone="run" />
             </>
           ) : (
             <p className="note">{queue.paused ? "Paused: it has no share." : "Nothing to run."}</p>

@@ -10,7 +10,7 @@ import { overlapLabels, timingText } from "../../../../src/display/schedule-text
 import { age, plural, shortId } from "../../../../src/text/format.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
-import { useIsPast, useShownTime } from "../../api/moment.ts";
+import { useIsHistorical, useShownTime } from "../../api/point-in-time.ts";
 import { useSchedule } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Command, Fact, Loading, Name, LoadError, useNow } from "../../ui/parts.tsx";
@@ -158,10 +158,10 @@ export function Until({ at }: { readonly at: string }) {
   // Re-render every second.
   useNow();
   const ms = Math.max(0, Date.parse(at) - useShownTime());
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   return (
     <time dateTime={at} title={exactTime(at)}>
-      {ms < 1_000 && !isPast ? "now" : `in ${age(ms)}`}
+      {ms < 1_000 && !isHistorical ? "now" : `in ${age(ms)}`}
     </time>
   );
 }

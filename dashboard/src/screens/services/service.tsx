@@ -5,7 +5,7 @@ import { whom } from "../../../../src/display/whom.ts";
 import { SkeinError, type AnyView } from "../../../../src/client/index.ts";
 import { shellWord } from "../../../../src/text/shell/command-line.ts";
 import { replicasText } from "../../../../src/display/service-text.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { useService, useServiceWhy } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Command, Empty, Fact, Loading, Name, OnlyNow, LoadError } from "../../ui/parts.tsx";
@@ -22,8 +22,8 @@ export function Service() {
   const { service: name } = useParams({ from: "/services/$service" });
   const { data, error } = useService(name);
   useCli(cliOf(shellWord(name), data));
-  const isPast = useIsPast();
-  if (!isPast && error instanceof SkeinError && error.code === "unknown_service") {
+  const isHistorical = useIsHistorical();
+  if (!isHistorical && error instanceof SkeinError && error.code === "unknown_service") {
     return (
       <div className="page">
         <h1>There is no such service</h1>
@@ -38,10 +38,10 @@ export function Service() {
   return (
     <div className="page service">
       <Head service={data} />
-      {isPast ? null : <Calls service={data} />}
+      {isHistorical ? null : <Calls service={data} />}
       <Replicas service={data} />
       <Versions service={data} />
-      {isPast ? <OnlyNow what="Calls and output" /> : <Output service={data} />}
+      {isHistorical ? <OnlyNow what="Calls and output" /> : <Output service={data} />}
     </div>
   );
 }

@@ -44,7 +44,7 @@ export function Services() {
       ) : (
         <Table
           label="Services"
-          columns={services.data.asOf ? pastColumns : columns}
+          columns={services.data.asOf ? historicalColumns : columns}
           rows={items}
           keyOf={({ name }) => name}
           onOpen={({ name }) =>
@@ -152,4 +152,6 @@ const columns: readonly Column<ServiceView>[] = [
 ];
 
 /** Calls are not journaled. */
-const pastColumns = columns.filter(({ id }) => !["calls", "p50", "p99", "failed"].includes(id));
+const historicalColumns = columns.filter(
+  ({ id }) => !["calls", "p50", "p99", "failed"].includes(id),
+);

@@ -2,7 +2,7 @@
 
 import type { AnyView } from "../../../../src/client/index.ts";
 import { count } from "../../../../src/text/format.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { Command, Loading } from "../../ui/parts.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
 import { latestAttempts } from "../../../../src/display/latest-attempts.ts";
@@ -67,18 +67,18 @@ function Reasons({ reasons }: { readonly reasons: WhyView["reasons"] }) {
 
 /** Shows the task's position in line, its expected start, and the changes that would let it run. */
 function Ahead({ why: { line, forecast, change } }: { readonly why: WhyView }) {
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);
   return (
     <>
       {said.length > 0 ? <p>{said.join(" ")}</p> : null}
-      {change.length > 0 ? <h3>What would {isPast ? "have " : ""}let it run</h3> : null}
+      {change.length > 0 ? <h3>What would {isHistorical ? "have " : ""}let it run</h3> : null}
       {change.map(({ text, command }) => (
         <div key={command}>
           <p dir="auto">
             <Prose text={text} />
           </p>
-          {isPast ? null : <Command text={command} />}
+          {isHistorical ? null : <Command text={command} />}
         </div>
       ))}
     </>

@@ -10,7 +10,7 @@ import { count, duration, plural, shortId } from "../../../../src/text/format.ts
 import { masterNow } from "../../api/clock.ts";
 import { isGone } from "../../api/lists.ts";
 import { useLiveJob } from "../../api/live.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { isMounted } from "../../api/mount.ts";
 import { useJob, useTask, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
@@ -43,7 +43,7 @@ export function Task() {
   const task = useTask(job, number);
   const why = useWhy(job, number);
   useLiveJob(isGone(task) ? undefined : task.data?.job);
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   const id = `${job}/${text}`;
   const view = useJob(job).data;
   const isReplica = view !== undefined && versionOfJob(view) !== undefined;
@@ -61,7 +61,7 @@ export function Task() {
     <div className="page">
       <Head job={job} task={task.data} why={why.data} />
       <TaskDetails job={job} task={task.data} why={why.data} isReplica={isReplica} />
-      {isReplica || isPast ? null : <Reproduce id={id} />}
+      {isReplica || isHistorical ? null : <Reproduce id={id} />}
     </div>
   );
 }
@@ -75,7 +75,7 @@ export function TaskDetails(props: {
 }) {
   const { job, task, why, isReplica } = props;
   const [chosen, setChosen] = useState<number>();
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   const { attempts = [] } = task;
   const attempt =
     attempts.find((one) => one.attempt === chosen) ??
@@ -88,7 +88,7 @@ export function TaskDetails(props: {
     <>
       {task.parked ? <ParkedCard job={job} parked={task.parked} shown={task.task} /> : null}
       {error === undefined || error === null ? null : <ErrorCard error={error} task={task} />}
-      {isPast || isReplica || task.command !== undefined ? null : (
+      {isHistorical || isReplica || task.command !== undefined ? null : (
         <Timeline job={job} task={task.task} />
       )}
       <div className="columns">
@@ -127,7 +127,7 @@ export function TaskDetails(props: {
         </>
       ) : null}
       {isReplica || isMounted ? null : <Waited job={job} task={task.task} />}
-      {isPast ? <OnlyNow what="Attempts, the error, the result and the output" /> : null}
+      {isHistorical ? <OnlyNow what="Attempts, the error, the result and the output" /> : null}
     </>
   );
 }
@@ -369,16 +369,16 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: An
 }
 
 function Values({ task }: { readonly task: AnyView<"task"> }) {
-  const isPast = useIsPast();
-  // The state of a moment has no results, and the inputs only of unfinished tasks.
-  if (isPast && task.input === undefined) return null;
+  const isHistorical = useIsHistorical();
+  // A historical state has no results, and the inputs only of unfinished tasks.
+  if (isHistorical && task.input === undefined) return null;
   const json = jsonOf(task.input);
   const input = (task.command !== undefined && placeholderText(json)) || json;
   return (
-    <Card title={isPast ? "Its input" : "Input and result"}>
+    <Card title={isHistorical ? "Its input" : "Input and result"}>
       <div className="columns">
         <Value name="Input" text={input} />
-        {isPast ? null : (
+        {isHistorical ? null : (
           <Value name="Result" text={jsonOf(task.result)} unusable={task.unusable} />
         )}
       </div>

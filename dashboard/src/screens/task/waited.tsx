@@ -1,4 +1,4 @@
-// What a task waited for before it started (X10). A master rebuilds many moments for the answer, so the page
+// What a task waited for before it started (X10). A master rebuilds many points in time for the answer, so the page
 // asks only when the user does.
 
 import { useState } from "react";

@@ -7,7 +7,7 @@ import { measuredText } from "../../../../src/display/use-text.ts";
 import { returnHint, startCommand } from "../../../../src/protocol/model/workers.ts";
 import { loadText } from "../../../../src/display/worker-text.ts";
 import { amount, count } from "../../../../src/text/format.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { useWorker } from "../../api/queries.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
@@ -33,7 +33,7 @@ type WorkerDetailView = AnyView<"worker">;
 export function Worker() {
   const { worker: id } = useParams({ from: "/workers/$worker" });
   const worker = useWorker(id);
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   useCli([
     { does: "This worker", command: `skein worker get ${id}` },
     { does: "Stop assigning tasks to it", command: `skein worker cordon ${id}` },
@@ -45,7 +45,7 @@ export function Worker() {
     { does: "Remove it, if it is lost or gone", command: `skein worker remove ${id}` },
     { does: "All workers", command: "skein worker list" },
   ]);
-  if (!isPast && worker.error instanceof SkeinError && worker.error.code === "not_found") {
+  if (!isHistorical && worker.error instanceof SkeinError && worker.error.code === "not_found") {
     return (
       <div className="page">
         <Empty why={`There is no worker named ${id}.`}>

@@ -6,7 +6,7 @@ import { countPermits } from "../../../../src/protocol/apps/permits.ts";
 import { measuredText } from "../../../../src/display/use-text.ts";
 import { loadText, tasksRunning } from "../../../../src/display/worker-text.ts";
 import { amount, count, plural } from "../../../../src/text/format.ts";
-import { useIsPast } from "../../api/moment.ts";
+import { useIsHistorical } from "../../api/point-in-time.ts";
 import { useWorkers } from "../../api/queries.ts";
 import { AddMachine } from "../../ui/add-machine.tsx";
 import { useCli } from "../../ui/cli.tsx";
@@ -21,7 +21,7 @@ type WorkerView = AnyItem<"workers">;
 export function Workers() {
   const workers = useWorkers();
   const navigate = useNavigate();
-  const isPast = useIsPast();
+  const isHistorical = useIsHistorical();
   useCli([
     { does: "This list", command: "skein worker list" },
     { does: "Drain one", command: "skein worker drain ID" },
@@ -49,7 +49,7 @@ export function Workers() {
           <HeatMap workers={tilesOf(items)} />
           <Table
             label="Workers"
-            columns={columnsFor(items, isPast)}
+            columns={columnsFor(items, isHistorical)}
             rows={items}
             keyOf={({ id, incarnation }) => `${id} ${incarnation}`}
             onOpen={({ id }) => void navigate({ to: "/workers/$worker", params: { worker: id } })}
@@ -206,10 +206,10 @@ const columns: readonly Column<WorkerView>[] = [
   { id: "version", from: 1260, head: "Version", width: "72px", cell: ({ version }) => version },
 ];
 
-function columnsFor(workers: readonly WorkerView[], isPast: boolean): Column<WorkerView>[] {
+function columnsFor(workers: readonly WorkerView[], isHistorical: boolean): Column<WorkerView>[] {
   const hidden = [
     // Only a running master knows the use, and the failures of the last hour.
-    isPast ? ["failed", "used"] : [],
+    isHistorical ? ["failed", "used"] : [],
     workers.some(({ replicas }) => replicas) ? [] : ["replicas"],
     workers.some(({ places }) => places) ? [] : ["places"],
     workers.some(({ places }) => !places) ? [] : ["cpu", "memory", "used", "ahead", "pool"],

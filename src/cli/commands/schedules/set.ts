@@ -16,7 +16,7 @@ import {
   oneOf,
   wholeNumber,
 } from "../../invocation/options.ts";
-import { parseDatedTime } from "../../past/moment-flag.ts";
+import { parseDatedTime } from "../../point-in-time/time-flag.ts";
 import {
   commandFiles,
   commandFlags,

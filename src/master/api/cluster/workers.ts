@@ -13,7 +13,7 @@ import { may } from "../../../protocol/access/may.ts";
 import { holds, labelOf, type FieldValue } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { AnyItem } from "../../../protocol/past/moment-views.ts";
+import type { AnyItem } from "../../../protocol/point-in-time/historical-views.ts";
 import type { WorkerDetailView, WorkerView } from "../../../protocol/views.ts";
 import { requireAccess } from "../../access/bearer.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";

@@ -21,7 +21,7 @@ import { acts, recordingRoutes, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
 import type { ApiContext, Call, GuardedCall, Handler, Handlers } from "./handler.ts";
 import { checkQueryNames } from "./query-names.ts";
-import { askedMoment, looksBack } from "./reads.ts";
+import { askedPointInTime, looksBack } from "./reads.ts";
 import { readBody } from "./request-body.ts";
 import { MemoryClaim } from "./request-memory.ts";
 import { parseBody, parseJson, schemaError } from "./validation.ts";
@@ -49,7 +49,7 @@ const unbounded = new Set<RouteName>([
   "deleteJob",
   "deleteJobs",
   "eraseTenant",
-  // The process of the past has a timeout of its own.
+  // The point-in-time process has a timeout of its own.
   "whatIf",
   "incidents",
   "report",
@@ -228,7 +228,7 @@ async function serveRoute(
   { request, reply, claim }: Pick<Call<RouteName>, "request" | "reply" | "claim">,
 ): Promise<unknown> {
   const route: Route = routes[name];
-  const moment = askedMoment(name, request, reply);
+  const pointInTime = askedPointInTime(name, request, reply);
   checkQueryNames(route, request.query);
   const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);
   claim.holdBody(bytes.length);
@@ -254,8 +254,8 @@ async function serveRoute(
   // The casts are safe: `call` was validated by the same table entry that types the handler.
   const typed = call as Call<RouteName>;
   const serve = () =>
-    moment
-      ? handlers.atMoment(context, moment, typed)
+    pointInTime
+      ? handlers.atPointInTime(context, pointInTime, typed)
       : (handlers[name] as Handler<RouteName>)(context, typed);
   const run = () => runHandler(context, handlers, name, call, serve);
   const answer = await runOnce(context, name, typed, run);

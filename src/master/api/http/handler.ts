@@ -18,7 +18,7 @@ import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
 import type { BareRequest } from "./problems.ts";
-import type { AskedMoment, Reads } from "./reads.ts";
+import type { AskedPointInTime, Reads } from "./reads.ts";
 import type { MemoryClaim, RequestMemory } from "./request-memory.ts";
 import type { TokenRequests } from "./token-requests.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
@@ -125,9 +125,9 @@ export type LinkedHandler<Name extends LinkedRoute> = (
 ) => Promise<RouteResponse<Name>>;
 
 /** Takes the place of a route's handler if the request has `at`. */
-export type MomentHandler = (
+export type PointInTimeHandler = (
   context: ApiContext,
-  moment: AskedMoment,
+  pointInTime: AskedPointInTime,
   call: Call<RouteName>,
 ) => Promise<object>;
 
@@ -141,7 +141,7 @@ export interface GuardedCall {
 export type Handlers = {
   readonly [Name in RouteName]: Name extends LinkedRoute ? LinkedHandler<Name> : Handler<Name>;
 } & {
-  readonly atMoment: MomentHandler;
+  readonly atPointInTime: PointInTimeHandler;
   /** Runs before the handler of every request whose bearer has a scope. */
   readonly guardScope: (
     context: ApiContext,

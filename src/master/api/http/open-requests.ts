@@ -21,7 +21,7 @@ export class OpenRequests {
   }
 }
 
-/** Aborts when the client has left, so that its question about the past does not take a turn. */
+/** Aborts when the client has left, so that its point-in-time query does not take a turn. */
 export function untilClosed(reply: FastifyReply): AbortSignal {
   const left = new AbortController();
   reply.raw.once("close", () =>

@@ -3,9 +3,9 @@
 import { z } from "zod";
 import { errorKinds } from "../../../protocol/errors.ts";
 import { clientKeyPrefix } from "../../../protocol/headers/own-headers.ts";
-import { isMomentRoute, type MomentRoute } from "../../../protocol/past/as-of.ts";
-import { absentFields } from "../../../protocol/past/moment-views.ts";
-import { asOfSchema, momentQuery } from "../../../protocol/past/when-field.ts";
+import { isPointInTimeRoute, type MomentRoute } from "../../../protocol/point-in-time/as-of.ts";
+import { absentFields } from "../../../protocol/point-in-time/historical-views.ts";
+import { asOfSchema, pointInTimeQuery } from "../../../protocol/point-in-time/when-field.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type RouteName } from "../../../protocol/routes.ts";
 import { partyLabels } from "../../access/bearer.ts";
@@ -58,12 +58,14 @@ function operation(name: RouteName, route: Route): Json {
       ...parametersIn("path", route.params),
       ...parametersIn("query", route.query, listTexts),
       ...(route.method === "GET" ? parametersIn("query", readQuery, readTexts) : []),
-      ...(isMomentRoute(name) ? parametersIn("query", momentQuery, { at: atText(name) }) : []),
+      ...(isPointInTimeRoute(name)
+        ? parametersIn("query", pointInTimeQuery, { at: atText(name) })
+        : []),
       ...headersOf(name, route),
     ],
     ...requestBody(route),
     responses: {
-      [route.status ?? 200]: answerOf(route, isMomentRoute(name)),
+      [route.status ?? 200]: answerOf(route, isPointInTimeRoute(name)),
       ...(route.isBatch && {
         [partialStatus]: { ...answerOf(route, false), description: "Some jobs were rejected" },
       }),
@@ -185,20 +187,20 @@ function bodySchema(route: Route, type: string): Json {
   return { type: "string", description: `${head} line of JSON per input.` };
 }
 
-function answerOf(route: Route, hasMoments: boolean): Json {
+function answerOf(route: Route, acceptsAt: boolean): Json {
   const content: [string, unknown][] = (route.gives ?? []).map((type) => [
     type,
     { schema: { type: "string", ...(isText(type) ? {} : { format: "binary" }) } },
   ]);
   if (route.answer) {
     const { answer } = route;
-    const isPast = hasMoments && answer instanceof z.ZodObject;
+    const isPast = acceptsAt && answer instanceof z.ZodObject;
     const schema = isPast ? answer.extend({ asOf: asOfSchema.optional() }) : answer;
     content.push(["application/json", { schema: jsonSchema(schema, "output") }]);
   }
   return {
     description: route.summary,
-    headers: hasMoments ? { ...stampHeaders, ...momentHeaders } : stampHeaders,
+    headers: acceptsAt ? { ...stampHeaders, ...pointInTimeHeaders } : stampHeaders,
     content: Object.fromEntries(content),
   };
 }
@@ -217,7 +219,7 @@ const stampHeaders: Json = Object.fromEntries(
   }).map(([name, description]) => [name, { description, schema: { type: "integer" } }]),
 );
 
-const momentHeaders: Json = {
+const pointInTimeHeaders: Json = {
   "Skein-At": {
     description: "With at: the point in time",
     schema: { type: "string" },

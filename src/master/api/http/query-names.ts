@@ -10,7 +10,7 @@ import { readQuery } from "../../../protocol/routes.ts";
 export function checkQueryNames(route: Route, query: unknown): void {
   for (const name in Object(query)) {
     const known = route.query instanceof z.ZodObject ? route.query.shape : {};
-    // `askedMoment` refuses `at` where it does not apply, and says where it does.
+    // `askedPointInTime` refuses `at` where it does not apply, and says where it does.
     const isOfReads = name === "at" || Object.hasOwn(readQuery.shape, name);
     if (Object.hasOwn(known, name) || (isOfReads && route.method === "GET")) continue;
     throw unknownParameter(name, adviceFor(name, Object.keys(known), route));

@@ -7,7 +7,7 @@
 //     Skein-Version             this master's version, by which a client knows that it is supported
 //     ?atLeast=INDEX            wait until that batch is applied here, so a client reads its own writes
 //     ?strong=true              only the leader responds, after the journal confirms that it still leads
-//     ?at=MOMENT                the state of a past moment; a route that has none refuses, and never ignores it (X9)
+//     ?at=MOMENT                a historical state; a route that has none refuses, and never ignores it (X9)
 //
 // `ReadGate` decides when a read may proceed. This file maps that to HTTP.
 
@@ -30,9 +30,9 @@ import {
   versionHeader,
   witnessHeader,
 } from "../../../protocol/headers/own-headers.ts";
-import { atHeader, isMomentRoute, parseWhen } from "../../../protocol/past/as-of.ts";
-import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
-import { momentQuery } from "../../../protocol/past/when-field.ts";
+import { atHeader, isPointInTimeRoute, parseWhen } from "../../../protocol/point-in-time/as-of.ts";
+import type { MomentRoute, When } from "../../../protocol/point-in-time/as-of.ts";
+import { pointInTimeQuery } from "../../../protocol/point-in-time/when-field.ts";
 import type { ReadQuery, RouteName } from "../../../protocol/routes.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -199,9 +199,9 @@ function tooFar(index: number, applied: number): SkeinError {
   });
 }
 
-// ── moments ──────────────────────────────────────────────────────────────────────────────
+// ── points in time ──────────────────────────────────────────────────────────────────────────────
 
-export interface AskedMoment {
+export interface AskedPointInTime {
   readonly route: MomentRoute;
   readonly when: When;
 }
@@ -212,22 +212,22 @@ interface Query {
   readonly waited?: unknown;
 }
 
-/** Whether the process of the past takes part in the answer. */
+/** Whether the point-in-time process takes part in the answer. */
 export function looksBack({ query }: Pick<FastifyRequest, "query">): boolean {
   const { at, waited } = query as Query;
   return at !== undefined || waited === "true";
 }
 
 /** Returns undefined for a request about now. @throws SkeinError `bad_request` */
-export function askedMoment(
+export function askedPointInTime(
   route: RouteName,
   request: FastifyRequest,
   reply: FastifyReply,
-): AskedMoment | undefined {
+): AskedPointInTime | undefined {
   const { at, wait } = request.query as Query;
   if (at === undefined) return undefined;
-  if (!isMomentRoute(route)) throw noMoments(request);
-  const parsed = momentQuery.safeParse({ at });
+  if (!isPointInTimeRoute(route)) throw pointInTimeUnsupported(request);
+  const parsed = pointInTimeQuery.safeParse({ at });
   if (!parsed.success) throw schemaError("bad_request", "The query", parsed.error);
   const text = present(parsed.data.at, "at");
   // An error has the header, too. So a client can tell it from the error of a master that ignores `at`.
@@ -244,7 +244,7 @@ export function askedMoment(
   return { route, when: present(parseWhen(text), "a valid point in time") };
 }
 
-function noMoments({ method, url }: FastifyRequest): SkeinError {
+function pointInTimeUnsupported({ method, url }: FastifyRequest): SkeinError {
   const path = url.split("?", 1)[0]?.slice(0, 200);
   return new SkeinError(
     "bad_request",

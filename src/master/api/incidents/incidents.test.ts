@@ -2,10 +2,13 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
-import { incidentRoutes, type ReportView } from "../../../protocol/past/incident-routes.ts";
+import {
+  incidentRoutes,
+  type ReportView,
+} from "../../../protocol/point-in-time/incident-routes.ts";
 import { countSpan } from "../../health/incidents/tally.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { Moments } from "../../past/moments.ts";
+import { Moments } from "../../point-in-time/historical-states.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 
 let world: ApiWorld;

@@ -1,5 +1,5 @@
 // GET /v1/incidents and /v1/report. The findings come from this master's timeline, and the counts from its
-// process of the past. Neither waits for the journal, because people ask most urgently when it does not answer.
+// point-in-time process. Neither waits for the journal, because people ask most urgently when it does not answer.
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseWhen } from "../../../protocol/past/as-of.ts";
@@ -77,7 +77,7 @@ async function report(
   const question = { ...span, suspects: suspectsOf(findings) };
   const [rows, facts] = await Promise.all([
     changeRows(master.archive, span.since - pastLimits.incidentBeforeMs, span.until + 1),
-    master.past.ask("span", question, left).catch((error: unknown) => {
+    master.pointInTime.ask("span", question, left).catch((error: unknown) => {
       // The timeline still says what happened.
       if (error instanceof SkeinError) return error.message;
       throw error;
@@ -139,5 +139,5 @@ async function wallOf(
   if (when === undefined || "wall" in when) return when?.wall;
   const [row] = (await master.archive.timelineAfter({ index: when.index, n: 0 }, 1)).rows;
   if (row?.index === when.index) return row.wall;
-  return Date.parse((await master.past.ask("moment", when)).asOf.recorded);
+  return Date.parse((await master.pointInTime.ask("moment", when)).asOf.recorded);
 }

@@ -10,7 +10,7 @@ import { idAbove } from "../../../core/settling/settled.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { allSteps } from "../../../core/steps/steps.ts";
 import { stepLabel } from "../../../protocol/model/steps.ts";
-import type { LossView } from "../../../protocol/past/incident-routes.ts";
+import type { LossView } from "../../../protocol/point-in-time/incident-routes.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { jobWithId } from "../../lineage/load.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";

@@ -12,7 +12,7 @@ import { readArrival, type Arrival } from "../../health/incidents/arrivals.ts";
 import type { Finding } from "../../health/incidents/finding.ts";
 import type { LeaderEvidence } from "../../health/incidents/leaders.ts";
 import type { Master } from "../../wiring/parts.ts";
-import type { SpanFacts } from "../../past/incident-facts.ts";
+import type { SpanFacts } from "../../point-in-time/incident-facts.ts";
 import { mastersIn } from "../cluster/masters.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob, storedJob } from "../jobs/lookup.ts";

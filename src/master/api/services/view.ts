@@ -6,7 +6,7 @@ import { servesOf, takesCalls, zoneOf, type Replica } from "../../../core/servic
 import { rollbackTarget, serviceState } from "../../../core/services/status.ts";
 import type { State } from "../../../core/state.ts";
 import { fullCommand } from "../../../display/shown-command.ts";
-import type { AnyItem } from "../../../protocol/past/moment-views.ts";
+import type { AnyItem } from "../../../protocol/point-in-time/historical-views.ts";
 import { replicaId } from "../../../protocol/services/calls.ts";
 import { routeText } from "../../../protocol/services/names.ts";
 import type { ReplicaView, ServiceDetailView } from "../../../protocol/services/service-views.ts";

@@ -1,15 +1,15 @@
 // The running master's part of `why?waited=true` (X10). Its archive knows when the task ended, and when its
-// earlier attempts ran. The process of the past finds the reasons.
+// earlier attempts ran. The point-in-time process finds the reasons.
 
 import type { FastifyReply } from "fastify";
-import type { AsOf } from "../../../protocol/past/as-of.ts";
-import type { Span, Waited } from "../../past/questions.ts";
+import type { AsOf } from "../../../protocol/point-in-time/as-of.ts";
+import type { Span, Waited } from "../../point-in-time/questions.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { untilClosed } from "../http/open-requests.ts";
 import { runMsOf } from "../jobs/outcome-json.ts";
 
-/** `name` is the task's, with its job's whole id. With `asOf`, only the wait up to that moment counts. */
+/** `name` is the task's, with its job's whole id. With `asOf`, only the wait up to that point in time counts. */
 export async function waitedFor(
   { master, clock }: ApiContext,
   name: string,
@@ -23,7 +23,7 @@ export async function waitedFor(
   const now = asOf ? Date.parse(asOf.time) : clock.wall();
   const until = Math.min(now, record?.outcome?.wall ?? Infinity);
   const runs = record?.attempts.map(runOf) ?? [];
-  return master.past.ask("waited", { job, task, until, runs }, untilClosed(reply));
+  return master.pointInTime.ask("waited", { job, task, until, runs }, untilClosed(reply));
 }
 
 /** `started` is too early if no master led for a while before it. The run time corrects that, if it is known. */

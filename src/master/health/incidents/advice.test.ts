@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { SpanFacts } from "../../past/incident-facts.ts";
+import type { SpanFacts } from "../../point-in-time/incident-facts.ts";
 import type { Now } from "./advice.ts";
 import { none, reportOn } from "./report.fixture.ts";
 import { noon, Story } from "./story.fixture.ts";

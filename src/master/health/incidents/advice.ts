@@ -2,7 +2,7 @@
 // report may be read long after: nobody should cordon a worker that has recovered, or start a master that runs.
 // Each piece of advice has an action. A guess only says why that action is worth it.
 
-import type { ReportView } from "../../../protocol/past/incident-routes.ts";
+import type { ReportView } from "../../../protocol/point-in-time/incident-routes.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../text/local-times.ts";

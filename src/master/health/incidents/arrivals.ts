@@ -1,6 +1,6 @@
 // Reads what the timeline does not keep of an election: the incarnation, and the silence before it.
 //
-// The master reads these two batches itself, once, and rebuilds no state. The process of the past has the lowest
+// The master reads these two batches itself, once, and rebuilds no state. The point-in-time process has the lowest
 // priority, so on an overloaded machine the list would be late just when it is needed.
 
 import { levelOf } from "../../../core/masters/level-table.ts";

@@ -4,7 +4,7 @@ import type { Entry, JobCreated, WorkerRegistered } from "../../../core/entry.ts
 import type { State } from "../../../core/state.ts";
 import type { Code } from "../../../protocol/model.ts";
 import { isDrillWorker } from "../../../protocol/model/drills.ts";
-import type { NewCode, NewVersion, SpanFacts } from "../../past/incident-facts.ts";
+import type { NewCode, NewVersion, SpanFacts } from "../../point-in-time/incident-facts.ts";
 
 const tasksMax = 10_000;
 const changesMax = 1_000;

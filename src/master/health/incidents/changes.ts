@@ -5,7 +5,7 @@ import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { listed, shortId } from "../../../text/format.ts";
 import type { ArchiveReads, TimelineRow } from "../../storage/archive/archive.ts";
-import type { NewCode, NewVersion, SpanFacts } from "../../past/incident-facts.ts";
+import type { NewCode, NewVersion, SpanFacts } from "../../point-in-time/incident-facts.ts";
 import { named } from "./finding.ts";
 import { kindIs } from "./incident-list.ts";
 

@@ -4,7 +4,7 @@ import type { Job } from "../../../core/state.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { describeError } from "../../storage/archive/error-kinds.ts";
-import type { ErrorCount, FailedJob, Failures } from "../../past/incident-facts.ts";
+import type { ErrorCount, FailedJob, Failures } from "../../point-in-time/incident-facts.ts";
 
 export interface Failure {
   readonly code: number;

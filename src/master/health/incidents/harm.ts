@@ -2,8 +2,8 @@
 
 import { definitionOf } from "../../../protocol/alerts.ts";
 import { count, listed, plural, shortId, took } from "../../../text/format.ts";
-import type { AttemptCounts, Failures, NamedJob } from "../../past/incident-facts.ts";
-import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
+import type { AttemptCounts, Failures, NamedJob } from "../../point-in-time/incident-facts.ts";
+import type { SpanFacts, Suspects } from "../../point-in-time/incident-facts.ts";
 import { isOngoing, type Finding } from "./finding.ts";
 
 /** A shorter span says nothing about the pace. */

@@ -10,7 +10,7 @@ import {
   type AlertName,
 } from "../../../protocol/alerts.ts";
 import { listed } from "../../../text/format.ts";
-import type { SpanFacts } from "../../past/incident-facts.ts";
+import type { SpanFacts } from "../../point-in-time/incident-facts.ts";
 import {
   aboutAbsence,
   aboutFailing,

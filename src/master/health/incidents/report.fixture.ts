@@ -1,7 +1,7 @@
 // Writes the report on a story, with the counts and the present that a test gives.
 
-import type { ReportView } from "../../../protocol/past/incident-routes.ts";
-import type { SpanFacts } from "../../past/incident-facts.ts";
+import type { ReportView } from "../../../protocol/point-in-time/incident-routes.ts";
+import type { SpanFacts } from "../../point-in-time/incident-facts.ts";
 import type { Now } from "./advice.ts";
 import { reportOf } from "./report.ts";
 import { noon, type Story } from "./story.fixture.ts";

@@ -1,7 +1,7 @@
 // What a report says to somebody who does not know the fault.
 
 import { describe, expect, test } from "vitest";
-import type { ReportView } from "../../../protocol/past/incident-routes.ts";
+import type { ReportView } from "../../../protocol/point-in-time/incident-routes.ts";
 import { none, reportOn } from "./report.fixture.ts";
 import { incidentView } from "./report.ts";
 import { noon, Story } from "./story.fixture.ts";

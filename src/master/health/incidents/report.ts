@@ -6,7 +6,7 @@ import type { IncidentView, ReportView } from "../../../protocol/past/incident-r
 import { sentenceTime } from "../../../text/local-times.ts";
 import { count, plural } from "../../../text/format.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
-import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
+import type { SpanFacts, Suspects } from "../../point-in-time/incident-facts.ts";
 import { retries, type Advice, type Now } from "./advice.ts";
 import { changesOf, type Change } from "./changes.ts";
 import { isOngoing, stopOf, type Finding } from "./finding.ts";

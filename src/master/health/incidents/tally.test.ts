@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import type { Moments, Visitor } from "../../past/moments.ts";
+import type { HistoricalStates, Visitor } from "../../point-in-time/historical-states.ts";
 import { harmOf } from "./harm.ts";
 import { countSpan } from "./tally.ts";
 import type { Finding } from "./finding.ts";
@@ -28,10 +28,10 @@ async function harmAfter(inSpan: (cluster: Cluster, step: (what: () => void) => 
     cluster.time += 1_000;
     inSpan(cluster, step);
   };
-  const moments = { oldest: async () => ({ wall: 0, index: 0 }), walk };
+  const states = { oldest: async () => ({ wall: 0, index: 0 }), walk };
   const suspects = { workers: [], tasks: [], queues: [] };
   // The count uses only these two methods, and the harm only these fields.
-  const facts = await countSpan(moments as unknown as Moments, {
+  const facts = await countSpan(states as unknown as HistoricalStates, {
     since,
     until: since + 600_000,
     suspects,

@@ -1,5 +1,5 @@
 // Counts what happened in a span by applying all of its batches (X19). The timeline would not do, because it
-// leaves out rows when much happens at once. This runs in the process of the past.
+// leaves out rows when much happens at once. This runs in the point-in-time process.
 //
 // The walk begins ten minutes before the span. Those minutes give the changes and the usual pace.
 
@@ -20,8 +20,12 @@ import type {
   NamedJob,
   SpanFacts,
   SpanQuestion,
-} from "../../past/incident-facts.ts";
-import type { Moment, Moments, Visitor } from "../../past/moments.ts";
+} from "../../point-in-time/incident-facts.ts";
+import type {
+  HistoricalState,
+  HistoricalStates,
+  Visitor,
+} from "../../point-in-time/historical-states.ts";
 import { FailureCount, type Failure } from "./failure-count.ts";
 import { ChangeDetector } from "./change-detector.ts";
 import { jobsNamed } from "./harm.ts";
@@ -34,16 +38,16 @@ const paceMin = 50;
 class TallyTimeout extends Error {}
 
 export async function countSpan(
-  moments: Moments,
+  states: HistoricalStates,
   question: SpanQuestion,
   countMs: number = pastLimits.reportCountMs,
 ): Promise<SpanFacts> {
-  const oldest = await moments.oldest();
+  const oldest = await states.oldest();
   const until = { wall: question.until };
   const walk = async (from: number, mayRetry: boolean): Promise<SpanFacts> => {
     const tally = new Tally(question, Math.max(from, oldest.wall), countMs);
     try {
-      await moments.walk(
+      await states.walk(
         from > oldest.wall ? { wall: from } : { index: oldest.index },
         until,
         tally,
@@ -57,7 +61,7 @@ export async function countSpan(
       throw error;
     }
   };
-  if (question.until < oldest.wall) await moments.at(until);
+  if (question.until < oldest.wall) await states.at(until);
   return walk(question.since - pastLimits.incidentBeforeMs, true);
 }
 
@@ -91,7 +95,7 @@ class Tally implements Visitor {
     return this.#wall >= this.#question.since - earlyMs(this.#question);
   }
 
-  begin({ state }: Moment): void {
+  begin({ state }: HistoricalState): void {
     this.#spentMs = stopwatch();
     this.#novelties.begin(state);
     this.#counts.waitingMax = this.#waiting(state);

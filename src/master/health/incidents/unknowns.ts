@@ -1,7 +1,7 @@
 // Says what the history cannot show about the findings (X18). Each sentence names the finding that it means.
 
 import { listed } from "../../../text/format.ts";
-import type { SpanFacts } from "../../past/incident-facts.ts";
+import type { SpanFacts } from "../../point-in-time/incident-facts.ts";
 import type { Now } from "./advice.ts";
 import { factsOf, isOngoing, hasNewCode, type Finding } from "./finding.ts";
 import { kindOf } from "./kinds.ts";

@@ -169,7 +169,7 @@ test("batches that never came are named; a read that needs them says what is kep
   expect((await open()).lacks()).toEqual([{ first: 21, last: 30 }]);
 });
 
-test("a moment is found in what is sealed, in what grows, and in what waits", async () => {
+test("a point in time is found in what is sealed, in what grows, and in what waits", async () => {
   const history = await open({ segmentBytes: 300 });
   addAll(history, 1, 40);
   await history.flush();

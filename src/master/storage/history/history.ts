@@ -24,7 +24,7 @@ import { openFolder } from "./history-folder.ts";
 import { HistoryGone } from "./history-gone.ts";
 import { KeptSnapshots, listKept } from "./kept-snapshots.ts";
 import type { KeptSnapshot, RecentSnapshot } from "./kept-snapshots.ts";
-import { bytesOf, firstMoment, gapsIn, planPruning, roomToKeep } from "./reach.ts";
+import { bytesOf, earliestPointInTime, gapsIn, planPruning, roomToKeep } from "./reach.ts";
 import type { HistoryPoint, Holdings, Retention } from "./reach.ts";
 import { headerBytes, plainName, readSegment, recordHeader, seal, takeRanges } from "./segment.ts";
 import type { HistoryRecord, Segment } from "./segment.ts";
@@ -63,7 +63,7 @@ export interface History {
   /** The missing ranges between the oldest kept batch and `added`. */
   lacks(): readonly { readonly first: number; readonly last: number }[];
   oldest(): HistoryPoint | undefined;
-  /** The first moment that can be rebuilt. */
+  /** The first point in time that can be rebuilt. */
   begins(): HistoryPoint | undefined;
   /** Yields the batches from … to, inclusive. `to` defaults to `added`. */
   read(from: number, to?: number): AsyncIterable<HistoryRecord>;
@@ -349,7 +349,7 @@ class DiskHistory implements History {
 
   begins(): HistoryPoint | undefined {
     const { segments, kept, recent } = this.#holdings();
-    return firstMoment(segments, [...kept, ...recent]);
+    return earliestPointInTime(segments, [...kept, ...recent]);
   }
 
   #holdings(): Holdings {

@@ -168,7 +168,7 @@ test("a damaged snapshot is not kept", async () => {
   expect(await keptAt()).toEqual([]);
 });
 
-test("a copy that the disk refuses costs no moment, and is made later", async () => {
+test("a copy that the disk refuses costs no point in time, and is made later", async () => {
   await open({ ms: hour, bytes: 1e9 });
   await add(3);
   const size = readFileSync(await write(100)).length;

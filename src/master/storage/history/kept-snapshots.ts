@@ -1,4 +1,4 @@
-// The compressed snapshots in a history folder, from which old moments are rebuilt (X3).
+// The compressed snapshots in a history folder, from which old points in time are rebuilt (X3).
 //
 //     snapshot-<index>-<wall>-<size>.gz    the gzip of a snapshot file that has <size> bytes
 //
@@ -92,7 +92,7 @@ export class KeptSnapshots {
       this.all = [...this.all, { file, index, wall, size, bytes: (await stat(file)).size }];
     } catch (error) {
       if (error instanceof TooLarge || this.#ending.signal.aborted) return;
-      // Older moments stay within reach, because the batches before this snapshot stay too.
+      // Older points in time stay within reach, because the batches before this snapshot stay too.
       this.#log.warn("history: failed to retain a snapshot", { index, error });
     }
   }

@@ -1,8 +1,8 @@
 // The rules for how far a history reaches (X3, X4): which snapshots it keeps, what it deletes, and where it
-// begins. A moment needs a snapshot and all batches after it. The empty state serves as the snapshot before
+// begins. A point in time needs a snapshot and all batches after it. The empty state serves as the snapshot before
 // batch 1.
 //
-// - Batches are deleted from the oldest on, and always up to a snapshot. So every moment that is younger than
+// - Batches are deleted from the oldest on, and always up to a snapshot. So every point in time that is younger than
 //   the retention can be rebuilt, unless space runs out.
 // - The segment with a snapshot's own batch stays with that snapshot.
 // - Batches from the older of the two recent snapshots on always stay, because backups and new masters need
@@ -50,7 +50,7 @@ export function roomToKeep(
   const before = kept.at(-1)?.index ?? 0;
   if (index <= before) return 0;
   const bytesMax = retain.bytes * pastLimits.keptSnapshotShare;
-  // After missing batches, only this snapshot can make the following moments reachable.
+  // After missing batches, only this snapshot can make the following points in time reachable.
   if (reachFrom(segments, before) < Math.min(index, segments.at(-1)?.last ?? index))
     return bytesMax;
   // Batches are deleted only up to a kept snapshot. So a large state with few batches needs one each day too.
@@ -104,11 +104,11 @@ export function planPruning(holdings: Holdings, retain: Retention, now: number):
 /** A quiet cluster takes a snapshot each day, so that its history ends up at most a day too long. */
 const snapshotsPerRetention = 7;
 
-/** Segments that end before the returned index may go, if moments before `expired` are no longer wanted. */
+/** Segments that end before the returned index may go, if points in time before `expired` are no longer wanted. */
 function nextCut({ segments: [oldest], kept, recent }: Holdings, expired: number): number {
   if (!oldest || oldest.wallMax >= expired) return 0;
   const floor = recent.at(-1)?.index ?? 0;
-  // No moment depends on batches that no snapshot precedes.
+  // No point in time depends on batches that no snapshot precedes.
   const isNeeded = oldest.first === 1 || (kept[0]?.index ?? Infinity) <= oldest.last;
   if (!isNeeded) return Math.min(oldest.last + 1, floor);
   const next = kept.find(({ index }) => index > oldest.last);
@@ -121,10 +121,10 @@ export function bytesOf({ segments, kept }: Omit<Holdings, "recent">): number {
 }
 
 /**
- * The first moment that can be rebuilt. A snapshot whose own batch the history lacks is no moment: after a
+ * The first point in time that can be rebuilt. A snapshot whose own batch the history lacks is no point in time: after a
  * restore, it holds a state that the cluster never had.
  */
-export function firstMoment(
+export function earliestPointInTime(
   segments: readonly Segment[],
   snapshots: readonly HistoryPoint[],
 ): HistoryPoint | undefined {

@@ -26,7 +26,7 @@ export function Timeline(props: { readonly job: string; readonly task: number })
   return <Chart job={job} task={task} steps={steps} undo={undo} />;
 }
 
-/** Only the view of a past moment lacks them. */
+/** Only the view of a point in time lacks them. */
 function hasAttempts(task: AnyView<"task"> | undefined): task is TaskDetailView {
   return task?.attempts !== undefined;
 }
