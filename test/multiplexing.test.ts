@@ -12,7 +12,7 @@ import { ApiWorld, commandSpec, token } from "../src/master/api/api-world.fixtur
 import { checkMs } from "../src/master/api/http/token-requests.ts";
 import { ClientWatch } from "../src/master/api/jobs/client-watch.ts";
 import { running, succeed, viewOf, w1 } from "../src/master/api/jobs/flow-world.fixture.ts";
-import { passOf, stall } from "../src/master/api/tokens/holders.fixture.ts";
+import { taskTokenOf, stall } from "../src/master/api/tokens/holders.fixture.ts";
 import { SkeinError, toProblem } from "../src/protocol/errors.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
@@ -357,7 +357,7 @@ test.each([
 /** Opens `ctx.skein` for a task of a job that w1 runs. */
 async function attemptOf(job: number, task: number) {
   const over = new AbortController();
-  const pass = passOf({ job, task, attempt: 1 }).headers["authorization"] ?? "";
+  const pass = taskTokenOf({ job, task, attempt: 1 }).headers["authorization"] ?? "";
   const parent = { url: urlOf(world), token: pass.replace("Bearer ", ""), over: over.signal };
   const rest = { returned: over.signal, track: (change: unknown) => change, onGivenUp() {} };
   return { over, skein: await openForAttempt({ ...parent, ...rest, step: () => "." } as never) };
@@ -404,7 +404,7 @@ test("a child is new although the attempt that carries its group has ended", asy
   expect([await lost, (await child).isNew]).toEqual(["attempt_over", true]);
 });
 
-test("an attempt carries the wait of newer ones until its pass ends, and then another does", async () => {
+test("an attempt carries the wait of newer ones until its task token ends, and then another does", async () => {
   const [first, second] = await twoAttempts();
   const passes: unknown[] = [];
   world.api.server.on("request", ({ url, headers }) => {
@@ -443,7 +443,7 @@ test("a stream that a task has dropped gives its seat back once, when the attemp
   expect(freeSeats()).toBe(all);
 });
 
-test("a member can do no more with its pass than it could alone", async () => {
+test("a member can do no more with its task token than it could alone", async () => {
   await world.register("w1");
   const code = { kind: "function", bundle: hash("sha256", "code") };
   const upload = { body: "code", type: "application/octet-stream" };

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { fail, running, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
-import { holder, passOf } from "../src/master/api/tokens/holders.fixture.ts";
+import { holder, taskTokenOf } from "../src/master/api/tokens/holders.fixture.ts";
 import { createProducer, type Producer } from "../src/producer/index.ts";
 import { SkeinError } from "../src/protocol/errors.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
@@ -209,7 +209,7 @@ test("the attempts of a slot wait on one stream, which outlives the attempt that
   const attempts = [new AbortController(), new AbortController()];
   const results: Promise<unknown>[] = [];
   for (const [task, { signal: over }] of attempts.entries()) {
-    const token = passOf({ job, task, attempt: 1 }).headers["authorization"]?.slice(7);
+    const token = taskTokenOf({ job, task, attempt: 1 }).headers["authorization"]?.slice(7);
     const rest = { returned: over, track: (change: unknown) => change, onGivenUp() {} };
     const skein = await openForAttempt({
       url: place.url,

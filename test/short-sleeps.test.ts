@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { MemoryStore } from "../src/journal/memory.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
-import { passOf } from "../src/master/api/tokens/holders.fixture.ts";
+import { taskTokenOf } from "../src/master/api/tokens/holders.fixture.ts";
 import { endReasons } from "../src/protocol/model.ts";
 import { routes } from "../src/protocol/routes.ts";
 import type { StepRequest } from "../src/worker/steps/step-port.ts";
@@ -18,7 +18,7 @@ const enqueue = (world: ApiWorld) => world.post("/v1/enqueue", { jobs: [{ task: 
 /** The first attempt of job 1. Like a slot, it resends a failed request to the current leader. */
 function attemptOn(leader: () => Promise<ApiWorld>) {
   const seen = { lingeringPolls: 0, halts: [] as number[] };
-  const pass = passOf({ job: 1, task: 0, attempt: 1 });
+  const pass = taskTokenOf({ job: 1, task: 0, attempt: 1 });
   const exchange = async ({ wait = 0, ...body }: StepRequest) => {
     for (;;) {
       const world = await leader();

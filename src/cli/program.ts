@@ -303,12 +303,16 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
   }
 }
 
-/** In a task, no command sees the pass in its environment. Otherwise `skein up` would take it as its token. */
+/** In a task, no command sees the task token in its environment. Otherwise `skein up` would take it as its token. */
 async function cliInside(argv: readonly string[], io: Io): Promise<Cli> {
-  const { commandPass, withoutPass } = await import("../sdk/command-pass.ts");
-  const pass = commandPass(io.env);
+  const { commandTaskToken, withoutTaskToken } = await import("../sdk/command-task-token.ts");
+  const taskToken = commandTaskToken(io.env);
   const command = argv.filter((arg) => !arg.startsWith("-")).join(" ");
-  return new Cli({ ...io, env: withoutPass(io.env) }, earlyFlags(argv), pass && { pass, command });
+  return new Cli(
+    { ...io, env: withoutTaskToken(io.env) },
+    earlyFlags(argv),
+    taskToken && { taskToken, command },
+  );
 }
 
 /** Flags that shape every message, even one about a wrong command line. */

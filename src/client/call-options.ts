@@ -9,7 +9,7 @@ export interface SubmitOptions extends CallOptions {
   readonly cancelOnAbort?: boolean | undefined;
   /** Overrides the field of the spec, without changing the body that a key compares. */
   readonly ifClientGone?: "close" | "cancel" | undefined;
-  /** With a pass: the step that submits, or "." outside of steps. */
+  /** With a task token: the step that submits, or "." outside of steps. */
   readonly step?: string | undefined;
   /** The idempotency key, for a caller that repeats the submit itself. */
   readonly requestKey?: string | undefined;

@@ -92,7 +92,7 @@ export interface CallerOptions {
   readonly lifetime?: AbortSignal | undefined;
   /** Extends the wait of `lifetime` to every outage, and to a lack of room. Only the slot of a task passes it. */
   readonly patience?: OutageTolerance | undefined;
-  /** Calls wait without a limit while a disk is full, as those with the pass of a task always do. */
+  /** Calls wait without a limit while a disk is full, as those with the token of a task always do. */
   readonly waitsForRoom?: boolean | undefined;
   /** Called with each error that a master responds with, whether or not the call is then retried. */
   readonly onRefused?: ((error: SkeinError) => void) | undefined;
@@ -121,7 +121,7 @@ export class Caller {
   readonly #headers: Readonly<Record<string, string>>;
   readonly #retryMs: number;
   readonly #liveness: LivenessMonitor | undefined;
-  /** A pass needs no check, because its worker has a session only with a supported master. */
+  /** A task token needs no check, because its worker has a session only with a supported master. */
   readonly #versions: MasterVersions | undefined;
   /** The highest journal index seen in a response. */
   #seen = 0;
@@ -134,7 +134,7 @@ export class Caller {
   constructor(options: CallerOptions) {
     const { masters, token, accepts, transport, retryMs, lifetime, onRefused } = options;
     this.#waitsForRoom = options.waitsForRoom === true;
-    this.hasPass = tokenTraits(token ?? "").isPass;
+    this.hasPass = tokenTraits(token ?? "").isTaskToken;
     this.#lifetime = lifetime;
     this.#patience = options.patience;
     this.#onRefused = onRefused;
@@ -242,7 +242,7 @@ export class Caller {
   }
 
   async #announceWait({ path }: CallRequest, options: CallOptions): Promise<void> {
-    // Only tasks have a pass, so other programs start without this module.
+    // Only tasks have a task token, so other programs start without this module.
     const { announceWait } = await import("./waiting.ts");
     await announceWait(path, (waits) =>
       this.call({ method: "PUT", path: waits }, options, (response) => response.text()),

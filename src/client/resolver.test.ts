@@ -20,12 +20,12 @@ test("addresses are separated by commas or spaces, and each counts once", () => 
   expect(masters).toEqual(["https://a:7420", "https://b:1"]);
 });
 
-test("the pass of a command goes only to the address that came with it", () => {
+test("the task token of a command goes only to the address that came with it", () => {
   const attempt = { job: 1, task: 0, attempt: 1 };
-  const pass = formatToken({ secret: new Uint8Array(16), pin: undefined, pass: attempt });
+  const taskToken = formatToken({ secret: new Uint8Array(16), pin: undefined, taskToken: attempt });
   const [own, other] = ["http://127.0.0.1:1", "http://127.0.0.1:2"];
-  const env = { SKEIN_URL: own, SKEIN_PASS_URL: own, SKEIN_TOKEN: pass };
-  expect(resolve({}, env)).toEqual({ masters: [own], token: pass });
+  const env = { SKEIN_URL: own, SKEIN_PASS_URL: own, SKEIN_TOKEN: taskToken };
+  expect(resolve({}, env)).toEqual({ masters: [own], token: taskToken });
   expect(() => resolve({ url: other }, env)).toThrow("The test has no token.");
   expect(() => resolve({}, { ...env, SKEIN_URL: other })).toThrow("The test has no token.");
 });

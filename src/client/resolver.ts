@@ -2,13 +2,18 @@
 // docs/reference/connections.md describes the order.
 //
 // - An option overrides its variable, and an empty value counts as not set.
-// - The pass of a command goes only to the address that came with it.
+// - The task token of a command goes only to the address that came with it.
 // - No message quotes a value that could be a secret, because a token may be in the wrong setting.
 //
 // A producer may run where there is only `fetch`, so the environment is passed in. With a file system, sdk/locate-cluster.ts
 // continues where a setting is missing.
 
-import { isWellFormed, passUrlName, tokenPrefix, tokenTraits } from "../protocol/access/token.ts";
+import {
+  isWellFormed,
+  taskTokenUrlName,
+  tokenPrefix,
+  tokenTraits,
+} from "../protocol/access/token.ts";
 import { invalid, SkeinError } from "../protocol/errors.ts";
 import { parseAddresses } from "./address.ts";
 
@@ -49,9 +54,9 @@ export function resolveSettings(
   const given = options.token?.trim();
   if (given) return { url, token: given };
   const value = variable("SKEIN_TOKEN")?.trim() ?? "";
-  const passUrl = variable(passUrlName);
-  const isForeignPass = passUrl && url !== passUrl && tokenTraits(value).isPass;
-  const token = isForeignPass || value === "" ? undefined : value;
+  const taskTokenUrl = variable(taskTokenUrlName);
+  const isForeignTaskToken = taskTokenUrl && url !== taskTokenUrl && tokenTraits(value).isTaskToken;
+  const token = isForeignTaskToken || value === "" ? undefined : value;
   return { url, token: orFile ? orFile("SKEIN_TOKEN", token) : token };
 }
 

@@ -91,6 +91,6 @@ export interface HookClient {
     name: string,
     options?: CallOptions,
   ): Promise<{ readonly name: string; readonly done: boolean }>;
-  /** A slot calls this with the pass of a hook's job, before it runs the task. */
+  /** A slot calls this with the task token of a hook's job, before it runs the task. */
   hookWork(options?: CallOptions): Promise<HookWorkView>;
 }

@@ -257,10 +257,10 @@ export class WaitMultiplexer {
       const { job, participant } = waiter;
       chars += waiter.key.length;
       if (jobs.length === waitJobsMax || chars > keyCharsMax) break;
-      // A wait by job id carries its own attempt's pass. A named job needs none: any pass may read it, and the
+      // A wait by job id carries its own attempt's task token. A named job needs none: any task token may read it, and the
       // waiting attempt does not lend its resources.
-      const needsPass = typeof job === "string" && participant !== carrier;
-      jobs.push(needsPass ? { job, pass: participant.pass } : job);
+      const needsTaskToken = typeof job === "string" && participant !== carrier;
+      jobs.push(needsTaskToken ? { job, pass: participant.pass } : job);
       this.#unsent.delete(waiter);
       waiter.owner = stream.waiters.add(waiter);
       waiter.stream = stream.number;

@@ -9,7 +9,7 @@ import { pathOf } from "./paths.ts";
 const waitingRead =
   /^\/v1\/jobs\/([^/?]+)(?:[^?]*\?(?:.*&)?(?:wait=[1-9]|follow=1)|\/tasks\/\d+\/stream)/;
 
-/** Call it before each read of a client whose token is a pass. @throws SkeinError `cannot_wait` */
+/** Call it before each read of a client whose token is a task token. @throws SkeinError `cannot_wait` */
 export async function announceWait(
   path: string,
   put: (path: string) => Promise<unknown>,

@@ -20,11 +20,11 @@ import type { ReleaseParkedRequest } from "./parking/park.ts";
 /** The holder of the token that a request came with. */
 export interface Actor {
   readonly name: string;
-  /** The token's hash. The cluster's own token has none, and neither has a pass. */
+  /** The token's hash. The cluster's own token has none, and neither has a task token. */
   readonly hash?: string | undefined;
-  /** The attempt whose pass it is. */
-  readonly pass?: { readonly job: number } | undefined;
-  /** Only an app's token and its passes have this. */
+  /** The attempt whose task token it is. */
+  readonly taskToken?: { readonly job: number } | undefined;
+  /** Only an app's token and its task tokens have this. */
   readonly scope?: AppScope | undefined;
 }
 

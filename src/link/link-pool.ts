@@ -85,7 +85,7 @@ export class LinkPool implements ConnectorOwner {
   /** Call this for a successful HTTP response that has `linkHeader`, or without a request to dial without an offer. */
   offered(request?: LinkRequest): void {
     if (!request) return this.#connector.allow();
-    // Only an enqueue has an order. The pass of a step would have ended before the dial.
+    // Only an enqueue has an order. The task token of a step would have ended before the dial.
     this.#connector.offered(request, request.order !== undefined);
     this.#sendHeld();
   }

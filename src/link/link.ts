@@ -20,7 +20,7 @@ export interface LinkOwner {
 /** A producer cannot bundle lib, so a test compares this with its `dialMs`. */
 export const openMs = 20_000;
 const acceptMs = 1_000;
-/** An attempt's pass may end while the link opens, and a load balancer may choose a standby. */
+/** An attempt's task token may end while the link opens, and a load balancer may choose a standby. */
 const retryableStatuses = [401, 503];
 /** A longer response closes the link, and the request is then resent over HTTP. */
 const responseLimits = { maxPayload: 16 * 1024 * 1024, maxFragments: 16 * 1024 };

@@ -1,7 +1,7 @@
 // Finds the addresses and the token of a producer, and rejects those with which `fetch` would expose the token.
 
 import { resolveCluster, type ClusterSettings } from "../client/resolver.ts";
-import { passUrlName, tokenTraits } from "../protocol/access/token.ts";
+import { taskTokenUrlName, tokenTraits } from "../protocol/access/token.ts";
 import { invalid } from "../protocol/errors.ts";
 
 export interface ClusterAddress {
@@ -17,9 +17,9 @@ const caller = {
 /** @throws SkeinError `invalid`, `unauthorized` */
 export function findAddress(options: ClusterSettings): ClusterAddress {
   const { masters: origins, token } = resolveCluster(options, { variable }, caller);
-  const { hasPin, isPass } = tokenTraits(token);
-  // The address of a command's pass is a tunnel of its worker, which checks the pin.
-  const isTunnelled = isPass && origins.join() === variable(passUrlName);
+  const { hasPin, isTaskToken } = tokenTraits(token);
+  // The address of a command's task token is a tunnel of its worker, which checks the pin.
+  const isTunnelled = isTaskToken && origins.join() === variable(taskTokenUrlName);
   if (hasPin && !isTunnelled) {
     throw invalid(
       "This token has a pin, which fetch cannot verify. The token was not sent.",

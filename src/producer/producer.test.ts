@@ -120,7 +120,7 @@ describe("its settings", () => {
     expect(sent).toEqual([]);
   });
 
-  test("are not the pass of a command if the address is another", async () => {
+  test("are not the task token of a command if the address is another", async () => {
     const pass = { job: 1, task: 0, attempt: 1 };
     vi.stubEnv("SKEIN_TOKEN", formatToken({ secret: new Uint8Array(16), pin: undefined, pass }));
     vi.stubEnv("SKEIN_PASS_URL", "http://127.0.0.1:9");
@@ -128,7 +128,7 @@ describe("its settings", () => {
     expect(sent).toEqual([]);
   });
 
-  test("may be the pass of a command, whose pin the worker's tunnel checks", async () => {
+  test("may be the task token of a command, whose pin the worker's tunnel checks", async () => {
     const pass = { job: 1, task: 0, attempt: 1 };
     const given = formatToken({ secret: new Uint8Array(16), pin: "ab".repeat(16), pass });
     vi.stubEnv("SKEIN_PASS_URL", "http://127.0.0.1:9");

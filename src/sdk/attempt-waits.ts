@@ -1,5 +1,5 @@
 // Tells the slot, if there is one, that the running attempt is waiting for a job by its job id. The job can then run in
-// the attempt's permit (F15). A client with a pass announces its waits itself.
+// the attempt's permit (F15). A client with a task token announces its waits itself.
 
 import type { Client } from "../client/index.ts";
 import { waitChannel, type WaitById } from "../client/named/line-channel.ts";

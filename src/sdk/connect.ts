@@ -12,7 +12,7 @@ import { isSilence } from "../client/transport.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import { withoutPass } from "./command-pass.ts";
+import { withoutTaskToken } from "./command-task-token.ts";
 import { startLaptop, type Laptop } from "./laptop.ts";
 import { locateCluster } from "./locate-cluster.ts";
 import { defaultDataDir, dialerFor, type Environment, type Located } from "./locate.ts";
@@ -70,7 +70,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   if (slot?.isApp && !namesOtherCluster(slot, options)) return connectInApp(slot, options);
   const { dataDir, signal, retryMs } = options;
   // A program without SKEIN_SLOT has been told to behave as it does outside a task.
-  const env = process.env["SKEIN_SLOT"] ? process.env : withoutPass(process.env);
+  const env = process.env["SKEIN_SLOT"] ? process.env : withoutTaskToken(process.env);
   // An empty option is refused, because it does not show whether the program means SKEIN_URL.
   const hasAddress = /[^\s,]/.test(options.url ?? env["SKEIN_URL"] ?? "");
   if (!hasAddress) await allowOwnCluster(options, env);

@@ -28,7 +28,7 @@ test.each([
   expect(() => secretVariable(env, "A")).toThrow(expect.objectContaining({ message }));
 });
 
-test("a command's script can use a token file for another cluster, although it has a pass", async () => {
+test("a command's script can use a token file for another cluster, although it has a task token", async () => {
   const pass = { job: 1, task: 0, attempt: 1 };
   const env = {
     XDG_CONFIG_HOME: folder,

@@ -15,7 +15,7 @@ export interface StuckFlow {
 
 const command = (...argv: string[]) => ({ kind: "command" as const, argv });
 
-/** The parent submits as any program could: with the pass in its environment. */
+/** The parent submits as any program could: with the task token in its environment. */
 const releaseScript = (jobs: readonly object[]) => `
   const { SKEIN_URL, SKEIN_TOKEN } = process.env;
   const headers = { authorization: "Bearer " + SKEIN_TOKEN, "content-type": "application/json" };

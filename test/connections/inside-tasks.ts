@@ -1,4 +1,4 @@
-/** A task that makes one call with the pass of its attempt. */
+/** A task that makes one call with the task token of its attempt. */
 import { appendFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask, type TaskContext } from "skein";

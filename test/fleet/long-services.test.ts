@@ -140,7 +140,7 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
     gateway.stdin?.end();
   });
 
-  test("a replica's pass serves curl, fetch, skein and connect(), also after the leader has changed", async () => {
+  test("a replica's task token serves curl, fetch, skein and connect(), also after the leader has changed", async () => {
     const usePass = () => JSON.parse(curl(desk, `http://${edge.address}:7480/inside`)) as object;
     const used = {
       curl: { name: "ana", role: "submitter", pass: { task: 0, attempt: 1 } },

@@ -88,7 +88,7 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     // A command's parent is a slot, whose environment is what a function sees.
     const script = "{ env; tr '\\0' '\\n' < /proc/$PPID/environ; } | grep -e ^SHOWN -e skn_";
     const { stdout } = await a.skein(["run", "--", "sh", "-c", script]);
-    // The command has only its own pass (D12), for which the worker prints stars.
+    // The command has only its own task token (D12), for which the worker prints stars.
     expect(stdout.trimEnd().split("\n").sort()).toEqual([
       "SHOWN=yes",
       "SHOWN=yes",

@@ -47,7 +47,7 @@ describe.skipIf(!mayNetwork)("a task that looks for tokens (needs root and names
     ]);
     expect(stdout).toContain("searched");
     const known = { ...secrets, any: "skn_" };
-    // A command has its own pass (D12), and the worker prints stars for that one alone.
+    // A command has its own task token (D12), and the worker prints stars for that one alone.
     const rest = stdout.replaceAll(/skn_\*+/g, "");
     return Object.entries(known).flatMap(([name, text]) => (rest.includes(text) ? [name] : []));
   }

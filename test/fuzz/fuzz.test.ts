@@ -14,7 +14,7 @@ test("after odd requests to every changing route, a restarted master has the sam
   // Only an app or a subscription without workers can be removed.
   await startEchoApp(cluster, "w4", ["old"], undefined, "retired", "paid");
   await cluster.killWorker("w4");
-  // The task that lends its pass must run on w1.
+  // The task that lends its task token must run on w1.
   await using skein = await cluster.connect();
   await skein.client.cordonWorker("w3");
   const fuzzer = new Fuzzer(cluster, testSeed);

@@ -62,7 +62,7 @@ export class Fuzzer {
     }
   }
 
-  /** Starts a task on w1 that lends its pass to the routes of attempts. */
+  /** Starts a task on w1 that lends its task token to the routes of attempts. */
   async #begin(): Promise<void> {
     const file = join(this.#cluster.dir, "pass");
     const argv = [

@@ -35,7 +35,7 @@ describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
     // It runs where it was built, because a copy would have to install Next.js again.
     await expectShop(await terminal.serve(`${serve} -- npm --prefix ${terminal.project} start`));
 
-    // The replica has a pass. A server elsewhere has a producer's token.
+    // The replica has a task token. A server elsewhere has a producer's token.
     const made = await terminal.ok("skein token create web --role producer --json");
     const { url: SKEIN_URL, token: SKEIN_TOKEN } = JSON.parse(made.stdout);
     const env = { SKEIN_URL, SKEIN_TOKEN, NEXT_TELEMETRY_DISABLED: "1" };

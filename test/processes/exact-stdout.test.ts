@@ -85,7 +85,7 @@ test("a long command says why its stdout is held back", async () => {
   expect([await ending, io.text.stdout]).toEqual([0, "first\n"]);
 });
 
-test("the task's own pass is masked even in its exact stdout", async () => {
+test("the task's own token is masked even in its exact stdout", async () => {
   const { stdout } = await skein(`run ${secret} -- sh -c 'echo $JOIN_KEY $SKEIN_TOKEN'`);
   expect(stdout).toMatch(/^sample_id skn_\*+[.\d]+\n$/);
 });

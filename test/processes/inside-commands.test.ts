@@ -46,7 +46,7 @@ async function inside(script: string, ...flags: string[]): Promise<string> {
 const program = (code: string) =>
   `node --input-type=module -e 'const { connect, defineCommand } = await import("${sdk}"); ${code}'`;
 
-describe("the pass of a command", () => {
+describe("the task token of a command", () => {
   test("opens the cluster for skein, connect() and curl", async () => {
     const curl = 'curl -sf -H "Authorization: Bearer $SKEIN_TOKEN" "$SKEIN_URL/v1/whoami"';
     expect(JSON.parse(await inside(curl))).toMatchObject({ pass: { task: 0, attempt: 1 } });
@@ -121,9 +121,7 @@ describe("a script that was written before commands had passes", () => {
     await inside("skein queue pause old; skein queue resume old", "--env", `HOME=${owner}`);
     await inside(`SKEIN_DATA=${cluster.dir} skein queue pause old`);
     expect((await skein("queue", "list")).stdout).toMatch(/old.*paused/);
-    expect(await inside("skein queue resume old 2>&1 || true")).toContain(
-      "This is a task or replica pass",
-    );
+    expect(await inside("skein queue resume old 2>&1 || true")).toContain("This is a task token");
   });
 
   test("does not get the task's cluster for a data directory that has none", async () => {

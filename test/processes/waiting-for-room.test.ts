@@ -67,7 +67,7 @@ test.each([
   ["a hosted", "enqueues with a token"],
   ["a hosted", "detached submits"],
   ["an ordinary", "enqueues with a token"],
-  ["an ordinary", "enqueues with the attempt's pass"],
+  ["an ordinary", "enqueues with the attempt's task token"],
 ])("on %s worker, %s wait for room and double nothing", async (kind, via) => {
   await using cluster = await ProcessCluster.start({ workers: 0 });
   await using skein = await cluster.connect();

@@ -40,7 +40,7 @@ export interface Cluster extends Located {
   readonly dataDir?: string;
   /** The cluster has a key, so its masters may be on other machines. */
   readonly listens?: boolean;
-  /** The command runs as a task of this cluster, though not with its pass. */
+  /** The command runs as a task of this cluster, though not with its task token. */
   readonly isOfTask?: boolean;
   /** Its responses are printed as text, so they must be made safe. */
   readonly isForPeople?: boolean;

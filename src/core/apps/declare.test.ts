@@ -47,13 +47,13 @@ test("a declared task outlasts snapshots and deploys that lack it, whose workers
   expect(namedSpec(loaded, "fax", {}, "test").ok).toBe(true);
 });
 
-test("a pass declares tasks only for the app of its own task", () => {
+test("a task token declares tasks only for the app of its own task", () => {
   const cluster = new Shop();
   cluster.host({}, manifestOf(["order"]));
   const { tasks } = manifestOf(["fax"]);
   const [named, submitted] = [enqueue(cluster, "order"), cluster.submit({ task: "order" })];
   const declare = ({ number: job }: typeof named, app: string) =>
-    cluster.ask({ kind: "declareTasks", app, tasks, actor: { name: "ann", pass: { job } } });
+    cluster.ask({ kind: "declareTasks", app, tasks, actor: { name: "ann", taskToken: { job } } });
   expect([
     declare(named, "bank"),
     declare(submitted, "shop"),

@@ -89,7 +89,7 @@ export function unfinishedBeside(
   return undefined;
 }
 
-/** Whether the task is in a batch that still runs for a task that has not ended. The batch uses the pass of its head. */
+/** Whether the task is in a batch that still runs for a task that has not ended. The batch uses the task token of its head. */
 export function isBatchWanted(state: State, job: Job, task: number): boolean {
   const members = memberOf(state, job, task)?.batch.members ?? [];
   return members.some(

@@ -73,7 +73,7 @@ export interface AttemptName {
   readonly attempt: number;
 }
 
-/** What the core must know about a submit that came with a pass. */
+/** What the core must know about a submit that came with a task token. */
 export interface Parent extends AttemptName {
   readonly body: string;
   /** The hash of the submit's task and inputs, and of the options that can affect its result. An invoke has none. */

@@ -186,7 +186,7 @@ export function withHookOfSender(
   state: State,
   request: SubmitRequest & { readonly actor?: Actor | undefined },
 ): SubmitRequest {
-  const sender = request.parent ?? request.actor?.pass;
+  const sender = request.parent ?? request.actor?.taskToken;
   const isFromHook = sender && state.jobs.get(sender.job)?.spec.hook !== undefined;
   // The retry of a hook's job remains that hook's, whoever asks for it.
   if (!isFromHook || request.spec.hook !== undefined) return request;

@@ -277,7 +277,7 @@ test("a hook's job is told from the descendants that version 0.7.0 stored under 
 });
 
 describe("no hook is fired by", () => {
-  test("a hook's job, its child, its detached job, or what its pass submits otherwise", () => {
+  test("a hook's job, its child, its detached job, or what its task token submits otherwise", () => {
     const cluster = new HookCluster();
     cluster.set("refund", { on: ["job.failed", "job.succeeded"] });
     cluster.fail();
@@ -285,7 +285,7 @@ describe("no hook is fired by", () => {
     const child = cluster.child(job, { waits: false });
     const detached = cluster.child(job, { waits: false, outlive: true });
     const rest = { open: false, key: null, archived: new Map(), strictQueues: false };
-    const actor = { name: "token", pass: { job: job.number } };
+    const actor = { name: "token", taskToken: { job: job.number } };
     const id = "e".repeat(16);
     cluster.ask({ kind: "submit", id, spec: plainSpec, parts: [lines(1)], ...rest, actor });
     const other = cluster.job(cluster.state.jobNumbers.get(id) ?? 0);

@@ -287,15 +287,15 @@ function toFollow(turn: Turn, earlier: readonly Job[]): Job[] {
   return oldest && begun.length === 0 && isOverdue(turn, oldest) ? [oldest] : begun;
 }
 
-/** The pass of a job outside any app may not cancel the jobs of other submitters, nor by replacing them (U6). */
+/** The task token of a job outside any app may not cancel the jobs of other submitters, nor by replacing them (U6). */
 function checkMayReplace(
   state: State,
   { spec, parent, actor }: SubmitRequest & { readonly actor?: Actor | undefined },
   other: Job,
 ): Refusal | undefined {
-  const sender = state.jobs.get((parent ?? actor?.pass)?.job ?? 0);
+  const sender = state.jobs.get((parent ?? actor?.taskToken)?.job ?? 0);
   if (other.spec.by === spec.by || !sender || isOfApp(state, sender)) return undefined;
-  const message = `This job would replace job ${other.id} of another submitter, which only the pass of an app's task may do.`;
+  const message = `This job would replace job ${other.id} of another submitter, which only the task token of an app's task may do.`;
   return refuse("forbidden", message, {
     hint: 'Use a token from `skein token create NAME --role producer`, or uniqueScope "submitter".',
   });

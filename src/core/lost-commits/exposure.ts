@@ -96,7 +96,7 @@ export function lossHidingRetry(
 interface NewJob {
   readonly spec: JobSpec;
   readonly parent?: AttemptName | undefined;
-  readonly actor?: { readonly pass?: AttemptName | undefined } | undefined;
+  readonly actor?: { readonly taskToken?: AttemptName | undefined } | undefined;
   readonly replaces?: readonly number[] | undefined;
   readonly trigger?: { readonly wall: number; readonly job?: string } | undefined;
 }
@@ -111,7 +111,7 @@ export function datedSpec(state: State, request: NewJob): JobSpec {
   const dates = [spec.datesFrom, request.replaces?.[0]];
   for (const job of [jobOf(idAbove(spec)), jobOf(spec.retryOf)]) dates.push(job && dateOf(job));
   // These links end with the acknowledgement, or a chain of successors would be exposed forever.
-  const sender = state.jobs.peek((request.parent ?? request.actor?.pass)?.job ?? 0);
+  const sender = state.jobs.peek((request.parent ?? request.actor?.taskToken)?.job ?? 0);
   for (const job of [sender, jobOf(trigger?.job)])
     if (job && known.some((loss) => !loss.isAcknowledged && isExposed(job, loss)))
       dates.push(dateOf(job));

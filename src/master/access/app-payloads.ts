@@ -1,4 +1,4 @@
-// Decides which stored payloads an app's token and passes may use (D20). Payloads are shared by hash and have no
+// Decides which stored payloads an app's token and task tokens may use (D20). Payloads are shared by hash and have no
 // owner. So an app knows one if one of its jobs uses it, or if this master has seen it upload it or has told it the
 // hash. To an app, any other payload is missing. Naming the hash in a job of its own must not change that.
 

@@ -4,14 +4,14 @@ import type { IncomingMessage } from "node:http";
 import { hostname } from "node:os";
 import { present } from "../../core/invariants.ts";
 import type { SessionClaim } from "../../core/tokens/session-table.ts";
-import type { PassAttempt } from "../../protocol/access/token.ts";
+import type { TaskTokenClaims } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model/cluster.ts";
 import type { May, Party } from "../../protocol/route.ts";
 import type { AppScope } from "../../protocol/access/app-scope.ts";
 
 export interface Bearer {
-  /** The token's hash. The cluster's own token has none, and neither has a pass. */
+  /** The token's hash. The cluster's own token has none, and neither has a task token. */
   readonly hash: string | undefined;
   readonly name: string;
   readonly party: Party;
@@ -21,13 +21,13 @@ export interface Bearer {
   readonly isPending?: true;
   /** Only a browser has this. */
   readonly session?: SessionClaim;
-  /** Only a pass has this. */
-  readonly pass?: PassAttempt;
-  /** The pass's task has ended, and its attempt is still finishing. */
+  /** Only a task token has this. */
+  readonly taskToken?: TaskTokenClaims;
+  /** The task token's task has ended, and its attempt is still finishing. */
   readonly isAborted?: true | undefined;
-  /** Only the pass of an app has this, which is the number of its worker. */
+  /** Only the task token of an app has this, which is the number of its worker. */
   readonly appWorker?: number;
-  /** An app's token and a scoped pass have this, with the app's `appOwnerName` as `name`. An admin has it in a mounted dashboard. */
+  /** An app's token and a scoped task token have this, with the app's `appOwnerName` as `name`. An admin has it in a mounted dashboard. */
   readonly scope?: AppScope;
 }
 
@@ -67,14 +67,14 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
     });
   }
   if (bearer.scope) {
-    const what = party === "app" ? "token" : "pass";
+    const what = party === "app" ? "token" : "taskToken";
     const message = `This ${what} is limited to app ${bearer.scope.app}, and cannot ${act}.`;
     return new SkeinError("forbidden", message, {
       hint: "It can enqueue and manage that app's jobs. For anything else, use a token with another role.",
     });
   }
-  if (party === "pass") {
-    const message = `This is a task or replica pass, which cannot ${act}.`;
+  if (party === "taskToken") {
+    const message = `This is a task token, which cannot ${act}.`;
     return new SkeinError("forbidden", message, {
       hint: "Give the client its own token: `skein token create NAME`, then `--env SKEIN_URL --env SKEIN_TOKEN`.",
     });
@@ -84,11 +84,11 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
   return new SkeinError("forbidden", message, { hint: howToBecome(weakest) });
 }
 
-/** A forged pass gets the same answer, so that an attacker does not learn which attempts run. */
+/** A forged task token gets the same answer, so that an attacker does not learn which attempts run. */
 export function attemptOver(): SkeinError {
   const message = "This pass does not belong to an attempt that is running in this cluster.";
   return new SkeinError("unauthorized", message, {
-    hint: "A pass expires when its task or replica ends. For a client that runs elsewhere, use `skein token create NAME`.",
+    hint: "A task token expires when its task or replica ends. For a client that runs elsewhere, use `skein token create NAME`.",
     ended: true,
   });
 }
@@ -108,15 +108,16 @@ export const partyLabels: Readonly<Record<Party, string>> = {
   gateway: "a gateway",
   producer: "a producer",
   app: "an app",
-  pass: "a task or replica pass",
-  scopedPass: "a pass of an app's worker",
+  taskToken: "a task token",
+  scopedTaskToken: "a task token of an app's worker",
   invitation: "an invitation",
   master: "the cluster's own token",
 };
 
 function howToBecome(party: Party): string {
   if (party === "master") return "To add a master: `skein invite --role master`.";
-  if (party === "pass") return "Inside a task, use `ctx.skein`, or the pass in SKEIN_TOKEN.";
+  if (party === "taskToken")
+    return "Inside a task, use `ctx.skein`, or the task token in SKEIN_TOKEN.";
   if (party === "gateway" || party === "producer" || party === "app")
     return `Create a token for it: \`skein token create NAME --role ${party}\`.`;
   if (party === "worker" || party === "invitation") {

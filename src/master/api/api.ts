@@ -20,7 +20,7 @@ import { DerivedRoute } from "./tokens/derived.ts";
 import { serveLogout } from "./tokens/logout.ts";
 import { IncompleteMessages } from "../access/sockets/incomplete-messages.ts";
 import { JournalEnd } from "../access/journal-end.ts";
-import { Passes } from "../access/passes.ts";
+import { TaskTokens } from "../access/task-tokens.ts";
 import type { Master } from "../wiring/parts.ts";
 import { fastify } from "./bundled-fastify.ts";
 import { bindMetrics } from "./cluster/metrics.ts";
@@ -92,9 +92,9 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const journalEnd = new JournalEnd(master, clock);
   const derived = new DerivedTokens(token);
   const bearers = authenticatorOf(master, derived, journalEnd);
-  const passes = passesOf(master, journalEnd);
+  const taskTokens = passesOf(master, journalEnd);
   const { allowedHosts } = settings;
-  const auth = { token, allowedHosts, newId, login, bearers, passes, refusals, others };
+  const auth = { token, allowedHosts, newId, login, bearers, taskTokens, refusals, others };
   const checkAuth = createAuthCheck({ ...auth, ownDatabase: master.ownDatabase });
   const dashboard = dashboardOf(master, options.dashboardDir);
   const context: ApiContext = {
@@ -103,9 +103,9 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     login,
     watch,
     bearers,
-    passes,
+    taskTokens,
     journalEnd,
-    requests: new TokenRequests(master, clock, passes, derived),
+    requests: new TokenRequests(master, clock, taskTokens, derived),
     open: new OpenRequests(),
     memory: { budget: master.memory, bodyBytes: 0, parsedBytes: 0 },
     poisoned: new PoisonedBodies(clock),
@@ -154,10 +154,10 @@ function loginOf({ token, clock, identity, loop }: Master): Login {
   return new Login({ token, clock, addresses: () => identity.addresses, mayHaveOlderMasters });
 }
 
-function passesOf(master: Master, journalEnd: JournalEnd): Passes {
+function passesOf(master: Master, journalEnd: JournalEnd): TaskTokens {
   const { token, loop, clock, health, journal } = master;
   const hasOutbox = journal.engine === "postgres";
-  return new Passes(token, { loop, clock, journalEnd, blocked: health.blocked, hasOutbox });
+  return new TaskTokens(token, { loop, clock, journalEnd, blocked: health.blocked, hasOutbox });
 }
 
 function requestIds(incarnation: string): () => string {

@@ -38,7 +38,7 @@ export interface RetryChecks {
   /** The request has been accepted before, and resumes its job. */
   readonly isRepeat?: boolean;
   readonly actor?: Bearer;
-  /** Set for a retry by the caller's id. A task may use a producer instead of its pass. */
+  /** Set for a retry by the caller's id. A task may use a producer instead of its task token. */
   readonly caller?: "producer" | "task" | undefined;
   readonly loaded?: { readonly lineage?: Lineage } | undefined;
 }
@@ -148,7 +148,7 @@ export function judgeRetry(
     kind: "retry",
     startsOver: mode.kind === "fromStart",
     overridesCancel: mode.kind === "fromStart" || mode.kind === "from",
-    askedBy: actor?.pass?.job,
+    askedBy: actor?.taskToken?.job,
   });
   const lost = master.loop.peek((state) => lostRetryWarning(state, source));
   const ofLoss: Risk[] = lost
@@ -202,7 +202,8 @@ function unsuccessfulChildrenOf(lineage: Lineage): number[] {
 /** A task would repeat a `stalled` request forever (T6), although it may be the undo itself, or occupy its slot. */
 function errorOfOwedUndo({ id }: JobJson, owed: Refusal, { actor, caller }: RetryChecks): Error {
   if (owed.code !== "stalled") return toError(owed);
-  if (actor?.pass || caller === "task") return new StillStopping(id, { ...owed, code: "conflict" });
+  if (actor?.taskToken || caller === "task")
+    return new StillStopping(id, { ...owed, code: "conflict" });
   return new StillStopping(id, owed, caller === "producer" ? producerWaitMs : limits.retryWaitMs);
 }
 

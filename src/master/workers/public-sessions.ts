@@ -6,7 +6,7 @@ import type { SentMessage, WorkerMessage } from "../../protocol/messages.ts";
 /** The public port gives its sessions this path, and a standby forwards them under it. */
 export const publicSessionPath = "/v1/session/public";
 
-/** The worker would dial the private addresses, and write the pin into its passes. */
+/** The worker would dial the private addresses, and write the pin into its task tokens. */
 export function toPublicWorker(message: SentMessage): SentMessage {
   if (message.kind === "masters") return { ...message, masters: [] };
   if (message.kind !== "welcome") return message;

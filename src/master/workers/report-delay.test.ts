@@ -7,7 +7,7 @@ import { protocolVersion, type SentMessage, type WorkerMessage } from "../../pro
 import { endReasons } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { ApiWorld, fullItem, settled, workerInfo } from "../api/api-world.fixture.ts";
-import { passOf } from "../api/tokens/holders.fixture.ts";
+import { taskTokenOf } from "../api/tokens/holders.fixture.ts";
 import { propose, readState } from "../deciding/loop/propose.ts";
 
 let world: ApiWorld;
@@ -174,7 +174,7 @@ test.each([
 test("the outcome of a workflow, or of a job whose key nothing waits for, shares a commit", async () => {
   const job = await enqueue({ concurrency: { key: "account", limit: 1, hold: true } });
   const add = [{ type: "value", name: "a", value: "1" }];
-  const pass = passOf({ job, task: 0, attempt: 1 });
+  const pass = taskTokenOf({ job, task: 0, attempt: 1 });
   await world.post("/v1/attempt/steps", { after: 0, request: 1, add }, pass);
   await report(job);
   expect(endOf(job)).toBe("");
@@ -182,7 +182,7 @@ test("the outcome of a workflow, or of a job whose key nothing waits for, shares
 
 test("a lingering attempt's poll ends when a job begins to wait for its key", async () => {
   const concurrency = { key: "account", limit: 1 };
-  const pass = passOf({ job: await enqueue({ concurrency }), task: 0, attempt: 1 });
+  const pass = taskTokenOf({ job: await enqueue({ concurrency }), task: 0, attempt: 1 });
   const add = [{ type: "sleep", name: "nap", ms: 4_000 }];
   const began = await world.post("/v1/attempt/steps", { after: 0, request: 1, add }, pass);
   expect(began.json["mayLinger"]).toBe(true);
@@ -196,7 +196,7 @@ test("a lingering attempt's poll ends when a job begins to wait for its key", as
 test("an attempt that reads its steps does not end the delay", async () => {
   const [job, flow] = [await enqueue(), await enqueue()];
   await report(job);
-  const pass = passOf({ job: flow, task: 0, attempt: 1 });
+  const pass = taskTokenOf({ job: flow, task: 0, attempt: 1 });
   const { json } = await world.post("/v1/attempt/steps", { after: 0 }, pass);
   expect([json["records"], endOf(job)]).toEqual([[], ""]);
 });
@@ -224,7 +224,7 @@ test("a leader commits the delayed outcomes before it hands over", async () => {
 });
 
 test("a step that has succeeded costs one turn", async () => {
-  const pass = passOf({ job: await enqueue(), task: 0, attempt: 1 });
+  const pass = taskTokenOf({ job: await enqueue(), task: 0, attempt: 1 });
   const turns = vi.spyOn(world.master.memory, "mayDispatch");
   const add = [{ type: "value", name: "a", value: "1" }];
   const body = JSON.stringify({ after: 0, request: 1, add });

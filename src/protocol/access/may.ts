@@ -2,19 +2,19 @@
 
 import type { May } from "../route.ts";
 
-const submit = ["submitter", "operator", "admin", "pass"] as const;
+const submit = ["submitter", "operator", "admin", "taskToken"] as const;
 const view = ["viewer", ...submit] as const;
 /** A route that admits these must keep them to their app (src/master/api/apps/scope-guard.ts). */
-const scoped = ["app", "scopedPass"] as const;
+const scoped = ["app", "scopedTaskToken"] as const;
 
 export const may = {
   view,
   viewOwn: [...view, ...scoped],
   submit,
   changeOwn: [...submit, ...scoped],
-  /** An app's token enqueues, and only its passes create children. */
-  createJobs: [...submit, "scopedPass"],
-  attempt: ["pass", "scopedPass"],
+  /** An app's token enqueues, and only its task tokens create children. */
+  createJobs: [...submit, "scopedTaskToken"],
+  attempt: ["taskToken", "scopedTaskToken"],
   /** A producer has only these calls, and only on named jobs. */
   produce: ["producer", ...submit, ...scoped],
   /** Without passes: a replica that is broken into must not make itself last, or lock its person out. */

@@ -42,7 +42,7 @@ export const whoamiSchema = lazyObject(() => ({
   ...tokenSchema.pick({ app: true, queues: true }).shape,
   /** Whether this is the cluster's own token. */
   own: z.boolean(),
-  /** Only for a pass: the attempt that it belongs to, with the id of its job. */
+  /** Only for a task token: the attempt that it belongs to, with the id of its job. */
   pass: z.object({ job: z.string(), task: z.int(), attempt: z.int() }).optional(),
   journalId: z.string(),
   /** The pin for new tokens, in hex. It is null if the cluster has no key. */

@@ -29,9 +29,9 @@ test("new tokens differ, and a pin of zeros means none", () => {
   expect(parseToken(newToken(undefined))).toMatchObject({ pin: undefined });
 });
 
-test("a pass has a pin as every token does, and one spelling", () => {
-  const pass = { job: 7, task: 0, attempt: 12 };
-  const parts = { secret: new Uint8Array(16).fill(9), pin: "ab".repeat(16), pass };
+test("a task token has a pin as every token does, and one spelling", () => {
+  const taskToken = { job: 7, task: 0, attempt: 12 };
+  const parts = { secret: new Uint8Array(16).fill(9), pin: "ab".repeat(16), taskToken };
   const text = formatToken(parts);
   expect(parseToken(text)).toEqual(parts);
   for (const other of [`${text}.1`, text.replace(".7.", ".07."), text.replace(".12", "")]) {
@@ -41,15 +41,15 @@ test("a pass has a pin as every token does, and one spelling", () => {
 
 test("a token has a pin if any of its 128 bits is set, whatever its secret is", async () => {
   const secret = new Uint8Array(16).fill(255);
-  const pass = { job: 1, task: 0, attempt: 1 };
+  const taskToken = { job: 1, task: 0, attempt: 1 };
   for (let bit = 0n; bit < 128n; bit++) {
     const pin = (1n << bit).toString(16).padStart(32, "0");
-    expect(tokenTraits(formatToken({ secret, pin }))).toEqual({ hasPin: true, isPass: false });
+    expect(tokenTraits(formatToken({ secret, pin }))).toEqual({ hasPin: true, isTaskToken: false });
   }
   const holds = fc.property(half, (any) => {
-    const text = formatToken({ secret: any, pin: undefined, pass });
-    expect(tokenTraits(text)).toEqual({ hasPin: false, isPass: true });
+    const text = formatToken({ secret: any, pin: undefined, taskToken });
+    expect(tokenTraits(text)).toEqual({ hasPin: false, isTaskToken: true });
   });
   await fc.assert(holds);
-  expect(tokenTraits("the cluster's own")).toEqual({ hasPin: false, isPass: false });
+  expect(tokenTraits("the cluster's own")).toEqual({ hasPin: false, isTaskToken: false });
 });

@@ -110,7 +110,7 @@ export const appRoutes = {
   },
   declareTasks: {
     may: [...may.operate, "app", ...may.attempt],
-    only: "A pass may define tasks only for the app of its own task.",
+    only: "A task token may define tasks only for the app of its own task.",
     summary: "Define the tasks that no worker has yet, so that their jobs can wait for a deploy",
     params: z.object({ app: appLabel }),
     body: manifestSchema.pick({ tasks: true }),

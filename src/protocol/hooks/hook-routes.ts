@@ -78,7 +78,7 @@ const workSchema = lazyObject(() => ({
 export type HookWorkView = z.infer<typeof workSchema>;
 
 const params = z.object({ hook: name });
-/** A pass is left out, because a task that is broken into must not make itself last. */
+/** A task token is left out, because a task that is broken into must not make itself last. */
 const byOwner = {
   may: may.deploy,
   only: "A submitter may change only its own hooks.",

@@ -31,7 +31,7 @@ const groupedSubmitSchema = z.strictObject({
 });
 
 const pass = z.string().optional().meta({
-  description: "The calling attempt's pass. Defaults to the request's token.",
+  description: "The calling attempt's task token. Defaults to the request's token.",
 });
 
 /** An invalid name or id matches no job, so it does not fail the other waits of its request. */
@@ -61,7 +61,7 @@ const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({
 });
 
 const step = z.string().min(1).max(limits.stepNameCharsMax).optional().meta({
-  description: `With a pass: the step that submits, or "." outside of steps. Only that step can reuse the child.`,
+  description: `With a task token: the step that submits, or "." outside of steps. Only that step can reuse the child.`,
 });
 
 const jobId = z.string().regex(jobIdPattern, "a full job id");
@@ -80,7 +80,8 @@ export const submitRoutes = {
       }),
       step,
       claimOnly: z.literal("1").optional().meta({
-        description: "With a pass: fails with `replay_diverged` instead of creating a new child.",
+        description:
+          "With a task token: fails with `replay_diverged` instead of creating a new child.",
       }),
     }),
     body: submitSchema,

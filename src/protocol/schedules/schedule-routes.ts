@@ -141,7 +141,7 @@ export type ScheduleRunView = z.infer<typeof runSchema>;
 
 /** With its app's prefix, a stored name may be longer than one that can be set. */
 const params = z.object({ schedule: z.string().min(1) });
-/** A pass is left out, because a task that is broken into must not make itself last. */
+/** A task token is left out, because a task that is broken into must not make itself last. */
 const byOwner = {
   may: may.deploy,
   only: "A submitter may change and run only its own schedules.",

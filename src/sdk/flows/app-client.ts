@@ -1,4 +1,4 @@
-// Opens the SDK for the calls of an app that do not use the pass of an attempt. They still go through the worker,
+// Opens the SDK for the calls of an app that do not use the task token of an attempt. They still go through the worker,
 // which knows the way to the leader and verifies its certificate.
 
 import { createClient } from "../../client/client.ts";
@@ -10,7 +10,7 @@ import { routeOf } from "./slot-transport.ts";
 
 type Route = Pick<Parent, "url" | "token">;
 
-/** The connection lasts as long as the process. Without `token`, it uses the pass of the app. */
+/** The connection lasts as long as the process. Without `token`, it uses the task token of the app. */
 export async function openForApp(pass: Route, token = pass.token): Promise<Skein> {
   return new Skein(createClient({ ...routeOf(pass), token }), async () => {}, {
     isForProgram: true,

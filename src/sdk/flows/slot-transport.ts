@@ -18,7 +18,7 @@ export type AttemptAccess = Pick<
 /** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
 const transports = new Map<string | undefined, NodeTransport>();
 
-/** The options of a caller that has an attempt's pass. */
+/** The options of a caller that has an attempt's task token. */
 export function callerOptionsOf(access: AttemptAccess): CallerOptions {
   const { token, over } = access;
   return {
@@ -31,7 +31,7 @@ export function callerOptionsOf(access: AttemptAccess): CallerOptions {
   };
 }
 
-/** The way to the leader that comes with a pass. */
+/** The way to the leader that comes with a task token. */
 export function routeOf(route: Pick<Parent, "url" | "token" | "transport">) {
   const { url, token } = route;
   const transport = route.transport ?? transportFor(token).transport;

@@ -9,7 +9,7 @@ import type { Task } from "../task.ts";
 
 /** A slot provides this. */
 export interface Parent {
-  /** The address that leads to the leader, and the attempt's pass. */
+  /** The address that leads to the leader, and the attempt's task token. */
   readonly url: string;
   readonly token: string;
   /** Replaces the connections that the attempts of this process share. */

@@ -6,7 +6,7 @@ import { systemClock as clock } from "../../lib/clock.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import type { Peer } from "../../protocol/data/blob-messages.ts";
 import type { MasterWelcome } from "../../protocol/messages.ts";
-import { PassSigner } from "../forwarding/pass-signer.ts";
+import { TaskTokenSigner } from "../forwarding/task-token-signer.ts";
 import { InputResolver, type ResolveInput } from "../payloads/inputs.ts";
 import type { MasterHttp } from "../payloads/master-http.ts";
 import type { Results } from "../payloads/results.ts";
@@ -86,7 +86,7 @@ export class WorkerData {
   readonly reader: BlobReader;
   readonly results: ResultRouter;
   readonly inputs: InputResolver;
-  readonly passes = new PassSigner(
+  readonly taskTokens = new TaskTokenSigner(
     async () => (this.#tunnelUrl ??= await this.#thread.calls.call("tunnel")),
   );
   readonly #thread: DataThread;
@@ -94,7 +94,7 @@ export class WorkerData {
   readonly #keepsBlobs: boolean;
   readonly #isTemporary: boolean;
   #hasReplicas = false;
-  /** It never changes, so a pass need not wait for the thread again. */
+  /** It never changes, so a task token need not wait for the thread again. */
   #tunnelUrl: string | undefined;
 
   constructor(options: DataOptions, around: DataSurroundings) {
@@ -139,7 +139,7 @@ export class WorkerData {
 
   welcomed(welcome: MasterWelcome): void {
     const { key, wall } = welcome;
-    this.passes.welcomed(welcome);
+    this.taskTokens.welcomed(welcome);
     this.#thread.calls.send("trust", [key, wall]);
     if (this.#keepsBlobs) this.port.welcomed(welcome);
     else if (this.#hasReplicas) this.port.listen(welcome);

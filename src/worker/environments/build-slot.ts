@@ -85,7 +85,7 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
         sandbox: sandbox && { ...sandbox, writable: [order.folder, downloadsOf(order.folder)] },
         environmentOf: () => activate(order.earlier),
         codeOf: async () => ({ ...given.job.code, isBuild: true }),
-        openPasses: async () => undefined,
+        openTaskTokens: async () => undefined,
         divert: (stream, bytes) => output.push(stream, bytes),
       },
     );

@@ -1,4 +1,4 @@
-// The address behind the `SKEIN_URL` of a pass: a port on loopback that leads to whichever master leads now.
+// The address behind the `SKEIN_URL` of a task token: a port on loopback that leads to whichever master leads now.
 //
 // A master's own address would not do. An attempt outlives leaders, and `curl` and `fetch` neither take a list of
 // addresses nor trust the cluster's certificate. The port opens when the first pass is needed.

@@ -55,7 +55,7 @@ test("steps bypass the tunnel on a link, which follows the leader and ends with 
   await expect.poll(() => first.links.clients.size + second.links.clients.size).toBe(0);
 });
 
-test("a leader without the worker's pin gets no pass, and steps keep using the tunnel", async () => {
+test("a leader without the worker's pin gets no task token, and steps keep using the tunnel", async () => {
   const [{ transports, step }, impostor] = await Promise.all([begin(), serve("impostor")]);
   const gotHandshake = once(impostor.server, "clientError").then(([, socket]) => socket.destroy());
   transports.leadTo({ url: impostor.url, pin: "ab".repeat(16) });

@@ -1,6 +1,6 @@
 // The connections on which the attempts of a hosted worker reach the leader.
 //
-// A pass names the worker's tunnel, and HTTP goes there. A link is dialed straight to where the tunnel leads, so that a
+// A task token names the worker's tunnel, and HTTP goes there. A link is dialed straight to where the tunnel leads, so that a
 // step does not wake the worker's thread twice. It is the link of `worker.jobs` too, and is cut when another master leads.
 //
 // Behind a router, all requests bypass the tunnel, because a router chooses the service by the Host header.
@@ -81,7 +81,7 @@ function retryOtherCluster(cause: unknown): never {
   throw isOtherCluster ? new Error("the leader has moved", { cause }) : cause;
 }
 
-/** A pass needs no more protection than the token of the worker that has signed it. */
+/** A task token needs no more protection than the token of the worker that has signed it. */
 function withoutPin(headers: TransportRequest["headers"]): TransportRequest["headers"] {
   const parts = parseToken(headers["authorization"]?.replace("Bearer ", "") ?? "");
   if (!parts) return headers;

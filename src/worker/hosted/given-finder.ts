@@ -1,7 +1,7 @@
 // Takes the masters and the token of a hosted worker from its options `url` and `token`, or from their variables.
 
 import { resolveCluster } from "../../client/resolver.ts";
-import { passUrlName } from "../../protocol/access/token.ts";
+import { taskTokenUrlName } from "../../protocol/access/token.ts";
 import { invalid } from "../../protocol/errors.ts";
 import { variablesOf } from "../../sdk/locate.ts";
 import type { ClusterFinder } from "./cluster-finder.ts";
@@ -9,7 +9,7 @@ import type { ClusterAccess } from "./thread-wire.ts";
 import type { HostedWorkerOptions } from "./types.ts";
 
 const paths = process.getBuiltinModule("node:path");
-const variables = ["SKEIN_URL", "SKEIN_TOKEN", "SKEIN_TOKEN_FILE", passUrlName];
+const variables = ["SKEIN_URL", "SKEIN_TOKEN", "SKEIN_TOKEN_FILE", taskTokenUrlName];
 
 export class GivenFinder implements ClusterFinder {
   readonly source = "url";

@@ -164,31 +164,31 @@ test("a result that the leader refuses as too large is a success that cannot be 
   expect([reason, value]).toEqual(["succeeded", { unusable: "It is too large." }]);
 });
 
-test("an attempt gets its own pass unasked once its task has needed one, unless it is cached", async () => {
+test("an attempt gets its own task token unasked once its task has needed one, unless it is cached", async () => {
   const support: AnswerSupport = {
     workerId: "w",
     clock: new HandClock(),
     log: silentLog,
     openFiles: vi.fn(),
     onUnstored() {},
-    issuePass: async () => ({ SKEIN_URL: "url", SKEIN_TOKEN: "asked" }),
-    openedPasses: () => ({ url: "url", sign: ({ job }) => `pass ${job}` }),
+    issueTaskToken: async () => ({ SKEIN_URL: "url", SKEIN_TOKEN: "asked" }),
+    openedTaskTokens: () => ({ url: "url", sign: ({ job }) => `pass ${job}` }),
   };
   const answers = new FileAnswers("", support, { send() {}, abort() {}, onWaiting() {} });
   const sent = (number: number, more = {}) => {
     const job = { number, task: "t", passes: true, code: { kind: "app" }, ...more };
-    // A pass depends on no other field.
+    // A task token depends on no other field.
     return { job, given: { job, task: 0, attempt: 1, fence: 7 } } as unknown as SentAttempt;
   };
-  expect(answers.passesAhead([sent(1)])).toBeUndefined();
+  expect(answers.taskTokensAhead([sent(1)])).toBeUndefined();
   await answers.answer(sent(1), { kind: "question", id: 1, seq: 1, question: { kind: "pass" } });
   const next = [7, 8].map((fence) => sent(fence, { fresh: { fence, wall: 5 } }));
-  expect(answers.passesAhead(next)).toMatchObject([
+  expect(answers.taskTokensAhead(next)).toMatchObject([
     { token: "pass 7", freshWall: 5 },
     { token: "pass 8", freshWall: undefined },
   ]);
   // Their timeouts must allow for a wait for the cluster that they have yet to report.
   expect(next.map(({ hasPass }) => hasPass)).toEqual([true, true]);
-  expect(answers.passesAhead([sent(2, { task: "other" })])).toBeUndefined();
-  expect(answers.passesAhead([sent(2, { cache: { ageMs: 1 } })])).toBeUndefined();
+  expect(answers.taskTokensAhead([sent(2, { task: "other" })])).toBeUndefined();
+  expect(answers.taskTokensAhead([sent(2, { cache: { ageMs: 1 } })])).toBeUndefined();
 });

@@ -11,7 +11,7 @@ function environmentWith(env: Labels): Promise<Labels> {
   }));
 }
 
-test("a replica gets the pass of its own attempt", async () => {
+test("a replica gets the task token of its own attempt", async () => {
   const expected = { SKEIN_URL: "tunnel", SKEIN_TOKEN: "pass of 7.2.3", COLOR: "blue" };
   expect(await environmentWith({ COLOR: "blue" })).toMatchObject(expected);
 });

@@ -2,7 +2,7 @@
 
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
-import type { IssuePass } from "../slots/parent/slot-support.ts";
+import type { IssueTaskToken } from "../slots/parent/slot-support.ts";
 import { namesCluster } from "../slots/common/kept-environment.ts";
 
 export interface ReplicaIdentity {
@@ -14,12 +14,12 @@ export interface ReplicaIdentity {
 
 export async function replicaEnvironment(
   { job, task, attempt, port }: ReplicaIdentity,
-  issuePass: IssuePass,
+  issueTaskToken: IssueTaskToken,
 ): Promise<Labels> {
   const { serves, code } = job;
   const given: Labels = { ...(code.kind === "command" && code.env), ...serves?.env };
   return {
-    ...(!namesCluster(given) && (await issuePass({ job: job.number, task, attempt }))),
+    ...(!namesCluster(given) && (await issueTaskToken({ job: job.number, task, attempt }))),
     // Many servers take their address from this, and listen on all addresses without it.
     HOST: given["HOST"] ?? "127.0.0.1",
     ...serves?.env,

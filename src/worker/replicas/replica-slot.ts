@@ -142,7 +142,10 @@ export class ReplicaSlot implements Slot {
     const port = (this.#port = await ports.take());
     if (this.#isGone) return ports.release(port);
     const code = await this.#support.codeOf(job, this.#process.folder);
-    const own = await replicaEnvironment({ job, task, attempt, port }, this.#support.issuePass);
+    const own = await replicaEnvironment(
+      { job, task, attempt, port },
+      this.#support.issueTaskToken,
+    );
     if (this.#isGone || this.#end) return;
     if (job.lease) recordDevices(this.#support, this.#process.cookie, this.#child, job.lease);
     const assigned = deviceVariables(this.#support.devices, job.lease);

@@ -12,7 +12,7 @@ const hosts = ["127.0.0.1", "127.0.0.1"];
 
 // A function's second attempt reads its records before it starts.
 const leader = await mockLeader(() => ({ records: [], holdsUp: false }));
-const executor = { issuePass: leader.issuePass };
+const executor = { issueTaskToken: leader.issueTaskToken };
 afterAll(() => leader[Symbol.dispose]());
 
 async function runMember(trial: Trial, round: Round, task: number, attempt = 1) {

@@ -1,4 +1,4 @@
-// Serves the requests that a slot makes with its attempt's pass.
+// Serves the requests that a slot makes with its attempt's task token.
 
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -8,7 +8,7 @@ import { formatToken } from "../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import type { SlotSupport } from "./parent/slot-support.ts";
 
-export interface MockLeader extends Disposable, Pick<SlotSupport, "issuePass"> {}
+export interface MockLeader extends Disposable, Pick<SlotSupport, "issueTaskToken"> {}
 
 /** `answerTo` returns the response's JSON, or a `SkeinError`. */
 export async function mockLeader(
@@ -27,8 +27,8 @@ export async function mockLeader(
   await once(server.listen(0, "127.0.0.1"), "listening");
   const SKEIN_URL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   return {
-    issuePass: async (pass) => {
-      const SKEIN_TOKEN = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
+    issueTaskToken: async (taskToken) => {
+      const SKEIN_TOKEN = formatToken({ secret: new Uint8Array(32), pin: undefined, taskToken });
       return { SKEIN_URL, SKEIN_TOKEN };
     },
     [Symbol.dispose]: () => server.close().closeAllConnections(),

@@ -53,7 +53,7 @@ async function started(job: Partial<JobDescriptor>, clock = systemClock) {
       clock,
       log: { ...silentLog, warn: (message) => said.warnings.push(message) },
       onUnstored: (_at, why) => (said.why = why),
-      issuePass: server.issuePass,
+      issueTaskToken: server.issueTaskToken,
     },
   });
   onTestFinished(async () => {

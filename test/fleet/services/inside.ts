@@ -1,4 +1,4 @@
-/** A web server that echoes WebSockets. For any other request it uses its pass in three ways, and says what came of it. */
+/** A web server that echoes WebSockets. For any other request it uses its task token in three ways, and says what came of it. */
 import { execFile } from "node:child_process";
 import { createServer } from "node:http";
 import { promisify } from "node:util";

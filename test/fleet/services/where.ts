@@ -1,4 +1,4 @@
-/** A service that says on which host it runs, by HTTP and as a function. At /whoami it uses its pass. */
+/** A service that says on which host it runs, by HTTP and as a function. At /whoami it uses its task token. */
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";

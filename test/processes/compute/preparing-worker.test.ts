@@ -39,7 +39,7 @@ async function submit(...args: string[]): Promise<string> {
 const at = (name: string) => join(cluster.dir, name);
 const awaits = (name: string) => `until test -e ${at(name)}; do sleep 0.1; done`;
 
-test("a build gets its files and the masked secret but no pass, and slots get no secret", async () => {
+test("a build gets its files and the masked secret but no task token, and slots get no secret", async () => {
   writeFileSync(join(cluster.dir, "list"), "a\n");
   const prepare = 'echo b >> list; echo "key $REGISTRY_KEY, pass ${SKEIN_TOKEN-none}"';
   const command =

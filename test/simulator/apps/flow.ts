@@ -229,7 +229,7 @@ export class SimFlow {
   }: StepRequest): Promise<StepAnswer> {
     if (wait) await this.#pause(pollMs);
     const usual = callOf("POST");
-    // The route reads no more of a pass than its attempt.
+    // The route reads no more of a task token than its attempt.
     const bearer = { ...usual.bearer, pass: this.#name as never };
     const body = { after, request, add, version };
     const call = { ...usual, bearer, params: undefined, query: {}, body };

@@ -96,7 +96,7 @@ export class SimRooms {
     const job = { task, id, input: { n: 0, run: 0, flow }, keepFirst: true };
     const bytes = Buffer.from(JSON.stringify({ jobs: [job] }));
     const usual = callOf("POST");
-    // The route reads no more of a pass than its attempt.
+    // The route reads no more of a task token than its attempt.
     const pass = { job: given.job.number, task: given.task, attempt: given.attempt } as never;
     const call = {
       ...usual,

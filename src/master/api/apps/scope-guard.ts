@@ -1,4 +1,4 @@
-// Limits a request with an app's token or a scoped pass before its handler runs (D18). It covers what the address
+// Limits a request with an app's token or a scoped task token before its handler runs (D18). It covers what the address
 // and the query name. Jobs, tasks and payloads that a body names are checked where the body is read, with
 // ../jobs/app-scope.ts and `AppPayloads`. ../tokens/app-routes.test.ts lists every route that admits an app.
 
@@ -26,7 +26,7 @@ export function guardScope(
   { params, query, request }: GuardedCall,
 ): Promise<void> | undefined {
   if (looksBack(request)) {
-    throw new SkeinError("forbidden", "An app's token and passes cannot read past states.");
+    throw new SkeinError("forbidden", "An app's token and task tokens cannot read past states.");
   }
   if (filtered.has(name) && isObject(query)) {
     const filter = typeof query["filter"] === "string" ? query["filter"] : "";

@@ -20,7 +20,7 @@ export async function handleSave(
 ): Promise<RouteResponse<"save">> {
   using body = new UploadBody(call.reply.raw, master.relay.traffic, master.clock);
   const { step } = call.params;
-  const asked = { ...present(call.bearer.pass, "the pass required by the route"), step };
+  const asked = { ...present(call.bearer.taskToken, "the task token required by the route"), step };
   if (!master.loop.leads) throw notLeading(master);
   checkCapacity(master, call.bearer);
   // The decision checks this again. Here it saves a wasted upload.
@@ -35,13 +35,13 @@ export async function handleSaved(
   context: ApiContext,
   call: Call<"saved">,
 ): Promise<RouteResponse<"saved">> {
-  const pass = present(call.bearer.pass, "the pass required by the route");
+  const taskToken = present(call.bearer.taskToken, "the task token required by the route");
   // Ranks that read from masters which lag differently would continue from different steps.
   await context.reads.ready({ strong: true });
   const saved = await readState(context.master, (state) => {
-    const job = runningJob(state, pass);
-    if (!job) throw toError(attemptOver(pass));
-    return savedBy(job, pass.task);
+    const job = runningJob(state, taskToken);
+    if (!job) throw toError(attemptOver(taskToken));
+    return savedBy(job, taskToken.task);
   });
   const reply = call.reply.header("cache-control", "no-store");
   if (!saved) {

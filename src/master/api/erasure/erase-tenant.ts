@@ -125,12 +125,12 @@ function appOf(state: State, call: Call<"eraseTenant">): string | null {
 function ownAppOf(state: State, bearer: Bearer): string | null {
   if (bearer.scope) return bearer.scope.app;
   if (isAmong(bearer, may.operate)) return null;
-  const job = state.jobs.get(bearer.pass?.job ?? 0);
+  const job = state.jobs.get(bearer.taskToken?.job ?? 0);
   const app = job && appOfJob(job.spec);
   if (app !== undefined) return app;
   throw new SkeinError(
     "forbidden",
-    "Only the tasks of an app can erase a tenant with their pass.",
+    "Only the tasks of an app can erase a tenant with their task token.",
     {
       hint: "Give the client a token with the role `app` or `operator`.",
     },

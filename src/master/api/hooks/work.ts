@@ -37,11 +37,11 @@ export async function handleHookWork(
   call: Call<"hookWork">,
 ): Promise<HookWorkView> {
   const { archive, token } = context.master;
-  const pass = present(call.bearer.pass, "the pass required by the route");
+  const taskToken = present(call.bearer.taskToken, "the task token required by the route");
   call.reply.header("cache-control", "no-store");
   const { line, isWebhook, secrets } = await readState(context.master, (state) => {
-    const job = runningJob(state, pass);
-    if (!job) throw toError(attemptOver(pass));
+    const job = runningJob(state, taskToken);
+    if (!job) throw toError(attemptOver(taskToken));
     // A producer chooses inputs, and could otherwise make a task fetch the data of any job.
     if (!isHookJob(job))
       throw new SkeinError("invalid", `Job ${job.id} was not created by a hook.`);
@@ -49,7 +49,7 @@ export async function handleHookWork(
     const isWebhook = job.spec.code.kind === "webhook";
     const hook = isWebhook ? state.hooks.get(job.spec.hook ?? "") : undefined;
     const secrets = hook ? openWebhook(token, hook) : null;
-    return { line: inputLine(job, pass.task), isWebhook, secrets };
+    return { line: inputLine(job, taskToken.task), isWebhook, secrets };
   });
   const { skeinHook: hook, occurrences, id, counts } = parseBody(hookInputSchema, parseJson(line));
   if (!isWebhook) {

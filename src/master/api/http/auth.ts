@@ -36,7 +36,7 @@ import {
 import type { TokenAuthenticator } from "../../access/bearers.ts";
 import { otherDatabase, otherDatabaseHeaders } from "../../access/own-database.ts";
 import type { OwnDatabase } from "../../access/own-database.ts";
-import type { Passes } from "../../access/passes.ts";
+import type { TaskTokens } from "../../access/task-tokens.ts";
 import type { RefusalLog } from "../../access/refusal-log.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
 import type { Login } from "./login.ts";
@@ -52,7 +52,7 @@ export interface AuthOptions {
   readonly login?: Pick<Login, "sessionOf">;
   /** If this is omitted, only the cluster's own token is accepted. */
   readonly bearers?: TokenAuthenticator;
-  readonly passes?: Passes;
+  readonly taskTokens?: TaskTokens;
   readonly ownDatabase?: OwnDatabase | undefined;
   readonly refusals?: RefusalLog;
   /** The origins of the other masters. Defaults to none. */
@@ -114,8 +114,8 @@ export function createOriginCheck(options: AuthOptions): OriginCheck {
 }
 
 /** A link opens in the background, so a short attempt may end first. That is not worth a warning. */
-function isLateLink({ url, headers }: IncomingMessage, { passes }: AuthOptions): boolean {
-  return url === linkPath && passes?.wasVerified(tokenOf(headers.authorization ?? "")) === true;
+function isLateLink({ url, headers }: IncomingMessage, { taskTokens }: AuthOptions): boolean {
+  return url === linkPath && taskTokens?.wasVerified(tokenOf(headers.authorization ?? "")) === true;
 }
 
 function refuse(
@@ -174,13 +174,13 @@ function identify(request: IncomingMessage, own: Uint8Array, options: AuthOption
   // The token's length is not secret. Its characters are compared in constant time.
   const given = Buffer.from(text);
   if (given.length === own.length && timingSafeEqual(given, own)) return ownBearer;
-  const { passes } = options;
-  const named = passes ? passes.parse(text) : parseToken(text);
+  const { taskTokens } = options;
+  const named = taskTokens ? taskTokens.parse(text) : parseToken(text);
   if (!named) return unknownToken();
-  const { secret, pass } = named;
-  if (!pass) return byHash(request, hashOfSecret(secret), options);
-  if (!passes) return unknownToken();
-  return passes.known(secret, pass) ?? passes.find(secret, pass).catch(asRefusal);
+  const { secret, taskToken } = named;
+  if (!taskToken) return byHash(request, hashOfSecret(secret), options);
+  if (!taskTokens) return unknownToken();
+  return taskTokens.known(secret, taskToken) ?? taskTokens.find(secret, taskToken).catch(asRefusal);
 }
 
 function bySession(request: IncomingMessage, options: AuthOptions): Identified {

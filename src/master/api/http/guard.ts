@@ -60,7 +60,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   changeJob: "change a job",
   sendEvent: "send an event to a job",
   sendNamedEvent: "send an event to a job",
-  attemptSteps: "record steps without an attempt's pass",
+  attemptSteps: "record steps without an attempt's task token",
   part: "add inputs to a job",
   close: "close a job",
   earlierTasks: "resume a map",

@@ -8,7 +8,7 @@ import type { LinkedRoute } from "../../../protocol/routes/link.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { TokenAuthenticator } from "../../access/bearers.ts";
 import type { JournalEnd } from "../../access/journal-end.ts";
-import type { Passes } from "../../access/passes.ts";
+import type { TaskTokens } from "../../access/task-tokens.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Receipts } from "../resends/receipts.ts";
 import type { LineSink } from "./body-stream.ts";
@@ -28,7 +28,7 @@ export interface ApiContext {
   readonly clock: Clock;
   readonly login: Login;
   readonly bearers: TokenAuthenticator;
-  readonly passes: Passes;
+  readonly taskTokens: TaskTokens;
   readonly journalEnd: JournalEnd;
   readonly requests: TokenRequests;
   /** Tracks whether the clients of open jobs are alive (jobs/client-watch.ts). */

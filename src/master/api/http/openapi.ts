@@ -83,8 +83,8 @@ function operation(name: RouteName, route: Route): Json {
 
 function whoMay({ may, only }: Route): string {
   const who = `Allowed for: ${may.map((party) => partyLabels[party]).join(", ")}.`;
-  const isScoped = may.includes("app") || may.includes("scopedPass");
-  const scope = isScoped && "An app and its passes can access only what belongs to that app.";
+  const isScoped = may.includes("app") || may.includes("scopedTaskToken");
+  const scope = isScoped && "An app and its task tokens can access only what belongs to that app.";
   return [who, only, scope].filter(Boolean).join(" ");
 }
 
@@ -280,7 +280,7 @@ const problemSchema: Json = {
       type: "boolean",
       description: "For unauthorized: the token was revoked or has expired",
     },
-    waits: { type: "boolean", description: "For a task's pass: retry until the request succeeds" },
+    waits: { type: "boolean", description: "For a task's token: retry until the request succeeds" },
     failure: { type: "string", description: "For start_failed: ended, not_ready or no_room" },
     errors: {
       type: "array",

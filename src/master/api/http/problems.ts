@@ -100,11 +100,11 @@ export function blockedIfFull(
 ): SkeinError {
   // Any other overload may last until the caller itself has ended.
   const isCongested = loop.inboxBytes >= limits.inboxBytesMax || memory.isCongested();
-  const pass =
+  const taskToken =
     isFull(error) || (error.code === "overloaded" && isCongested)
-      ? bearerOf(request.raw).pass
+      ? bearerOf(request.raw).taskToken
       : undefined;
-  return pass ? loop.peek((state) => health.blocked.block(state, pass, error)) : error;
+  return taskToken ? loop.peek((state) => health.blocked.block(state, taskToken, error)) : error;
 }
 
 const ofJournal: ReadonlySet<ErrorCode> = new Set(["stalled", "not_leading", "outcome_unknown"]);

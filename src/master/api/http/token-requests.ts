@@ -1,4 +1,4 @@
-// Cuts the requests of a token, a pass or a browser's session when it ends or expires (D9): streams, long polls and uploads.
+// Cuts the requests of a token, a task token or a browser's session when it ends or expires (D9): streams, long polls and uploads.
 // The client then asks again, and the auth check tells it why. Requests with the cluster's own token are not tracked.
 
 import type { ServerResponse } from "node:http";
@@ -10,11 +10,11 @@ import type { Clock } from "../../../lib/clock.ts";
 import { onInterval } from "../../../lib/deadline.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { DerivedTokens } from "../../access/derived-tokens.ts";
-import type { Passes } from "../../access/passes.ts";
+import type { TaskTokens } from "../../access/task-tokens.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { isProxied } from "./proxied.ts";
 
-/** No entry records that an end date has passed, so dates and passes are checked this often. */
+/** No entry records that an end date has passed, so dates and task tokens are checked this often. */
 export const checkMs = 250;
 
 /** A response over HTTP, or the function that cuts one on a link. */
@@ -23,7 +23,7 @@ type Open = ServerResponse | (() => void);
 export class TokenRequests {
   readonly #master: Pick<Master, "loop" | "hub">;
   readonly #clock: Clock;
-  readonly #passes: Passes;
+  readonly #taskTokens: TaskTokens;
   readonly #derived: DerivedTokens;
   readonly #open = new Map<Open, Bearer>();
   #stops: (() => void)[] = [];
@@ -31,12 +31,12 @@ export class TokenRequests {
   constructor(
     master: Pick<Master, "loop" | "hub">,
     clock: Clock,
-    passes: Passes,
+    taskTokens: TaskTokens,
     derived: DerivedTokens,
   ) {
     this.#master = master;
     this.#clock = clock;
-    this.#passes = passes;
+    this.#taskTokens = taskTokens;
     this.#derived = derived;
   }
 
@@ -88,10 +88,10 @@ export class TokenRequests {
   #invalid(state: State): Open[] {
     const wall = this.#clock.wall();
     const invalid = [...this.#open].filter(([, bearer]) => {
-      const { hash = "", pass, isAborted, appWorker, session } = bearer;
+      const { hash = "", taskToken, isAborted, appWorker, session } = bearer;
       if (session && (session.untilWall <= wall || isSessionEnded(state.endedSessions, session)))
         return true;
-      if (pass) return !this.#passes.isValid(state, pass, isAborted);
+      if (taskToken) return !this.#taskTokens.isValid(state, taskToken, isAborted);
       if (appWorker === undefined) {
         // The cluster's own token, on behalf of a browser or a mounted dashboard.
         if (hash === "") return false;

@@ -1,4 +1,4 @@
-// Keeps an app's token and its passes to the jobs and tasks of that app (D18).
+// Keeps an app's token and its task tokens to the jobs and tasks of that app (D18).
 
 import { appOfJob } from "../../../core/apps/scope.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
@@ -66,7 +66,7 @@ export function checkTaskScope(
 ): SkeinError | undefined {
   if (!scope || appOfJob(spec) === scope.app) return undefined;
   if (spec.code.kind === "command") {
-    const message = `The command "${spec.task}" does not belong to app ${scope.app}: an app's token and passes cannot run commands.`;
+    const message = `The command "${spec.task}" does not belong to app ${scope.app}: an app's token and task tokens cannot run commands.`;
     return new SkeinError("forbidden", message, {
       hint: "Start the program from a task of the app, as with execFile. Or run the parent with `skein worker --app`, whose tasks can invoke commands.",
     });
@@ -134,6 +134,6 @@ function parseReference(line: string): unknown {
 
 function outOfScope({ app }: AppScope, what: string): SkeinError {
   return new SkeinError("forbidden", `${what} does not belong to app ${app}.`, {
-    hint: "An app's token and passes can access only that app's tasks and jobs. For anything else, use a token with another role.",
+    hint: "An app's token and task tokens can access only that app's tasks and jobs. For anything else, use a token with another role.",
   });
 }

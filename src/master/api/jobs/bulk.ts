@@ -160,9 +160,9 @@ async function isBelowUndo(context: ApiContext, { number }: Match): Promise<bool
 }
 
 /** Also drops the calling task's job and its ancestors, because that task would never send the remaining parts. */
-function withoutStopping(context: ApiContext, { pass }: Bearer, jobs: readonly Match[]) {
+function withoutStopping(context: ApiContext, { taskToken }: Bearer, jobs: readonly Match[]) {
   return readEach(context, jobs, (match, state) => {
-    const caller = pass && state.jobs.get(pass.job);
+    const caller = taskToken && state.jobs.get(taskToken.job);
     const spared = caller ? [caller, ...jobsAbove(state, caller.spec)] : [];
     const job = state.jobs.peek(match.number);
     const isSpared = spared.some(({ number }) => number === match.number);

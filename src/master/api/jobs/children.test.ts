@@ -1,10 +1,10 @@
-// Children through the API: the passes of tasks, waits, the orders to workers, lists and the graph.
+// Children through the API: the task tokens of tasks, waits, the orders to workers, lists and the graph.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { present } from "../../../core/invariants.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
-import { makePass } from "../../../payloads/transfer/passes.ts";
+import { makeTaskToken } from "../../../payloads/transfer/task-tokens.ts";
 import { jobGraphSchema } from "../../../protocol/chart-views.ts";
 import { verdictMessages } from "../../workers/verdict.ts";
 import { ApiWorld, commandSpec, token, workerInfo } from "../api-world.fixture.ts";
@@ -59,7 +59,7 @@ test("a resent submit finds its child new, unless an earlier attempt has created
   expect(claimed).toMatchObject({ id: child["id"], isNew: false });
 });
 
-test("a second attempt finds its child, also in a group, and the first one's pass opens nothing", async () => {
+test("a second attempt finds its child, also in a group, and the first one's task token opens nothing", async () => {
   const { id, pass } = await parent(twice);
   const group = { submits: [{ body: `${JSON.stringify({ spec: commandSpec })}\n1\n` }] };
   await world.post("/v1/jobs:submit", group, pass);
@@ -71,11 +71,11 @@ test("a second attempt finds its child, also in a group, and the first one's pas
   expect(late.json).toMatchObject({ status: 401, ended: true });
 });
 
-test("a pass that another worker has signed submits nothing", async () => {
+test("a task token that another worker has signed submits nothing", async () => {
   const { id } = await parent();
   const attempt = { job: (await viewOf(world, id)).number, task: 0, attempt: 1 };
   const key = workerKey(token, "w2", workerInfo("w2", {}).incarnation);
-  const forged = bearing(makePass(key, attempt, undefined));
+  const forged = bearing(makeTaskToken(key, attempt, undefined));
   expect((await world.post("/v1/jobs", { spec: commandSpec }, forged)).status).toBe(401);
   expect((await waits(id, forged)).status).toBe(401);
   expect(await jobsThat(world, "")).toEqual([id]);
@@ -154,7 +154,7 @@ test("a submit that waits lends by itself, and its request is cut when the attem
   await cut;
 });
 
-test("a worker is told that a task has a pass, falls asleep and wakes", async () => {
+test("a worker is told that a task has a task token, falls asleep and wakes", async () => {
   const { told } = await sessionOf(world, bearing(token), "w1");
   const id = await world.submit([1]);
   const pass = await running(world, id);

@@ -4,7 +4,7 @@ import { expect } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { jobSchema, type JobView } from "../../../protocol/views.ts";
 import type { ApiWorld } from "../api-world.fixture.ts";
-import { passOf, type Holder } from "../tokens/holders.fixture.ts";
+import { taskTokenOf, type Holder } from "../tokens/holders.fixture.ts";
 
 /** The number of w1, which is the first worker to register. */
 export const w1 = 1;
@@ -23,12 +23,12 @@ export async function jobsThat(world: ApiWorld, filter: string): Promise<unknown
   return (await listed(world, "/v1/jobs", filter)).map(({ id }) => id);
 }
 
-/** Waits until w1 has the attempt, and returns its pass. */
+/** Waits until w1 has the attempt, and returns its task token. */
 export async function running(world: ApiWorld, id: string, task = 0, attempt = 1): Promise<Holder> {
   await expect
     .poll(() => world.assigned(w1, id))
     .toContainEqual(expect.objectContaining({ task, attempt }));
-  return passOf({ job: (await viewOf(world, id)).number, task, attempt });
+  return taskTokenOf({ job: (await viewOf(world, id)).number, task, attempt });
 }
 
 export async function fail(world: ApiWorld, job: string, task = 0, attempt = 1): Promise<void> {

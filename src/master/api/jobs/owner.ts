@@ -1,5 +1,5 @@
 // Keeps a submitter to the jobs of its own name (D7). A named job belongs to its task's name, whoever sent it (U6).
-// But a pass has that right only if an app's code holds it: a replica that is broken into must not delete an app's jobs.
+// But a task token has that right only if an app's code holds it: a replica that is broken into must not delete an app's jobs.
 
 import { recordOf } from "../../../core/flows/claims.ts";
 import { isOfApp } from "../../../core/flows/families.ts";
@@ -54,16 +54,17 @@ export async function requireNamedOwner(
 }
 
 /** A retry belongs to whoever asked for it, and its inherited children do not (F2). */
-function hasClaimed({ master }: ApiContext, { pass }: Bearer, job: number): boolean {
+function hasClaimed({ master }: ApiContext, { taskToken }: Bearer, job: number): boolean {
   return Boolean(
-    pass && master.loop.peek(({ jobs }) => recordOf(jobs.get(pass.job), pass.task, job)),
+    taskToken &&
+    master.loop.peek(({ jobs }) => recordOf(jobs.get(taskToken.job), taskToken.task, job)),
   );
 }
 
-function mayUseAllNamed({ master }: ApiContext, { pass }: Bearer, use: Use): boolean {
-  if (!pass || use === "send an event") return true;
+function mayUseAllNamed({ master }: ApiContext, { taskToken }: Bearer, use: Use): boolean {
+  if (!taskToken || use === "send an event") return true;
   return master.loop.peek((state) => {
-    const own = state.jobs.get(pass.job);
+    const own = state.jobs.get(taskToken.job);
     return own !== undefined && isOfApp(state, own);
   });
 }

@@ -51,9 +51,13 @@ export async function handlePart(
     if (!retired) throw error;
     return archivedPart(context, job, query.first, input).catch(async (refusal: unknown) => {
       // The core starts the attempt over if this is an inherited child, and refuses in any case.
-      if (call.bearer.pass && refusal instanceof SkeinError && refusal.code === "part_differs") {
+      if (
+        call.bearer.taskToken &&
+        refusal instanceof SkeinError &&
+        refusal.code === "part_differs"
+      ) {
         const request = { kind: "close", job, parts: null, differs: true } as const;
-        await propose(master, { ...request, from: call.bearer.pass }).catch(() => {});
+        await propose(master, { ...request, from: call.bearer.taskToken }).catch(() => {});
       }
       throw refusal;
     });
@@ -62,7 +66,7 @@ export async function handlePart(
 
 /** A task may be sending to a child that it has claimed, and the core then compares the inputs (F2). */
 function sender({ bearer }: Call<"part"> | Call<"close">) {
-  return { actor: bearer, ...(bearer.pass && { from: bearer.pass }) };
+  return { actor: bearer, ...(bearer.taskToken && { from: bearer.taskToken }) };
 }
 
 /** Handles a part sent again for a retired job, by comparing it with the archived inputs. */
@@ -91,7 +95,7 @@ export async function handleClose(context: ApiContext, call: Call<"close">): Pro
   const spec = master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
   // The new run of a child is complete only with its progress (F2).
   const isNewRun = Boolean(spec?.firstRun && spec.childOf);
-  if (isNewRun) await startRun(context, job, { from: call.bearer.pass, inParts: true });
+  if (isNewRun) await startRun(context, job, { from: call.bearer.taskToken, inParts: true });
   const isResumed = spec?.resumes !== undefined;
   if (isResumed && (await closeResumed(context, job, parts)))
     return seeJob(context, job, jobView, viewOfRow);

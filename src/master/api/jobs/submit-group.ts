@@ -13,7 +13,7 @@ import { isFromOwnClient, statusOfRejections } from "../http/rejections.ts";
 import { isObject } from "../http/validation.ts";
 import { EndStream, linesOverHttp } from "./end-stream.ts";
 import { seeJob } from "./lookup.ts";
-import { memberBearers } from "./member-passes.ts";
+import { memberBearers } from "./member-task-tokens.ts";
 import { readSubmit, toMemberBody, toSubmitBody, type SubmitBody } from "./submit-body.ts";
 import type { AcceptedJob } from "./resuming/submit-resume.ts";
 import { answerOf, submit, type Submission } from "./submit.ts";

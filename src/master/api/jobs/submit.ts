@@ -260,9 +260,9 @@ async function proposeResume<Answer>(
 function authorshipOf({ master }: ApiContext, { bearer, head, idempotencyKey }: Submission) {
   const isOfCall = typeof idempotencyKey === "string" && idempotencyKey.startsWith(clientKeyPrefix);
   // A user's key can lead to the job of another call, and a claim to the child of another attempt. Nothing else can.
-  const mayExist = head.key !== undefined || bearer.pass !== undefined;
+  const mayExist = head.key !== undefined || bearer.taskToken !== undefined;
   if (!isOfCall || !mayExist) return { id: newJobId(), isOwn: () => isOfCall };
-  const creator = JSON.stringify([bearer.name, bearer.pass, idempotencyKey]);
+  const creator = JSON.stringify([bearer.name, bearer.taskToken, idempotencyKey]);
   const idOf = (job: number) => master.loop.peek(({ jobs }) => jobs.get(job)?.id ?? "");
   const isOwn = (job: number) => isCreatedBy(idOf(job), creator);
   return { id: markedId(newJobId(), creator), isOwn };
@@ -275,8 +275,8 @@ function parentOf(
   key: SubmitRequest["key"],
 ): SubmitRequest["parent"] {
   const { bearer, waits } = submission;
-  if (!bearer.pass) return undefined;
-  const { job, task, attempt } = bearer.pass;
+  if (!bearer.taskToken) return undefined;
+  const { job, task, attempt } = bearer.taskToken;
   const body = key?.fingerprint ?? hash("sha256", contentOf(submission));
   const parent = { job, task, attempt, body, inherits, outlive, inheritsTenant, waits };
   return loop.peek((state) => {
@@ -319,8 +319,8 @@ export function checkCapacityForJobs(master: Master, bearer?: Bearer): void {
 }
 
 function isOfTask({ loop }: Master, bearer: Bearer | undefined): boolean {
-  const pass = bearer?.pass;
-  return pass !== undefined && !loop.peek(({ jobs }) => jobs.get(pass.job)?.spec.serves);
+  const taskToken = bearer?.taskToken;
+  return taskToken !== undefined && !loop.peek(({ jobs }) => jobs.get(taskToken.job)?.spec.serves);
 }
 
 /** Accepted work may use the reserve that submits leave, so its calls are refused only while no task can start. */

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { present } from "../../../core/invariants.ts";
 import { may } from "../../../protocol/access/may.ts";
-import type { PassAttempt } from "../../../protocol/access/token.ts";
+import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { DroppedLine, NamedWait } from "../../../protocol/job-lines.ts";
 import { linkHeader } from "../../../protocol/routes/link.ts";
@@ -13,7 +13,7 @@ import { requireAccess, type Bearer } from "../../access/bearer.ts";
 import { propose, toError } from "../../deciding/loop/propose.ts";
 import type { answered, ApiContext, Call, LinkedCall, LinkedHandler } from "../http/handler.ts";
 import { EndStream, linesOverHttp } from "./end-stream.ts";
-import { memberBearers } from "./member-passes.ts";
+import { memberBearers } from "./member-task-tokens.ts";
 import { isOfCluster } from "../http/rejections.ts";
 import { requireInScope } from "./app-scope.ts";
 
@@ -71,16 +71,17 @@ async function admitted(
 ): Promise<readonly (string | DroppedLine)[]> {
   const jobs = body.jobs.filter((job): job is Exclude<Entry, NamedEntry> => !isNamed(job));
   requireAccess(bearer, { may: may.viewOwn, act: "wait for a job by its job id" });
-  if (!bearer.pass && !bearer.scope && jobs.every((job) => typeof job === "string")) return jobs;
+  if (!bearer.taskToken && !bearer.scope && jobs.every((job) => typeof job === "string"))
+    return jobs;
   const { master } = context;
   const bearerFor = memberBearers(context, bearer);
   const all = jobs.map(async (one): Promise<string | DroppedLine> => {
     const { job: id, pass: given } = typeof one === "string" ? { job: one, pass: undefined } : one;
     try {
-      const { pass, scope } = bearerFor(given);
+      const { taskToken, scope } = bearerFor(given);
       if (scope) await requireInScope(context, scope, id);
       const child = master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
-      if (pass) await proposeWait(context, pass, child);
+      if (taskToken) await proposeWait(context, taskToken, child);
       return id;
     } catch (error) {
       if (!(error instanceof SkeinError) || isOfCluster(error) || isFull(error)) throw error;
@@ -93,14 +94,17 @@ async function admitted(
 /** Announces an attempt's wait for a job, and returns whether the attempt sleeps. */
 export async function proposeWait(
   { master }: ApiContext,
-  pass: PassAttempt,
+  taskToken: TaskTokenClaims,
   child: number,
 ): Promise<boolean> {
-  const { asleep } = await propose(master, { kind: "wait", ...pass, child });
+  const { asleep } = await propose(master, { kind: "wait", ...taskToken, child });
   const verdict = master.loop.peek((state) => {
     // The state already shows a wait for a child.
-    const isOwn = state.jobs.get(pass.job)?.flow?.families.get(pass.task)?.waits.has(child);
-    return isOwn ? undefined : master.waits.report(pass, child);
+    const isOwn = state.jobs
+      .get(taskToken.job)
+      ?.flow?.families.get(taskToken.task)
+      ?.waits.has(child);
+    return isOwn ? undefined : master.waits.report(taskToken, child);
   });
   if (typeof verdict === "object") throw toError(verdict);
   return asleep;

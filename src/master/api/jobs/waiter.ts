@@ -1,4 +1,4 @@
-// Finds the attempt on whose behalf a request waits. A pass tells which one it is, and other tokens may name it (F14).
+// Finds the attempt on whose behalf a request waits. A task token tells which one it is, and other tokens may name it (F14).
 
 import type { Job, State } from "../../../core/state.ts";
 import { may } from "../../../protocol/access/may.ts";
@@ -14,10 +14,10 @@ export function waiterOf(
   bearer: Bearer,
   { waiter = "", waiterTask, waiterAttempt }: WaiterQuery,
 ): { readonly job: Job; readonly attempt: Waiter | undefined } | undefined {
-  const { pass, scope } = bearer;
-  const job = jobs.get(pass?.job ?? jobNumbers.get(waiter) ?? 0);
-  if (!job || (!pass && checkTaskScope(scope, job.spec))) return undefined;
-  const attempt = pass ?? { job: job.number, task: waiterTask, attempt: waiterAttempt };
+  const { taskToken, scope } = bearer;
+  const job = jobs.get(taskToken?.job ?? jobNumbers.get(waiter) ?? 0);
+  if (!job || (!taskToken && checkTaskScope(scope, job.spec))) return undefined;
+  const attempt = taskToken ?? { job: job.number, task: waiterTask, attempt: waiterAttempt };
   // A forged waiter could fail another job's wait, so this requires permission to cancel jobs.
   return { job, attempt: isAmong(bearer, may.produce) ? attempt : undefined };
 }

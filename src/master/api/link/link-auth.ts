@@ -21,7 +21,7 @@ interface Admitted {
   readonly lookUp: () => Bearer | undefined;
 }
 
-/** Each attempt of a slot has its own pass. */
+/** Each attempt of a slot has its own task token. */
 const admittedMax = 256;
 
 export class LinkAuth {
@@ -65,11 +65,11 @@ export class LinkAuth {
   }
 
   #lookUpOf(bearer: Bearer, authorization: string): Admitted["lookUp"] {
-    const { bearers, passes } = this.#context;
+    const { bearers, taskTokens } = this.#context;
     const { hash, party } = bearer;
     if (party === "master") return () => bearer;
     if (hash !== undefined) return () => bearers.known(hash);
-    const token = passes.parse(tokenOf(authorization));
-    return () => token?.pass && passes.known(token.secret, token.pass);
+    const token = taskTokens.parse(tokenOf(authorization));
+    return () => token?.taskToken && taskTokens.known(token.secret, token.taskToken);
   }
 }

@@ -325,7 +325,7 @@ test("a token that expires gets no further request through", async () => {
   expect((await send(order("b"))).status).toBe(401);
 });
 
-test("a link outlives the pass that opened it, but a remembered pass ends with its attempt", async () => {
+test("a link outlives the task token that opened it, but a remembered task token ends with its attempt", async () => {
   const { json } = await world.post("/v1/enqueue", {
     jobs: [{ task: "order" }, { task: "order" }],
   });
@@ -344,7 +344,7 @@ test("a link outlives the pass that opened it, but a remembered pass ends with i
   expect(statuses).toEqual([401, 200, 401, 401]);
 });
 
-test("a pass that has just ended opens no link, and only a forged one is logged", async () => {
+test("a task token that has just ended opens no link, and only a forged one is logged", async () => {
   const { json } = await world.post("/v1/enqueue", order("a"));
   const [job = ""] = (json["items"] as { jobId: string }[]).map(({ jobId }) => jobId);
   const pass = await running(world, job);

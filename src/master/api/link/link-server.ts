@@ -102,7 +102,7 @@ export class LinkServer implements ServeSocket {
     await Promise.all([...this.#links].map((link) => link.drain()));
   }
 
-  /** A link that a pass has opened outlives that attempt, because it serves the slot's other attempts too. */
+  /** A link that a task token has opened outlives that attempt, because it serves the slot's other attempts too. */
   #cutRevoked(): void {
     const { loop } = this.#master;
     for (const link of this.#links) {
@@ -279,7 +279,7 @@ class ServedLink {
         this.#usedAt = this.#clock.now();
         this.#idle.refresh();
       },
-      onQueued: () => this.#pass(request, request.isAccepted ?? true),
+      onQueued: () => this.#taskToken(request, request.isAccepted ?? true),
     }).catch(() => this.socket.terminate());
   }
 
@@ -289,7 +289,7 @@ class ServedLink {
     return isWait || !isWaitPath(linked.path) ? undefined : tooManyWaits();
   }
 
-  #pass(request: OpenRequest, isAccepted: boolean): void {
+  #taskToken(request: OpenRequest, isAccepted: boolean): void {
     request.isAccepted = isAccepted;
     // This may be called while a batch is being performed, and a long sequence must not nest.
     for (const next of request.followers.splice(0))
@@ -305,7 +305,7 @@ class ServedLink {
     if (status >= 300 && name === "enqueue")
       this.#lastRejectedId = Math.max(this.#lastRejectedId, id);
     // It may have entered the inbox before it failed.
-    this.#pass(request, status < 300);
+    this.#taskToken(request, status < 300);
     const { path, method } = routes[name];
     const seconds = (performance.now() - began) / 1_000;
     this.#options.context.master.metrics.answered(path, method, status, seconds);

@@ -15,7 +15,7 @@ import type { PublishRequest } from "../../../core/topics/publish.ts";
 import { checkPublisher } from "../../../core/topics/sharing.ts";
 import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
-import type { PassAttempt } from "../../../protocol/access/token.ts";
+import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
@@ -52,7 +52,7 @@ import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
 type Answer = EnqueuedView | SkeinError;
 
 interface Sender {
-  readonly actor: Actor & { readonly pass?: PassAttempt };
+  readonly actor: Actor & { readonly taskToken?: TaskTokenClaims };
   /** The body and the header of a request. */
   readonly bytes?: Uint8Array;
   readonly traceparent?: string | string[] | undefined;
@@ -210,7 +210,7 @@ async function answerMembers(
     return found;
   });
   if (twins.size > 0) {
-    const judged = await judgeRepeats(context, [...twins.values()], sender.actor.pass);
+    const judged = await judgeRepeats(context, [...twins.values()], sender.actor.taskToken);
     for (const [n, i] of [...twins.keys()].entries()) answers[i] = present(judged[n], "an answer");
   }
   if (later.size === 0) return answers;
@@ -378,7 +378,7 @@ async function answerFrom(
       repeats.push({ wanted, member: wanted.member, found: wanted.found, hasCreated });
     }
   }
-  const answers = await judgeRepeats(context, repeats, actor.pass);
+  const answers = await judgeRepeats(context, repeats, actor.taskToken);
   for (const [i, { wanted }] of repeats.entries())
     conclude(wanted, present(answers[i], "the answer for a repeat"));
 }
@@ -408,7 +408,7 @@ async function storeInputs(
       ? subscriberSpecs(context.master, wanted.member.topic, actor)
       : commonSpecOf(context.master, wanted.member, actor.name);
     wanted.answer =
-      spec instanceof SkeinError ? spec : checkStorage(context, wanted.member, actor.pass);
+      spec instanceof SkeinError ? spec : checkStorage(context, wanted.member, actor.taskToken);
     if (!wanted.answer) inputs.push(large);
   }
   if (inputs.length > 0) await context.master.relay.uploads.storeInputs(inputs);
@@ -418,10 +418,10 @@ async function storeInputs(
  * A large input takes its space before the decision can refuse its job. So full storage takes one only from a running
  * task that has no backlog to wait for.
  */
-function checkStorage(context: ApiContext, { task, sender }: Member, pass?: PassAttempt) {
+function checkStorage(context: ApiContext, { task, sender }: Member, taskToken?: TaskTokenClaims) {
   const full = fullStorage(context.master);
   if (!full) return undefined;
-  const from = pass?.job ?? (sender ? runningJob(context, sender) : undefined);
+  const from = taskToken?.job ?? (sender ? runningJob(context, sender) : undefined);
   const mayStore = context.master.loop.peek((state) => {
     const own = state.jobs.get(from ?? 0)?.spec;
     if (!own || own.serves) return false;
@@ -507,10 +507,10 @@ function prepare(
   const trace = member.traceparent ?? sender.traceparent;
   const { spec, span } = traceSubmit(trace, whole, jobId);
   const from =
-    sender.actor.pass?.job ?? (member.sender ? runningJob(context, member.sender) : undefined);
+    sender.actor.taskToken?.job ?? (member.sender ? runningJob(context, member.sender) : undefined);
   const reuses = reuse && wanted.reuses;
   const { atWall } = member;
-  // It has no parent even with a pass, so code that enqueues works the same inside a task.
+  // It has no parent even with a task token, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {
     kind: "submit",
     actor: sender.actor,

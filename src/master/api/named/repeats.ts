@@ -5,7 +5,7 @@ import { inputsOf } from "../../../core/parts.ts";
 import type { Job, JobSettings } from "../../../core/state.ts";
 import { jobsOfMessage } from "../../../core/topics/message-jobs.ts";
 import { mapLimited } from "../../../lib/map-limited.ts";
-import type { PassAttempt } from "../../../protocol/access/token.ts";
+import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import { IdConflict, isTimeOf, type Difference } from "../../../protocol/apps/id-conflict.ts";
 import { tenantIn } from "../../../protocol/apps/input-keys.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -34,12 +34,12 @@ const utf8 = new TextDecoder();
 export async function judgeRepeats(
   context: ApiContext,
   repeats: readonly Repeat[],
-  pass: PassAttempt | undefined,
+  taskToken: TaskTokenClaims | undefined,
 ): Promise<(EnqueuedView | SkeinError)[]> {
   const judge = async (repeat: Repeat) => {
     const { member, found } = repeat;
     try {
-      const difference = await differenceOf(context, repeat, pass);
+      const difference = await differenceOf(context, repeat, taskToken);
       return difference ? new IdConflict({ task: member.task, id: found.id }, difference) : found;
     } catch (error) {
       return error instanceof SkeinError ? error : unreadable(error);
@@ -74,13 +74,13 @@ export function withTenantSource(
 async function differenceOf(
   context: ApiContext,
   repeat: Repeat,
-  pass: PassAttempt | undefined,
+  taskToken: TaskTokenClaims | undefined,
 ): Promise<Difference | undefined> {
   const { member, found } = repeat;
   const job = liveJob(context, found.jobId) ?? (await archivedJob(context, found.jobId));
   if (!job) throw changing("was just removed");
   if (!(await isOfTenant(context, job, member))) return "tenant";
-  if (member.keepsFirst || mayBeOwnUnseeded(context, job, member, pass)) return undefined;
+  if (member.keepsFirst || mayBeOwnUnseeded(context, job, member, taskToken)) return undefined;
   // A task's repeated try may compute another input, such as one with the current time (I24).
   if (isOfCall(job, member)) return undefined;
   const difference = await contentDifference(context, job, repeat);
@@ -139,12 +139,12 @@ function mayBeOwnUnseeded(
   { master }: ApiContext,
   { number }: KnownJob,
   { cause }: Member,
-  pass: PassAttempt | undefined,
+  taskToken: TaskTokenClaims | undefined,
 ): boolean {
-  if (!pass || cause !== undefined) return false;
-  const sender = master.loop.peek(({ jobs }) => jobs.get(pass.job)?.spec);
+  if (!taskToken || cause !== undefined) return false;
+  const sender = master.loop.peek(({ jobs }) => jobs.get(taskToken.job)?.spec);
   if (!sender || sender.code.kind === "command") return false;
-  return sender.retryOf !== null || (pass.attempt > 1 && number > pass.job);
+  return sender.retryOf !== null || (taskToken.attempt > 1 && number > taskToken.job);
 }
 
 /** A time matters only until the job starts. A retry and a debounce set it themselves. */

@@ -156,7 +156,7 @@ function waitOf(
   { task, id }: CallerRef,
   query: WaiterQuery = {},
 ): { from: Waiter | undefined; to: number; refusal: Refusal | undefined } | undefined {
-  if ((!bearer.pass && !query.waiter) || loop.rebuilding) return undefined;
+  if ((!bearer.taskToken && !query.waiter) || loop.rebuilding) return undefined;
   return loop.peek((state) => {
     const waiter = waiterOf(state, bearer, query);
     const awaited = waiter && jobOfCaller(state, task, id);

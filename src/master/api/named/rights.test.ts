@@ -2,10 +2,16 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
-import { appPassOf } from "../../../payloads/transfer/passes.ts";
+import { appTaskTokenClaims } from "../../../payloads/transfer/task-tokens.ts";
 import { ApiWorld, commandSpec } from "../api-world.fixture.ts";
 import { running, viewOf } from "../jobs/flow-world.fixture.ts";
-import { holder, passOf, replicaOf, submitAs, type Holder } from "../tokens/holders.fixture.ts";
+import {
+  holder,
+  taskTokenOf,
+  replicaOf,
+  submitAs,
+  type Holder,
+} from "../tokens/holders.fixture.ts";
 
 const named = "/v1/tasks/order/jobs/7";
 let world: ApiWorld;
@@ -42,7 +48,7 @@ test.each([
   ["a replica", async () => (await replicaOf(world, "ana")).pass],
   ["a command", async () => running(world, await submitAs(world, ana))],
 ])(
-  "the pass of %s changes only the named jobs of its name, and sends events to all",
+  "the task token of %s changes only the named jobs of its name, and sends events to all",
   async (_, get) => {
     const pass = await get();
     for (const path of [named, `/v1/jobs/${id}`]) {
@@ -58,7 +64,7 @@ test.each([
 test.each([
   ["a named job", async (pass: Holder) => pass],
   ["its child", async (pass: Holder) => running(world, await submitAs(world, pass))],
-])("the pass of %s changes the named jobs of every name", async (_, get) => {
+])("the task token of %s changes the named jobs of every name", async (_, get) => {
   const pass = await get(await running(world, await enqueue(ana, {})));
   expect(await tryAll(pass, named)).toEqual(all("done"));
 });
@@ -92,7 +98,7 @@ test("a unique name belongs to the task, or on request to the submitter", async 
   ]);
 });
 
-test("a pass that may not cancel the jobs of others cannot replace them by a unique name either", async () => {
+test("a task token that may not cancel the jobs of others cannot replace them by a unique name either", async () => {
   const pass = await running(world, await submitAs(world, ana));
   const job = { task: "order", unique: "cart" };
   for (const who of [pass, pass, await holder(world, "producer", "bob")])
@@ -100,8 +106,8 @@ test("a pass that may not cancel the jobs of others cannot replace them by a uni
   expect(await enqueued(pass, job)).toMatchObject({ problem: { code: "forbidden" } });
 });
 
-test("the pass of an app is a producer's, but only while its own worker is registered", async () => {
-  const pass = passOf(appPassOf("w1"));
+test("the task token of an app is a producer's, but only while its own worker is registered", async () => {
+  const pass = taskTokenOf(appTaskTokenClaims("w1"));
   expect(await viewOf(world, await enqueue(pass, { delay: "1h" }))).toMatchObject({
     by: ":app:shop",
   });
@@ -109,7 +115,7 @@ test("the pass of an app is a producer's, but only while its own worker is regis
   expect((await world.call("GET", "/v1/jobs", pass)).json["code"]).toBe("forbidden");
   await world.register("w2", { cpu: 1_000 }, manifestOf(["order"]));
   const ask = async (who: Holder) => (await world.call("GET", named, who)).json["code"];
-  expect(await ask(passOf(appPassOf("w2")))).toBe("unauthorized");
+  expect(await ask(taskTokenOf(appTaskTokenClaims("w2")))).toBe("unauthorized");
   await world.register("w1");
   expect(await ask(pass)).toBe("unauthorized");
 });

@@ -125,8 +125,8 @@ export class EnqueueTry {
 
   /** All jobs under a user's key share one record, which a request with another body finds too. */
   get #userRecord(): string {
-    const { pass } = this.#call.bearer;
-    const name = JSON.stringify([this.#sender, pass, this.#round]);
+    const { taskToken } = this.#call.bearer;
+    const name = JSON.stringify([this.#sender, taskToken, this.#round]);
     return `keyed/${hash("sha256", name, "base64url")}`;
   }
 

@@ -108,8 +108,8 @@ export function isOfCall(call: Try): boolean {
 export function requestIdOf(call: Try): string | undefined {
   const key = sentKeyOf(call);
   if (key === undefined) return undefined;
-  const { hash, party, name, pass } = call.bearer;
+  const { hash, party, name, taskToken } = call.bearer;
   const { method, url } = call.request;
-  const head = JSON.stringify([hash, party, name, pass, key, method, url]);
+  const head = JSON.stringify([hash, party, name, taskToken, key, method, url]);
   return createHash("sha256").update(head).update(call.bytes).digest("base64url");
 }

@@ -14,7 +14,7 @@ import { expireByQueue } from "../../storage/disk/queue-retention.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
 import { firstPauseMs } from "../../retries/stopping.ts";
-import { passOf } from "../tokens/holders.fixture.ts";
+import { taskTokenOf } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;
 let requests = 0;
@@ -190,7 +190,7 @@ describe("the child of a retried parent", () => {
     await world.clock.timerSet(firstPauseMs);
     const body = { after: 1, request: ++requests, add: [value("late")], version: 2 };
     const { number } = await viewOf(world, child);
-    await world.post("/v1/attempt/steps", body, passOf({ job: number, task: 0, attempt: 1 }));
+    await world.post("/v1/attempt/steps", body, taskTokenOf({ job: number, task: 0, attempt: 1 }));
     await release(child);
     await world.pass(firstPauseMs);
     expect(await recordsOf(await invoke((await retrying).id, ["a"]))).toBe(

@@ -9,7 +9,7 @@ export async function handlePassed(
   { master }: ApiContext,
   { bearer, body: { children }, bytes }: Call<"passed">,
 ): Promise<RouteResponse<"passed">> {
-  const { job, task, attempt } = present(bearer.pass, "the pass required by the route");
+  const { job, task, attempt } = present(bearer.taskToken, "the task token required by the route");
   await propose(master, { kind: "pass", job, task, attempt, children }, 4 * bytes.length + 256);
   return {};
 }

@@ -10,7 +10,7 @@ export async function handleWaits(
   context: ApiContext,
   { bearer, params }: Call<"waits">,
 ): Promise<RouteResponse<"waits">> {
-  const pass = present(bearer.pass, "the pass required by the route");
+  const taskToken = present(bearer.taskToken, "the task token required by the route");
   const child = await findJob(context, params.job);
-  return { asleep: await proposeWait(context, pass, child) };
+  return { asleep: await proposeWait(context, taskToken, child) };
 }

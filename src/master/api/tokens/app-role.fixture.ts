@@ -2,8 +2,8 @@
 
 import { vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
-import { makePass } from "../../../payloads/transfer/passes.ts";
-import type { PassAttempt } from "../../../protocol/access/token.ts";
+import { makeTaskToken } from "../../../payloads/transfer/task-tokens.ts";
+import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { viewOf } from "../jobs/flow-world.fixture.ts";
 import { bearing, holder, sessionOf, waiting, type Holder } from "./holders.fixture.ts";
@@ -15,7 +15,7 @@ export const bankManifest = manifestOf(["pay"], "v1", "bank");
 export type Session = Awaited<ReturnType<typeof sessionOf>>;
 export type Shop = Awaited<ReturnType<typeof openShop>>;
 
-/** The worker of "shop" runs one job, whose pass is `pass`. No worker of "bank" is left. */
+/** The worker of "shop" runs one job, whose task token is `pass`. No worker of "bank" is left. */
 export async function openShop() {
   const world = await ApiWorld.open();
   const token = await holder(world, "app", "shop", { queues: ["mail", "search-*"] });
@@ -25,7 +25,7 @@ export async function openShop() {
   await ofBank.closed;
   const session = await hostedOf(world, token, "shop@a");
   const job = await enqueue(world, { task: "order" });
-  const pass = await runningPass(world, session, job);
+  const pass = await runningTaskToken(world, session, job);
   const dispose = () => world[Symbol.asyncDispose]();
   return { world, token, bank, session, job, pass, [Symbol.asyncDispose]: dispose };
 }
@@ -34,13 +34,13 @@ export function hostedOf(world: ApiWorld, who: Holder, id: string, more: object 
   return sessionOf(world, who, id, id, { info: hostedInfo, manifest: shopManifest, ...more });
 }
 
-/** Signs a pass with the key that the master has given to this session. */
-export function signedBy({ told }: Session, attempt: PassAttempt): Holder {
+/** Signs a task token with the key that the master has given to this session. */
+export function signedBy({ told }: Session, attempt: TaskTokenClaims): Holder {
   const key = told.find((one) => one.kind === "welcome")?.key ?? "";
-  return bearing(makePass(key, attempt, undefined));
+  return bearing(makeTaskToken(key, attempt, undefined));
 }
 
-export async function runningPass(world: ApiWorld, session: Session, job: string) {
+export async function runningTaskToken(world: ApiWorld, session: Session, job: string) {
   await vi.waitUntil(async () => (await viewOf(world, job)).attempts === 1, waiting);
   return signedBy(session, { job: (await viewOf(world, job)).number, task: 0, attempt: 1 });
 }

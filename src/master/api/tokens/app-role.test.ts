@@ -5,7 +5,7 @@ import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
-import { appPassOf } from "../../../payloads/transfer/passes.ts";
+import { appTaskTokenClaims } from "../../../payloads/transfer/task-tokens.ts";
 import { jobIdPattern } from "../../../protocol/ids.ts";
 import { encodePiece } from "../../../protocol/log-push.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../../protocol/outcome-block.ts";
@@ -13,7 +13,7 @@ import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { fullItem, type ApiWorld } from "../api-world.fixture.ts";
 import { viewOf } from "../jobs/flow-world.fixture.ts";
 import { bankManifest, enqueue, hostedInfo, hostedOf, openShop } from "./app-role.fixture.ts";
-import { refusalOf, runningPass, signedBy, type Shop } from "./app-role.fixture.ts";
+import { refusalOf, runningTaskToken, signedBy, type Shop } from "./app-role.fixture.ts";
 import { endName, holder, said, sessionOf, unknownToken, type Holder } from "./holders.fixture.ts";
 
 let shop: Shop;
@@ -90,7 +90,7 @@ describe("the token", () => {
     expect(deleted.json["items"]).toEqual([{ id: own, ok: true }]);
   });
 
-  test("and its pass cannot enqueue, depend on or refer to another's work", async () => {
+  test("and its task token cannot enqueue, depend on or refer to another's work", async () => {
     const pay = await enqueue(world, { task: "pay", id: "7" });
     for (const who of [shop.token, shop.pass]) {
       expect(await enqueue(world, { task: "pay", id: "7" }, who)).toBe("forbidden");
@@ -126,12 +126,12 @@ describe("the token", () => {
     expect(await withKey("order", { limit: 9 }, shop.token)).toMatch(jobIdPattern);
   });
 
-  test("and its pass act as the app, so they replace no unique job of a person", async () => {
+  test("and its task token act as the app, so they replace no unique job of a person", async () => {
     const person = await holder(world, "submitter", "shop");
     const spec = { task: "backup", code: { kind: "command", argv: ["true"] }, unique: "u" };
     const { id } = (await world.post("/v1/jobs", { spec, inputs: [1] }, person)).json;
     const sent = await enqueue(world, { task: "order" }, person);
-    for (const who of [shop.token, await runningPass(world, shop.session, sent)]) {
+    for (const who of [shop.token, await runningTaskToken(world, shop.session, sent)]) {
       const job = await enqueue(world, { task: "order", unique: "u", overlap: "replace" }, who);
       expect((await viewOf(world, job)).by).toBe(":app:shop");
     }
@@ -272,7 +272,7 @@ describe("a session", () => {
     );
     expect(stamps).toEqual([shop.bank.hash, shop.token.hash, shop.token.hash]);
     expect(
-      (await world.get("/v1/whoami", signedBy(shop.session, appPassOf("shop@a")))).status,
+      (await world.get("/v1/whoami", signedBy(shop.session, appTaskTokenClaims("shop@a")))).status,
     ).toBe(401);
     // It claims the same id and incarnation, but never registers.
     const second = await holder(world, "app", "shop-2", { app: "shop" });
@@ -383,7 +383,7 @@ describe("schedules and revocation", () => {
     expect((await world.get("/v1/schedules")).json["total"]).toBe(5);
   });
 
-  test("revoking the token ends its session and its passes, and frees its jobs", async () => {
+  test("revoking the token ends its session and its task tokens, and frees its jobs", async () => {
     expect((await world.get("/v1/whoami", shop.pass)).json).toMatchObject({ role: "app" });
     await endName(world, "shop");
     expect(await shop.session.closed).toContain("its token is no longer valid");
@@ -396,7 +396,7 @@ describe("schedules and revocation", () => {
     await expect.poll(async () => (await viewOf(world, shop.job)).attempts).toBe(2);
   });
 
-  test("a pass ends with its token even if the worker has no session", async () => {
+  test("a task token ends with its token even if the worker has no session", async () => {
     await endName(world, "shop");
     expect((await world.get("/v1/whoami", shop.pass)).status).toBe(401);
   });

@@ -1,4 +1,4 @@
-// Every route and socket, tried with an app's token and with a pass of its worker. The lists are written out and do
+// Every route and socket, tried with an app's token and with a task token of its worker. The lists are written out and do
 // not use `may`, so a new route fails here until somebody decides whether an app may use it.
 
 import { hash } from "node:crypto";
@@ -107,7 +107,7 @@ test.each(rows)("%s admits %s", async (name, who) => {
   }
 });
 
-/** What the handler says about the job in the path, which waits for its time, or about the pass's own job. */
+/** What the handler says about the job in the path, which waits for its time, or about the task token's own job. */
 const unfit: Partial<Record<RouteName, string>> = {
   retryJob: "conflict",
   retryNamedJob: "conflict",
@@ -148,10 +148,10 @@ test("neither reads a past state, nor submits code in any form", async () => {
     ])
       expect((await world.get(path, who)).status).toBe(403);
   }
-  const passText = pass.headers["authorization"]?.split(" ")[1];
+  const taskTokenText = pass.headers["authorization"]?.split(" ")[1];
   const before = stateOf(world);
   for (const spec of [{ ...commandSpec, task: "order" }, bundle, { ...child, task: "pay" }]) {
-    const member = { base: 0, head: {}, lines: "1\n", pass: passText };
+    const member = { base: 0, head: {}, lines: "1\n", pass: taskTokenText };
     const answers = [
       await world.post("/v1/jobs", { spec, inputs: [1] }, pass),
       await world.post("/v1/jobs", { spec, inputs: [1], outlive: true }, pass),
@@ -160,7 +160,7 @@ test("neither reads a past state, nor submits code in any form", async () => {
         { submits: [{ body: `${json({ spec }).body}\n1\n` }] },
         pass,
       ),
-      // The pass of a member keeps its scope in a stronger token's request.
+      // The task token of a member keeps its scope in a stronger token's request.
       await world.post("/v1/jobs:submit", { specs: [spec], members: [member] }),
       await world.call("PUT", "/v1/schedules/own", {
         ...token,

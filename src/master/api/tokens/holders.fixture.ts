@@ -10,8 +10,8 @@ import { present } from "../../../core/invariants.ts";
 import { encodeState } from "../../../core/snapshot.ts";
 import { hashOfSecret } from "../../../lib/tls/certificate.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
-import { makePass } from "../../../payloads/transfer/passes.ts";
-import { newToken, parseToken, type PassAttempt } from "../../../protocol/access/token.ts";
+import { makeTaskToken } from "../../../payloads/transfer/task-tokens.ts";
+import { newToken, parseToken, type TaskTokenClaims } from "../../../protocol/access/token.ts";
 import {
   protocolVersion,
   type Frame,
@@ -55,10 +55,10 @@ export function bearing(text: string): Holder {
   return { hash: "", headers: { authorization: `Bearer ${text}` } };
 }
 
-/** The pass that the worker w1 makes for an attempt. */
-export function passOf(attempt: PassAttempt): Holder {
+/** The task token that the worker w1 makes for an attempt. */
+export function taskTokenOf(attempt: TaskTokenClaims): Holder {
   const key = workerKey(token, "w1", workerInfo("w1", {}).incarnation);
-  return bearing(makePass(key, attempt, undefined));
+  return bearing(makeTaskToken(key, attempt, undefined));
 }
 
 /** Deploys a service in a name, and waits until its replica is placed on w1, which must have memory. */
@@ -71,7 +71,7 @@ export async function replicaOf({ master }: ApiWorld, by: string, name = "web") 
   const placed = () => master.loop.peek(({ jobs }) => jobs.get(job)?.attempts);
   await expect.poll(placed).toBe(1);
   const attempt = { job, task: 0, attempt: 1 };
-  return { id, attempt, pass: passOf(attempt) };
+  return { id, attempt, pass: taskTokenOf(attempt) };
 }
 
 export async function browserOf(world: ApiWorld, who: Holder): Promise<Holder> {

@@ -276,7 +276,7 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
     paths: { "/v1/queues/{queue}": { patch: { security } } },
   });
   expect((await world.get("/v1/reference")).text).toContain(
-    "Allowed for: a submitter, an operator, an admin, a task or replica pass, an app, a pass of an app&#39;s worker. A submitter may change only its own jobs.",
+    "Allowed for: a submitter, an operator, an admin, a task token, an app, a task token of an app&#39;s worker. A submitter may change only its own jobs.",
   );
 });
 

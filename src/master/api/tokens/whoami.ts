@@ -17,17 +17,17 @@ export function handleWhoami(
   const { tls } = master;
   return readState(master, (state) => {
     const token = state.tokens.get(bearer.hash ?? "");
-    const { pass, scope } = bearer;
+    const { taskToken, scope } = bearer;
     return {
       name: token?.name ?? bearer.name,
       role: token?.role ?? roleWithoutRecord(bearer),
-      ...(scope && { app: scope.app, queues: pass ? [] : [...scope.queues] }),
+      ...(scope && { app: scope.app, queues: taskToken ? [] : [...scope.queues] }),
       invitation: bearer.party === "invitation",
       ...(token?.shared && { shared: true }),
       on: token?.on || null,
       expires: iso(token?.untilWall ?? 0),
       own: bearer.party === "master",
-      ...(pass && { pass: { ...pass, job: state.jobs.get(pass.job)?.id ?? "" } }),
+      ...(taskToken && { pass: { ...taskToken, job: state.jobs.get(taskToken.job)?.id ?? "" } }),
       journalId: state.journalId,
       pin: tls?.pin ?? null,
       fingerprint: tls ? fingerprintOf(tls.certificate).toString("base64") : null,
@@ -38,9 +38,9 @@ export function handleWhoami(
   });
 }
 
-function roleWithoutRecord({ scope, pass, party }: Bearer): WhoamiView["role"] {
+function roleWithoutRecord({ scope, taskToken, party }: Bearer): WhoamiView["role"] {
   if (scope) return "app";
-  if (pass) return "submitter";
+  if (taskToken) return "submitter";
   return party === "viewer" ? "viewer" : "admin";
 }
 

@@ -1,6 +1,12 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
-import { endName, holder, passOf, replicaOf, submitAs } from "../../api/tokens/holders.fixture.ts";
+import {
+  endName,
+  holder,
+  taskTokenOf,
+  replicaOf,
+  submitAs,
+} from "../../api/tokens/holders.fixture.ts";
 import type { Holder } from "../../api/tokens/holders.fixture.ts";
 
 let world: ApiWorld;
@@ -14,7 +20,7 @@ beforeEach(async () => {
   job = await submitAs(world, owner);
   const running = () => [...world.master.loop.peek(({ jobs }) => jobs.values())][0];
   await expect.poll(() => running()?.attempts).toBe(1);
-  pass = passOf({ job: running()?.number ?? 0, task: 0, attempt: 1 });
+  pass = taskTokenOf({ job: running()?.number ?? 0, task: 0, attempt: 1 });
 });
 afterEach(() => world[Symbol.asyncDispose]());
 

@@ -11,13 +11,13 @@ import { workerOf } from "../../../core/columns.ts";
 import type { State } from "../../../core/state.ts";
 import { isCurrent } from "../../../core/tasks.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import type { PassAttempt } from "../../../protocol/access/token.ts";
+import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { asWaiting, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
 import { shortId } from "../../../text/format.ts";
 import { raise } from "./raise.ts";
 
-interface BlockedTask extends PassAttempt {
+interface BlockedTask extends TaskTokenClaims {
   readonly why: string;
   readonly at: number;
 }
@@ -34,13 +34,13 @@ export class BlockedTasks {
     this.#clock = clock;
   }
 
-  /** Returns the refusal that the bearer of the pass gets. */
-  block(state: State, pass: PassAttempt, error: SkeinError): SkeinError {
-    if (state.jobs.get(pass.job)?.spec.serves) return error;
-    const key = `${pass.job}/${pass.task}`;
+  /** Returns the refusal that the bearer of the task token gets. */
+  block(state: State, taskToken: TaskTokenClaims, error: SkeinError): SkeinError {
+    if (state.jobs.get(taskToken.job)?.spec.serves) return error;
+    const key = `${taskToken.job}/${taskToken.task}`;
     this.#blocked.delete(key);
     const why = `${error.message} ${error.hint}`;
-    this.#blocked.set(key, { ...pass, why, at: this.#clock.now() });
+    this.#blocked.set(key, { ...taskToken, why, at: this.#clock.now() });
     return asWaiting(error);
   }
 

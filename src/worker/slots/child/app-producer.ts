@@ -1,15 +1,15 @@
 // Serves the producers of an app, which may be called at any time in the life of its process (U8).
 //
-// A call that is made during an attempt uses that attempt's pass, so that its job has the same owner, and the attempt
+// A call that is made during an attempt uses that attempt's task token, so that its job has the same owner, and the attempt
 // succeeds only after the call. But the call may not be the attempt's own: a timer, an event emitter or a rate limiter
-// runs code in whichever context it has inherited. So a call that outlasts the attempt is repeated with the pass of the
+// runs code in whichever context it has inherited. So a call that outlasts the attempt is repeated with the task token of the
 // app, which every call outside an attempt uses.
 
 import { randomUUID } from "node:crypto";
 import { capture } from "../../../values/capture.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { AttemptPass } from "../common/file-questions.ts";
+import type { TaskToken } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
 import { namedProxy } from "../calls/named-proxies.ts";
 import { load, type NamedCalls, namedCallsOf, type Skein } from "../calls/slot-sdk.ts";
@@ -33,8 +33,8 @@ export class AppProducer {
   readonly #connections = new Map<Token, Promise<NamedCalls>>();
   /** The calls that are in progress, except for waits. */
   readonly #calls = new Set<Promise<unknown>>();
-  #asking: Promise<AttemptPass> | undefined;
-  #lastPass = "";
+  #asking: Promise<TaskToken> | undefined;
+  #lastTaskToken = "";
 
   constructor(host: ProducerHost) {
     this.#host = host;
@@ -117,17 +117,17 @@ export class AppProducer {
     }
   }
 
-  /** The pass is requested for every call, because it changes when the cluster gets its certificate. */
+  /** The task token is requested for every call, because it changes when the cluster gets its certificate. */
   async #connection(token: Token): Promise<NamedCalls> {
     const pass = await this.#pass();
-    if (pass.token !== this.#lastPass) this.#connections.clear();
-    this.#lastPass = pass.token;
+    if (pass.token !== this.#lastTaskToken) this.#connections.clear();
+    this.#lastTaskToken = pass.token;
     const connection = this.#connections.get(token) ?? openForApp(pass, token).then(namedCallsOf);
     this.#connections.set(token, connection);
     return connection;
   }
 
-  #pass(): Promise<AttemptPass> {
+  #pass(): Promise<TaskToken> {
     if (this.#asking) return this.#asking;
     // During the clean-up, the pipe to the worker no longer keeps the process alive.
     const hold = setTimeout(() => {}, holdMs);
@@ -138,8 +138,8 @@ export class AppProducer {
   }
 }
 
-/** Returns a connection of an app that belongs to no attempt. Without `token`, it uses the app's pass. */
-async function openForApp(pass: AttemptPass, token: Token): Promise<Skein> {
+/** Returns a connection of an app that belongs to no attempt. Without `token`, it uses the app's task token. */
+async function openForApp(pass: TaskToken, token: Token): Promise<Skein> {
   return (await load.appClient()).openForApp(pass, token);
 }
 
@@ -159,7 +159,7 @@ function asFirstTry(result: Enqueued, given: { readonly id?: string | undefined 
 
 function explainRefusal(error: unknown): unknown {
   if (!(error instanceof SkeinError) || error.code !== "unauthorized") return error;
-  const message = "The leader rejected the pass that an app uses outside its attempts.";
+  const message = "The leader rejected the task token that an app uses outside its attempts.";
   return new SkeinError("unauthorized", message, {
     hint: "Pass a token to createProducer.",
     cause: error,

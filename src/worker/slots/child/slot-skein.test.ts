@@ -34,7 +34,7 @@ async function refusedWith(error: SkeinError, onAsk = async () => {}): Promise<S
 
 test.each([
   new SkeinError("attempt_over", "The attempt is over."),
-  new SkeinError("unauthorized", "The pass has ended.", { ended: true }),
+  new SkeinError("unauthorized", "The task token has ended.", { ended: true }),
 ])(
   "an attempt that the masters have given up fails, although it catches: $message",
   async (error) => {
@@ -50,7 +50,7 @@ test("an attempt that catches any other refusal succeeds", async () => {
   await expect(attempt.settle()).resolves.toBeUndefined();
 });
 
-test("a pass that the worker could not issue is requested again by the next call", async () => {
+test("a task token that the worker could not issue is requested again by the next call", async () => {
   const onAsk = vi.fn(async () => {}).mockRejectedValueOnce(new Error("too many open files"));
   const attempt = await refusedWith(new SkeinError("not_found", "There is no such job."), onAsk);
   await expect(attempt.skein.client.status()).rejects.toThrow("too many open files");

@@ -13,7 +13,7 @@ import { SlotSkein } from "./slot-skein.ts";
 
 type Ctx = SlotTaskContext;
 
-/** Resolves to the attempt's end. Its worker knows every kept name, and gives no pass. */
+/** Resolves to the attempt's end. Its worker knows every kept name, and gives no task token. */
 function attempt(
   wrap: (ctx: Ctx, next: () => Promise<void>) => unknown,
   run: (ctx: Ctx) => unknown = (ctx) => ctx.sleep("night", "1d"),
@@ -27,7 +27,7 @@ function attempt(
   };
   const spy = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
   onTestFinished(() => spy.mockRestore());
-  const files = { kept: async () => "kept", ask: () => Promise.reject(new Error("no pass")) };
+  const files = { kept: async () => "kept", ask: () => Promise.reject(new Error("no task token")) };
   return new Promise((resolve) => {
     let isRunning = true;
     const host = {
@@ -87,7 +87,7 @@ test("after a suspension the wrapper has a connection, also one that it took bef
     for (const skein of [early, ctx.skein])
       got.push(await skein.kept("a"), await skein.client.status().catch(String));
   });
-  expect(got).toEqual(["kept", "Error: no pass", "kept", "Error: no pass"]);
+  expect(got).toEqual(["kept", "Error: no task token", "kept", "Error: no task token"]);
   expect(end.code).toBe(endReasons.suspended.code);
 });
 

@@ -6,7 +6,7 @@ import { isWindows } from "../../../lib/platform.ts";
 import { withSlashes } from "../../../lib/platform/paths.ts";
 import { mergeVariables, temporaryVariables } from "../../../lib/platform/variables.ts";
 import { savedStateHomeName } from "../../../protocol/compute/saved-variables.ts";
-import { passUrlName } from "../../../protocol/access/token.ts";
+import { taskTokenUrlName } from "../../../protocol/access/token.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { assignedVariables } from "../common/device-variables.ts";
 import {
@@ -42,7 +42,7 @@ const cleanDefaults = {
  *   SKEIN_INPUT   a file with the input as JSON
  *   SKEIN_OUT     a folder whose files become outputs
  *   SKEIN_SLOT    lets the slot find and kill processes that the command leaves running
- *   SKEIN_URL, SKEIN_TOKEN, SKEIN_PASS_URL   the pass, unless the job or the worker sets one of the first two
+ *   SKEIN_URL, SKEIN_TOKEN, SKEIN_PASS_URL   the task token, unless the job or the worker sets one of the first two
  *   SKEIN_CPUS    the full CPUs that it reserves, and the default of OMP_NUM_THREADS
  *   TRACEPARENT   the W3C trace context, if the submit had one (the job's `env` overrides it)
  *   RANK, …       for a member of a gang (../gang/environment.ts; the job's `env` overrides them)
@@ -83,7 +83,7 @@ export function commandEnvironment(
   return Object.assign(own, {
     SKEIN_URL: pass.url,
     SKEIN_TOKEN: pass.token,
-    [passUrlName]: pass.url,
+    [taskTokenUrlName]: pass.url,
   });
 }
 

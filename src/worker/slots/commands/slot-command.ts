@@ -23,7 +23,7 @@ import { ProgressScanner, OutputTail } from "../common/command-output.ts";
 import { CommandStdout } from "../common/command-stdout.ts";
 import { commandRefusal, killCommand, terminateCommand } from "../common/descendants.ts";
 import { cookieName, killStrays } from "../common/process-tree.ts";
-import { PassMask } from "../common/pass-mask.ts";
+import { TaskTokenMask } from "../common/task-token-mask.ts";
 import { passOnPriority } from "../common/priority.ts";
 import { maskWith } from "../../secrets/process-secrets.ts";
 import { onceAllRead, type Piped, type RealPipes } from "../common/real-pipes.ts";
@@ -275,7 +275,7 @@ class CommandRun {
     });
     const { pass } = this.#attempt;
     // These listeners come first, so the others see the masked bytes.
-    if (pass) for (const stream of [stdout, stderr]) hidePass(stream, pass.token);
+    if (pass) for (const stream of [stdout, stderr]) maskTaskToken(stream, pass.token);
     const errors = new MaskedOutput(
       () => this.#mask,
       (stream, chunk) => this.#printed(stderr, stream, chunk),
@@ -502,7 +502,7 @@ class CommandRun {
   }
 }
 
-function hidePass(stream: Readable, pass: string): void {
-  const mask = new PassMask(pass);
+function maskTaskToken(stream: Readable, pass: string): void {
+  const mask = new TaskTokenMask(pass);
   stream.on("data", (chunk: Buffer) => mask.hide(chunk));
 }

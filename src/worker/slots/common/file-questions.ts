@@ -1,4 +1,4 @@
-// The requests that a slot sends to its worker on fd 3, about stored files and its pass. Each gets one response.
+// The requests that a slot sends to its worker on fd 3, about stored files and its task token. Each gets one response.
 //
 // A task can write to that pipe too. The worker therefore validates every request, and never writes to a path that
 // the slot has chosen.
@@ -23,7 +23,7 @@ export interface Questions {
   readonly put: { readonly path: string };
   readonly kept: { readonly name: string };
   readonly pass: object;
-  /** The pass of the app. This question belongs to no attempt. */
+  /** The task token of the app. This question belongs to no attempt. */
   readonly appPass: object;
   /** Keeps the result out of the cache. Nobody waits for the answer. */
   readonly uncacheable: { readonly why: UnstoredReason };
@@ -66,8 +66,8 @@ export interface Answers {
   readonly put: { readonly hash: string; readonly size: number };
   /** JSON with tags, or null if nothing has that name. */
   readonly kept: Uint8Array | null;
-  readonly pass: AttemptPass;
-  readonly appPass: AttemptPass;
+  readonly pass: TaskToken;
+  readonly appPass: TaskToken;
   readonly wait: null;
   readonly woken: null;
   readonly extend: null;
@@ -76,7 +76,7 @@ export interface Answers {
 }
 
 /** What an attempt needs to talk to the masters itself. */
-export interface AttemptPass {
+export interface TaskToken {
   /** Its children inherit this. */
   readonly environment?: JobEnvironment | undefined;
   /** An address on this machine that leads to the leader. */

@@ -45,7 +45,7 @@ export function fullCpus(amounts: Readonly<Record<string, number>>): number {
   return Math.max(1, Math.floor((amounts["cpu"] ?? 0) / 1_000));
 }
 
-/** A pass beside one of these would go to another cluster, or the user's token to this one. */
+/** A task token beside one of these would go to another cluster, or the user's token to this one. */
 export function namesCluster(env: object): boolean {
   return "SKEIN_URL" in env || "SKEIN_TOKEN" in env;
 }

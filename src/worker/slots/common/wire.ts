@@ -19,7 +19,7 @@ import type {
   TaskError,
 } from "../../../protocol/model.ts";
 import type { LongStep } from "../../../protocol/model/steps.ts";
-import type { AttemptPass, SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
+import type { TaskToken, SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
 
 // ── worker to slot ───────────────────────────────────────────────────────────────────────
 
@@ -90,8 +90,8 @@ export interface SlotGive {
   readonly histories?: readonly (boolean | null)[];
   /** The JSON of the `GivenJob`s that the attempts belong to, in order. All have the code of the last `job`. */
   readonly jobs?: string;
-  /** One for each attempt. A function that gets none asks for its pass. */
-  readonly passes?: readonly AttemptPass[];
+  /** One for each attempt. A function that gets none asks for its task token. */
+  readonly passes?: readonly TaskToken[];
   /** Lines of JSON, each ended by a newline, one per attempt. */
   readonly inputs: Uint8Array;
   /** Set for a member of a gang, which comes alone. */

@@ -7,7 +7,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHookEvent } from "../../../protocol/hooks/hook-event.ts";
 import type { HookWorkView } from "../../../protocol/hooks/hook-routes.ts";
 
-/** A client with the attempt's pass. */
+/** A client with the attempt's task token. */
 interface HookCalls {
   hookWork(): Promise<HookWorkView>;
   payload(hash: string): Promise<Uint8Array>;

@@ -63,8 +63,8 @@ export interface SentAttempt {
   named?: NamedFiles | undefined;
   /** The most that the memory watch saw. Unlike the slot, it sees orphans, and it outlives a kill. */
   watchedBytes?: number;
-  /** It has its pass, so it may be waiting for the cluster without having said so yet. */
-  hasPass?: boolean;
+  /** It has its task token, so it may be waiting for the cluster without having said so yet. */
+  hasTaskToken?: boolean;
   verdict: Verdict | undefined;
   /** The attempt's processes got a termination signal from outside the worker. */
   interrupted: boolean;

@@ -84,7 +84,7 @@ test.each([
 
 test("a stall that begins just before the timeout is still credited", () => {
   const { clock, expired, timers, entry } = running(1_000, 0);
-  entry.hasPass = true;
+  entry.hasTaskToken = true;
   clock.pass(990 + stallNoticeMs);
   timers.stalled(entry, stallNoticeMs);
   clock.pass(60_000);

@@ -165,13 +165,13 @@ export class AttemptTimers {
   }
 
   /** The earliest deadline. */
-  #due({ job, hasPass }: SentAttempt): { at: number; verdict: Verdict } | undefined {
+  #due({ job, hasTaskToken }: SentAttempt): { at: number; verdict: Verdict } | undefined {
     const waits = this.#waiter === this.#entry;
     if (this.#phase === phase.files || (waits && this.#phase === phase.setup)) return undefined;
     const runMs = waits && this.#waitsFor.has("cluster") ? 0 : job.timeouts.runMs;
     const silenceMs = waits ? 0 : job.timeouts.silenceMs;
     const due = (at: number, reason: { code: number }, text: string) => ({
-      at: hasPass ? at + slackMs : at,
+      at: hasTaskToken ? at + slackMs : at,
       verdict: { code: reason.code, reason: text, graceMs: job.killGraceMs, overSuccess: false },
     });
     if (this.#phase === phase.load) {

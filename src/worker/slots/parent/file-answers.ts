@@ -5,7 +5,7 @@
 
 import { rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import { appPassOf } from "../../../payloads/transfer/passes.ts";
+import { appTaskTokenClaims } from "../../../payloads/transfer/task-tokens.ts";
 import { fileOf, type FileRef, isFileName } from "../../../protocol/data/values.ts";
 import { SkeinError, waitsRetryMs } from "../../../protocol/errors.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -18,15 +18,18 @@ import { isFinalError, toTaskError } from "../../outcomes/task-errors.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { inputKey, type LocalInput } from "./local-inputs.ts";
 import { removeFiles, withSlotFile } from "./slot-folder.ts";
-import type { Passes, SlotSupport } from "./slot-support.ts";
+import type { TaskTokens, SlotSupport } from "./slot-support.ts";
 import { unstoredReasons } from "../../../protocol/compute/cache.ts";
 import type { SlotHandlers } from "../executor.ts";
 
 /** A worker without a disk has no `inputs`. */
 export type AnswerSupport = Partial<Pick<SlotSupport, "inputs">> &
-  Pick<SlotSupport, "workerId" | "clock" | "log" | "openFiles" | "issuePass" | "onUnstored"> & {
-    /** Without it, every attempt asks for its pass. */
-    readonly openedPasses?: () => Passes | undefined;
+  Pick<
+    SlotSupport,
+    "workerId" | "clock" | "log" | "openFiles" | "issueTaskToken" | "onUnstored"
+  > & {
+    /** Without it, every attempt asks for its task token. */
+    readonly openedTaskTokens?: () => TaskTokens | undefined;
   };
 
 export interface AnswerHandlers {
@@ -63,7 +66,7 @@ export class FileAnswers {
   readonly #ofSlot: HeldInputs = new Map();
   /** The paths that `need` gave, and that the slot has not opened yet. */
   readonly #unread = new Map<string, SentAttempt>();
-  /** The tasks of the app whose attempts have asked for a pass. */
+  /** The tasks of the app whose attempts have asked for a task token. */
   readonly #passUsers = new Set<string>();
 
   constructor(folder: string, support: AnswerSupport, handlers: AnswerHandlers) {
@@ -98,16 +101,20 @@ export class FileAnswers {
     }
   }
 
-  /** Signs the passes of attempts that will probably ask for them, which saves a round trip before the first step. */
-  passesAhead(sent: readonly SentAttempt[]): Answers["pass"][] | undefined {
-    const passes = this.#support.openedPasses?.();
+  /** Signs the task tokens of attempts that will probably ask for them, which saves a round trip before the first step. */
+  taskTokensAhead(sent: readonly SentAttempt[]): Answers["pass"][] | undefined {
+    const passes = this.#support.openedTaskTokens?.();
     // The question is also what keeps a result out of the cache.
     const willAsk = ({ job }: SentAttempt) => this.#passUsers.has(job.task) && !job.cache;
     if (!passes || !sent.every(willAsk)) return undefined;
     return sent.map((entry) => {
-      entry.hasPass = true;
+      entry.hasTaskToken = true;
       const { task, attempt } = entry.given;
-      return passAnswer(entry, passes.url, passes.sign({ job: entry.job.number, task, attempt }));
+      return taskTokenAnswer(
+        entry,
+        passes.url,
+        passes.sign({ job: entry.job.number, task, attempt }),
+      );
     });
   }
 
@@ -255,22 +262,22 @@ export class FileAnswers {
   async #pass(entry: SentAttempt): Promise<Answers["pass"]> {
     const { job, given } = entry;
     this.#handlers.onUncacheable?.(given, "skein");
-    entry.hasPass = true;
+    entry.hasTaskToken = true;
     if (job.code.kind === "app") this.#passUsers.add(job.task);
     const { task, attempt } = given;
-    const issued = await this.#support.issuePass({ job: job.number, task, attempt });
+    const issued = await this.#support.issueTaskToken({ job: job.number, task, attempt });
     const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued;
-    if (url !== undefined && token !== undefined) return passAnswer(entry, url, token);
+    if (url !== undefined && token !== undefined) return taskTokenAnswer(entry, url, token);
     throw new SkeinError("unreachable", "This worker has not reached a master yet.");
   }
 
   /** A bundle or a command is a submitter's code, and must not act as the app. */
   async #appPass(): Promise<Answers["appPass"]> {
-    const { issuePass, workerId } = this.#support;
-    const issued = this.#handlers.isApp && (await issuePass(appPassOf(workerId)));
+    const { issueTaskToken, workerId } = this.#support;
+    const issued = this.#handlers.isApp && (await issueTaskToken(appTaskTokenClaims(workerId)));
     const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued || {};
     if (url !== undefined && token !== undefined) return { url, token };
-    throw new Error("this slot cannot have the pass of an app");
+    throw new Error("this slot cannot have the task token of an app");
   }
 
   async #path(held: AttemptFileState, asked: Questions["path"]): Promise<string> {
@@ -291,7 +298,7 @@ export class FileAnswers {
   }
 }
 
-function passAnswer({ job, given }: SentAttempt, url: string, token: string): Answers["pass"] {
+function taskTokenAnswer({ job, given }: SentAttempt, url: string, token: string): Answers["pass"] {
   const bundle = job.code.kind === "function" ? job.code.bundle : undefined;
   // A later order for the same job replaces its descriptor.
   const { fresh } = given.job;

@@ -9,7 +9,7 @@ import { historyLevel, namesTenants, type JobDescriptor } from "../../../protoco
 import { fullCpus } from "../common/kept-environment.ts";
 import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../common/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
-import type { Passes, SlotSupport } from "./slot-support.ts";
+import type { TaskTokens, SlotSupport } from "./slot-support.ts";
 
 /** After a rollback, a running worker starts slots of 0.11.0, which use these features only if told to. */
 const slotFlags = {
@@ -67,7 +67,7 @@ function hereFields(code: SlotCode, isSandboxed: boolean): Partial<SlotJob> {
 export function giveMessage(
   { seq: first, job, given: { round } }: SentAttempt,
   sent: readonly SentAttempt[],
-  passes?: Passes,
+  passes?: TaskTokens,
 ): SlotGive {
   return {
     kind: "give",
@@ -86,7 +86,7 @@ export function giveMessage(
       histories: sent.map(historyOf),
     }),
     ...(job.code.kind !== "command" && { jobs: JSON.stringify(jobsAmong(sent)) }),
-    ...(passes && { passes: sent.map((entry) => passOf(entry, passes)) }),
+    ...(passes && { passes: sent.map((entry) => taskTokenOf(entry, passes)) }),
     ...(round && {
       round: {
         ...round,
@@ -176,6 +176,6 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
   return jobs;
 }
 
-function passOf({ job, given: { task, attempt } }: SentAttempt, passes: Passes) {
+function taskTokenOf({ job, given: { task, attempt } }: SentAttempt, passes: TaskTokens) {
   return { url: passes.url, token: passes.sign({ job: job.number, task, attempt }) };
 }

@@ -25,7 +25,7 @@ import { RealPipes } from "../common/real-pipes.ts";
 import type { SandboxOptions } from "./sandbox.ts";
 import { SharedSlot } from "./shared-slot.ts";
 import { killLeftovers } from "./slot-folder.ts";
-import type { ForgetResults, IssuePass, OnUnstored } from "./slot-support.ts";
+import type { ForgetResults, IssueTaskToken, OnUnstored } from "./slot-support.ts";
 import type { SlotSupport, StoreResult } from "./slot-support.ts";
 import type { SlotCode } from "../common/wire.ts";
 import { UseWatch } from "./use-watch.ts";
@@ -36,7 +36,7 @@ const recycleAfterDefault = 100_000;
 const recycleAgeMsDefault = 600_000;
 const closeMs = 10_000;
 const noPipes = "failed to create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
-const noPasses = "failed to open a loopback port, so commands get no SKEIN_URL";
+const noTaskTokens = "failed to open a loopback port, so commands get no SKEIN_URL";
 
 export interface ExecutorOptions {
   readonly dataDir: string;
@@ -50,8 +50,8 @@ export interface ExecutorOptions {
   readonly onUnstored?: OnUnstored;
   readonly onFollowUps?: SlotSupport["onFollowUps"];
   readonly openFiles?: OpenTaskFiles;
-  readonly issuePass?: IssuePass;
-  readonly openPasses?: SlotSupport["openPasses"];
+  readonly issueTaskToken?: IssueTaskToken;
+  readonly openTaskTokens?: SlotSupport["openTaskTokens"];
   readonly log: Log;
   readonly clock?: Clock;
   /** The time by which logs expire (T4). Without it, only their size limits them. */
@@ -133,10 +133,10 @@ class ProcessExecutor implements SlotExecutor {
       devices: options.devices,
       environmentOf: options.environmentOf ?? (() => undefined),
       openFiles: options.openFiles ?? noFiles,
-      issuePass: options.issuePass ?? (async () => ({})),
-      openPasses: async () =>
-        options.openPasses?.().catch((error: unknown) => {
-          log.warn(noPasses, { error });
+      issueTaskToken: options.issueTaskToken ?? (async () => ({})),
+      openTaskTokens: async () =>
+        options.openTaskTokens?.().catch((error: unknown) => {
+          log.warn(noTaskTokens, { error });
           return undefined;
         }),
       inputs: new LocalInputs({ dataDir, isSandboxed: sandbox !== undefined, clock, log }),

@@ -26,7 +26,7 @@ import type { ChildExit } from "./slot-child.ts";
 import { SlotKiller } from "./slot-killer.ts";
 import { SlotProcess } from "./slot-process.ts";
 import type { Stream } from "./slot-services.ts";
-import type { Passes, SlotSupport } from "./slot-support.ts";
+import type { TaskTokens, SlotSupport } from "./slot-support.ts";
 
 export class ProcessSlot implements Slot {
   readonly id: number;
@@ -45,8 +45,8 @@ export class ProcessSlot implements Slot {
   /** Raw output does not say whose it is. A slot that has printed any gets one job at a time. */
   #printsRaw = false;
   #code: SlotCode | undefined;
-  /** Only a slot for commands has this. A function asks for its pass when it needs one. */
-  #passes: Passes | undefined;
+  /** Only a slot for commands has this. A function asks for its task token when it needs one. */
+  #taskTokens: TaskTokens | undefined;
   #ready = false;
   #loading = false;
   /** The reason for a deliberate exit. If it is set, no attempt is blamed. */
@@ -121,7 +121,7 @@ export class ProcessSlot implements Slot {
 
   async #prepare(job: JobDescriptor): Promise<void> {
     try {
-      if (job.code.kind === "command") this.#passes = await this.#support.openPasses();
+      if (job.code.kind === "command") this.#taskTokens = await this.#support.openTaskTokens();
       this.#code = await this.#support.codeOf(job, this.#process.folder);
     } catch (error) {
       this.#leaving ??= `its code could not be fetched: ${(error as Error).message}`;
@@ -169,7 +169,7 @@ export class ProcessSlot implements Slot {
       this.#job = first.job;
       this.#process.child.send(jobMessage(first.job, first.job.code, this.#support));
     }
-    this.#process.child.send(giveMessage(first, sent, this.#passes));
+    this.#process.child.send(giveMessage(first, sent, this.#taskTokens));
   }
 
   // ── 3. receive output and outcomes ─────────────────────────────────────────────────────

@@ -142,7 +142,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       this.#timeouts.sent(entry);
       return entry;
     });
-    const passes = this.link.services.files.passesAhead(sent);
+    const passes = this.link.services.files.taskTokensAhead(sent);
     const batches = hasBatch && { batches: batchesAmong(sent) };
     if (sent[0])
       this.link.send(Object.assign(giveMessage(sent[0], sent), passes && { passes }, batches));

@@ -39,7 +39,7 @@ export interface ServiceHandlers extends Omit<AnswerHandlers, "send" | "onStall"
 export interface ServedSlot {
   /** It is empty for a slot without a disk, which never names a file. */
   readonly folder: string;
-  /** Whether it may have the pass of the worker's app. */
+  /** Whether it may have the task token of the worker's app. */
   readonly isApp: boolean;
   readonly send: (message: ToSlot) => void;
   /** Called after output has been added to a log. */

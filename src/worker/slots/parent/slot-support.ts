@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import type { PassAttempt } from "../../../protocol/access/token.ts";
+import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import type { JobDescriptor, UnstoredResult } from "../../../protocol/messages.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import type { Devices } from "../../../protocol/model/workers.ts";
@@ -34,12 +34,12 @@ export type OnUnstored = (attempt: Omit<UnstoredResult, "why">, why: string | un
 export type ForgetResults = (hashes: readonly string[]) => void;
 
 /** Returns `SKEIN_URL` and `SKEIN_TOKEN` for an attempt, or nothing if the masters gave this worker no key. */
-export type IssuePass = (attempt: PassAttempt) => Promise<Labels>;
+export type IssueTaskToken = (attempt: TaskTokenClaims) => Promise<Labels>;
 
-/** Makes passes without waiting, so that a short command does not start later for its pass. */
-export interface Passes {
+/** Makes passes without waiting, so that a short command does not start later for its task token. */
+export interface TaskTokens {
   readonly url: string;
-  sign(attempt: PassAttempt): string;
+  sign(attempt: TaskTokenClaims): string;
 }
 
 export interface SlotSupport {
@@ -67,9 +67,9 @@ export interface SlotSupport {
   readonly onUnstored: OnUnstored;
   readonly onFollowUps: OnFollowUps;
   readonly openFiles: OpenTaskFiles;
-  readonly issuePass: IssuePass;
-  /** Resolves to undefined if commands must do without passes. Never rejects. */
-  readonly openPasses: () => Promise<Passes | undefined>;
+  readonly issueTaskToken: IssueTaskToken;
+  /** Resolves to undefined if commands must do without task tokens. Never rejects. */
+  readonly openTaskTokens: () => Promise<TaskTokens | undefined>;
   readonly inputs: LocalInputs;
   /** The job's environment, if it has one. It is ready before a slot starts, and stays until the slot exits. */
   readonly environmentOf: (job: JobDescriptor) => PreparedEnvironment | undefined;

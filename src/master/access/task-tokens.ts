@@ -1,11 +1,11 @@
-// Finds the bearer of a pass in this master's own state (D12).
+// Finds the bearer of a task token in this master's own state (D12).
 //
-// - The state says which worker process runs the attempt, and so which key must have signed the pass.
-// - A pass is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
-//   ended could continue with the pass of a service or a job that they started earlier.
-// - The pass of an app belongs to no attempt. It makes the app a producer for as long as its worker is registered.
-// - A worker that registered with an app's token signs only scoped passes, which end with that token (D19).
-// - As with tokens, a pass is refused only after this master has read the journal to its end.
+// - The state says which worker process runs the attempt, and so which key must have signed the task token.
+// - A task token is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
+//   ended could continue with the task token of a service or a job that they started earlier.
+// - The task token of an app belongs to no attempt. It makes the app a producer for as long as its worker is registered.
+// - A worker that registered with an app's token signs only scoped task tokens, which end with that token (D19).
+// - As with tokens, a task token is refused only after this master has read the journal to its end.
 
 import { timingSafeEqual } from "node:crypto";
 import { workerOf } from "../../core/columns.ts";
@@ -14,8 +14,8 @@ import { isBatchWanted } from "../../core/batching/members.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
 import { isCurrent, isTerminatingAttempt } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
-import { appPassOf, passSecret } from "../../payloads/transfer/passes.ts";
-import { parseToken, type PassAttempt, type TokenParts } from "../../protocol/access/token.ts";
+import { appTaskTokenClaims, taskTokenSecret } from "../../payloads/transfer/task-tokens.ts";
+import { parseToken, type TaskTokenClaims, type TokenParts } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { appOwnerName, outboxName, ownTokenName } from "../../protocol/model/cluster.ts";
 import { readState } from "../deciding/loop/propose.ts";
@@ -26,107 +26,114 @@ import { isAway } from "../../core/workers/worker.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { isOfApp } from "../../core/flows/families.ts";
 
-interface PassesPorts extends BearersPorts {
-  readonly blocked: { block(state: State, pass: PassAttempt, error: SkeinError): SkeinError };
+interface TaskTokensPorts extends BearersPorts {
+  readonly blocked: {
+    block(state: State, taskToken: TaskTokenClaims, error: SkeinError): SkeinError;
+  };
   /** Without one, the outbox's name can only be that of a person. */
   readonly hasOutbox: boolean;
 }
 
 const parsedMax = 4_096;
 
-export class Passes {
+export class TaskTokens {
   readonly #clusterToken: string;
-  readonly #ports: PassesPorts;
-  /** The token that last vouched for a job's passes. It saves a search through all tokens. */
+  readonly #ports: TaskTokensPorts;
+  /** The token that last vouched for a job's task tokens. It saves a search through all tokens. */
   readonly #vouchers = new WeakMap<Job, string>();
-  readonly #appPasses = new WeakMap<WorkerInfo, PassAttempt>();
+  readonly #appClaims = new WeakMap<WorkerInfo, TaskTokenClaims>();
   readonly #keys = new WeakMap<WorkerInfo, string>();
   /** The recent passes by their text. Each step of an attempt comes with the same one. */
   #parsed = new Map<string, TokenParts>();
   /** The worker process whose signature the secret of a parsed pass is known to be. */
   readonly #signers = new WeakMap<Uint8Array, WorkerInfo>();
 
-  constructor(clusterToken: string, ports: PassesPorts) {
+  constructor(clusterToken: string, ports: TaskTokensPorts) {
     this.#clusterToken = clusterToken;
     this.#ports = ports;
   }
 
-  /** Like `parseToken`. A pass from here has its signature verified once, and only the state is checked each time. */
+  /** Like `parseToken`. A task token from here has its signature verified once, and only the state is checked each time. */
   parse(text: string): TokenParts | undefined {
     const known = this.#parsed.get(text);
     if (known) return known;
     const parts = parseToken(text);
-    if (!parts?.pass) return parts;
+    if (!parts?.taskToken) return parts;
     if (this.#parsed.size >= parsedMax) this.#parsed = new Map();
     this.#parsed.set(text, parts);
     return parts;
   }
 
-  /** Whether this master has recently verified the pass. Its attempt may have ended since. */
+  /** Whether this master has recently verified the task token. Its attempt may have ended since. */
   wasVerified(text: string): boolean {
     const parts = this.#parsed.get(text);
     return parts !== undefined && this.#signers.has(parts.secret);
   }
 
   /** Returns the bearer if that needs no waiting. Otherwise call `find`. */
-  known(secret: Uint8Array, pass: PassAttempt): Bearer | undefined {
-    const found = this.#ports.loop.peek((state) => this.#check(state, secret, pass));
+  known(secret: Uint8Array, taskToken: TaskTokenClaims): Bearer | undefined {
+    const found = this.#ports.loop.peek((state) => this.#check(state, secret, taskToken));
     return found instanceof SkeinError ? undefined : found;
   }
 
   /** @throws SkeinError `unauthorized`, `stalled` */
-  async find(secret: Uint8Array, pass: PassAttempt): Promise<Bearer> {
+  async find(secret: Uint8Array, taskToken: TaskTokenClaims): Promise<Bearer> {
     const { journalEnd, clock } = this.#ports;
     await journalEnd.reach();
-    const checked = readState(this.#ports, (state) => this.#check(state, secret, pass));
+    const checked = readState(this.#ports, (state) => this.#check(state, secret, taskToken));
     const found = await inTime(checked, clock);
     if (found instanceof SkeinError) throw found;
     return found;
   }
 
-  /** Says whether a pass that was admitted is still good. */
-  isValid(state: State, pass: PassAttempt, isAborted = false): boolean {
-    const running = runningAttempt(state, pass);
+  /** Says whether a task token that was admitted is still good. */
+  isValid(state: State, taskToken: TaskTokenClaims, isAborted = false): boolean {
+    const running = runningAttempt(state, taskToken);
     if (running?.isAborted !== isAborted) return false;
     const { appToken } = running.worker.info;
     if (appToken === undefined) return this.#isVouchedFor(state, running.job);
     return this.#scopedBy(state, appToken) !== undefined;
   }
 
-  #check(state: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
-    if (pass.job === 0) return this.#checkApp(state, secret, pass);
-    const running = runningAttempt(state, pass);
+  #check(state: State, secret: Uint8Array, taskToken: TaskTokenClaims): Bearer | SkeinError {
+    if (taskToken.job === 0) return this.#checkApp(state, secret, taskToken);
+    const running = runningAttempt(state, taskToken);
     if (!running) return attemptOver();
-    if (!this.#isSignedBy(running.worker, secret, pass)) return attemptOver();
+    if (!this.#isSignedBy(running.worker, secret, taskToken)) return attemptOver();
     const isAborted = running.isAborted || undefined;
     const { appToken } = running.worker.info;
     if (appToken !== undefined) {
       const scoped = this.#scopedBy(state, appToken);
       if (!scoped) return attemptOver();
       const { name, scope } = scoped;
-      return { hash: undefined, pass, isAborted, name, scope, party: "scopedPass" };
+      return { hash: undefined, taskToken, isAborted, name, scope, party: "scopedTaskToken" };
     }
     const name = running.job.spec.by;
     if (!this.#isVouchedFor(state, running.job))
       return running.isAborted
         ? attemptOver()
-        : this.#ports.blocked.block(state, pass, personGone(name));
-    return { hash: undefined, pass, isAborted, name, party: "pass" };
+        : this.#ports.blocked.block(state, taskToken, personGone(name));
+    return { hash: undefined, taskToken, isAborted, name, party: "taskToken" };
   }
 
-  /** The pass acts as the app. In the name of the job's sender, it could replace that sender's unique jobs. */
+  /** The task token acts as the app. In the name of the job's sender, it could replace that sender's unique jobs. */
   #scopedBy({ tokens }: State, hash: string): Required<Pick<Bearer, "name" | "scope">> | undefined {
     const token = tokens.get(hash);
     if (!token?.scope || checkToken(token, this.#ports.clock.wall())) return undefined;
     return { name: actingName(token), scope: token.scope };
   }
 
-  #checkApp({ workers }: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
+  #checkApp(
+    { workers }: State,
+    secret: Uint8Array,
+    taskToken: TaskTokenClaims,
+  ): Bearer | SkeinError {
     for (const worker of workers.values()) {
       const { info, number, state } = worker;
-      if (!info.app || state === "gone" || this.#appPassOf(info).task !== pass.task) continue;
+      if (!info.app || state === "gone" || this.#appTaskTokenClaims(info).task !== taskToken.task)
+        continue;
       // This pass would reach the tasks of every app. An app with a token uses that instead.
-      if (info.appToken !== undefined || !this.#isSignedBy(worker, secret, pass)) continue;
+      if (info.appToken !== undefined || !this.#isSignedBy(worker, secret, taskToken)) continue;
       if (isAway(worker)) return workerLost(info.id);
       const name = appOwnerName(info.app.name);
       return { hash: undefined, name, party: "producer", appWorker: number };
@@ -134,19 +141,19 @@ export class Passes {
     return attemptOver();
   }
 
-  #appPassOf(info: WorkerInfo): PassAttempt {
-    const pass = this.#appPasses.get(info) ?? appPassOf(info.id);
-    this.#appPasses.set(info, pass);
-    return pass;
+  #appTaskTokenClaims(info: WorkerInfo): TaskTokenClaims {
+    const taskToken = this.#appClaims.get(info) ?? appTaskTokenClaims(info.id);
+    this.#appClaims.set(info, taskToken);
+    return taskToken;
   }
 
-  #isSignedBy({ info }: Worker, secret: Uint8Array, pass: PassAttempt): boolean {
+  #isSignedBy({ info }: Worker, secret: Uint8Array, taskToken: TaskTokenClaims): boolean {
     if (this.#signers.get(secret) === info) return true;
     const key =
       this.#keys.get(info) ??
       workerKey(this.#clusterToken, info.id, info.incarnation, info.appToken);
     this.#keys.set(info, key);
-    if (!timingSafeEqual(secret, passSecret(key, pass))) return false;
+    if (!timingSafeEqual(secret, taskTokenSecret(key, taskToken))) return false;
     this.#signers.set(secret, info);
     return true;
   }
@@ -167,7 +174,7 @@ export class Passes {
 
 function runningAttempt(
   state: State,
-  { job: number, task, attempt }: PassAttempt,
+  { job: number, task, attempt }: TaskTokenClaims,
 ): { readonly job: Job; readonly worker: Worker; readonly isAborted: boolean } | undefined {
   const { jobs, workers } = state;
   const job = jobs.get(number);
@@ -186,7 +193,7 @@ function workerLost(id: string): SkeinError {
   return new SkeinError("stalled", message, { hint: "Check the worker's log.", retryAfter: 1 });
 }
 
-/** This answer lacks `ended`, because a new token of that name makes the pass good again. */
+/** This answer lacks `ended`, because a new token of that name makes the task token good again. */
 function personGone(name: string): SkeinError {
   const message = `This pass acts on behalf of ${name}, who no longer has a token that can submit jobs.`;
   return new SkeinError("unauthorized", message, {

@@ -1,17 +1,17 @@
-// Signs the passes of a worker's attempts with the key from the masters' welcome.
+// Signs the task tokens of a worker's attempts with the key from the masters' welcome.
 
-import { makePass } from "../../payloads/transfer/passes.ts";
-import type { PassAttempt } from "../../protocol/access/token.ts";
+import { makeTaskToken } from "../../payloads/transfer/task-tokens.ts";
+import type { TaskTokenClaims } from "../../protocol/access/token.ts";
 import type { MasterWelcome } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
-import type { Passes } from "../slots/parent/slot-support.ts";
+import type { TaskTokens } from "../slots/parent/slot-support.ts";
 
-export class PassSigner {
+export class TaskTokenSigner {
   readonly #openTunnel: () => Promise<string>;
   /** Every master tells the same key. The pin stays known once any master has told it. */
   #signing: { readonly key: string; readonly pin: string | undefined } | undefined;
   /** What `open` has last returned. */
-  opened: Passes | undefined;
+  opened: TaskTokens | undefined;
 
   /** `openTunnel` returns the address that leads to the leader (leader-tunnel.ts). */
   constructor(openTunnel: () => Promise<string>) {
@@ -23,17 +23,17 @@ export class PassSigner {
   }
 
   /** Returns `SKEIN_URL` and `SKEIN_TOKEN`, or nothing before the first welcome. */
-  readonly issue = async (attempt: PassAttempt): Promise<Labels> => {
+  readonly issue = async (attempt: TaskTokenClaims): Promise<Labels> => {
     const passes = await this.open();
     return passes ? { SKEIN_URL: passes.url, SKEIN_TOKEN: passes.sign(attempt) } : {};
   };
 
-  readonly open = async (): Promise<Passes | undefined> => {
+  readonly open = async (): Promise<TaskTokens | undefined> => {
     const key = this.#signing?.key;
     if (key === undefined) return undefined;
     this.opened = {
       url: await this.#openTunnel(),
-      sign: (attempt) => makePass(this.#signing?.key ?? key, attempt, this.#signing?.pin),
+      sign: (attempt) => makeTaskToken(this.#signing?.key ?? key, attempt, this.#signing?.pin),
     };
     return this.opened;
   };

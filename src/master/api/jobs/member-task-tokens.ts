@@ -1,16 +1,16 @@
 // Finds in whose name a member of a shared request acts. The attempts of one slot share requests, and each
-// member then brings the pass of its own attempt. It can do no more than it could do alone (D12).
+// member then brings the task token of its own attempt. It can do no more than it could do alone (D12).
 
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { ApiContext } from "../http/handler.ts";
 
-/** The returned function checks each pass once. It throws `unauthorized`. */
+/** The returned function checks each task token once. It throws `unauthorized`. */
 export function memberBearers(
-  { passes }: ApiContext,
+  { taskTokens }: ApiContext,
   ofRequest: Bearer,
-): (pass: string | undefined) => Bearer {
+): (taskToken: string | undefined) => Bearer {
   const known = new Map<string, Bearer>();
   return (text) => {
     if (text === undefined) return ofRequest;
@@ -21,11 +21,15 @@ export function memberBearers(
 
   function check(text: string): Bearer {
     const token = parseToken(text);
-    const bearer = token?.pass && passes.known(token.secret, token.pass);
+    const bearer = token?.taskToken && taskTokens.known(token.secret, token.taskToken);
     if (bearer && !bearer.isAborted) return bearer;
     // A final refusal needs the journal's end, which the other members must not wait for.
-    throw new SkeinError("unauthorized", "This master does not recognize this member's pass.", {
-      hint: "Send it as the token of a separate request to see the reason.",
-    });
+    throw new SkeinError(
+      "unauthorized",
+      "This master does not recognize this member's task token.",
+      {
+        hint: "Send it as the token of a separate request to see the reason.",
+      },
+    );
   }
 }

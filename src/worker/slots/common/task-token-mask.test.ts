@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
-import { PassMask } from "./pass-mask.ts";
+import { TaskTokenMask } from "./task-token-mask.ts";
 
 const secret = "AbCdEfGhIjKlMnOpQrStUvWxYz0123456789-_aBcDE";
 const pass = `skn_${secret}.7.0.1`;
 
 function masked(chunks: readonly string[]): string {
-  const mask = new PassMask(pass);
+  const mask = new TaskTokenMask(pass);
   const buffers = chunks.map((chunk) => Buffer.from(chunk));
   for (const buffer of buffers) mask.hide(buffer);
   return buffers.join("");
 }
 
-test("a pass is hidden wherever the output is cut", () => {
+test("a task token is hidden wherever the output is cut", () => {
   const text = `SKEIN_TOKEN=${pass}\n+ curl ${pass}\n`;
   for (let first = 0; first <= text.length; first++) {
     for (let second = first; second <= text.length; second += 3) {

@@ -1,13 +1,13 @@
-// The pass of a replica, at a leader and at a standby.
+// The task token of a replica, at a leader and at a standby.
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
-import { makePass } from "../../../payloads/transfer/passes.ts";
+import { makeTaskToken } from "../../../payloads/transfer/task-tokens.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
 import { checkMs } from "../http/token-requests.ts";
-import { bearing, endName, holder, invitation, passOf, replicaOf } from "./holders.fixture.ts";
+import { bearing, endName, holder, invitation, taskTokenOf, replicaOf } from "./holders.fixture.ts";
 import { said, stall, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
 
 let leader: ApiWorld;
@@ -25,7 +25,7 @@ afterEach(async () => {
 
 const statusOf = async (who: Holder, at = leader) => (await at.get("/v1/whoami", who)).status;
 
-test("a pass submits in the name of whoever deployed, and cannot touch the jobs of others", async () => {
+test("a task token submits in the name of whoever deployed, and cannot touch the jobs of others", async () => {
   const [ana, bob] = [await holder(leader, "admin", "ana"), await holder(leader, "admin", "bob")];
   const { pass, id } = await replicaOf(leader, "ana");
   expect((await standby.get("/v1/whoami", pass)).json).toMatchObject({
@@ -37,22 +37,22 @@ test("a pass submits in the name of whoever deployed, and cannot touch the jobs 
   const job = await submitAs(leader, pass);
   expect((await leader.get(`/v1/jobs/${job}`, ana)).json).toMatchObject({ by: "ana" });
   const foreign = await leader.post(`/v1/jobs/${await submitAs(leader, bob)}/cancel`, {}, pass);
-  expect(said(foreign)).toMatch(/^403 This is a task or replica pass, which cannot change a job/);
+  expect(said(foreign)).toMatch(/^403 This is a task token, which cannot change a job/);
 });
 
-test("the pass of a service that the cluster's own token deployed is still only a submitter", async () => {
+test("the task token of a service that the cluster's own token deployed is still only a submitter", async () => {
   const { pass } = await replicaOf(leader, "token");
   expect(await statusOf(pass)).toBe(200);
   expect((await leader.get("/v1/tokens", pass)).status).toBe(403);
   expect((await leader.post("/v1/login-codes", {}, pass)).status).toBe(403);
 });
 
-test("a pass may do what a submitter may, except change services, schedules and hooks, resume, replay, and touch tokens", async () => {
+test("a task token may do what a submitter may, except change services, schedules and hooks, resume, replay, and touch tokens", async () => {
   const ana = await holder(leader, "submitter", "ana");
   const { pass } = await replicaOf(leader, "ana");
   const isForbidden = async (route: string, who: Holder) => {
     const [method = "", path = ""] = route.split(" ");
-    // The right to declare tasks or to erase a tenant depends on the pass's job, which is checked after the body.
+    // The right to declare tasks or to erase a tenant depends on the task token's job, which is checked after the body.
     const body =
       (path === "/v1/apps/:app/tasks" && { body: '{"tasks":[{"name":"fax"}]}' }) ||
       (path === "/v1/tenants:erase" && { body: '{"tenant":"acme"}' });
@@ -89,7 +89,7 @@ test("a pass may do what a submitter may, except change services, schedules and 
   }
 });
 
-test("a standby that lags reads the journal before it judges a pass", async () => {
+test("a standby that lags reads the journal before it judges a task token", async () => {
   const reads = stall(standby, "readAfter");
   const { pass } = await replicaOf(leader, "token");
   const heads = stall(standby, "head");
@@ -99,30 +99,30 @@ test("a standby that lags reads the journal before it judges a pass", async () =
   expect(await status).toBe(200);
 });
 
-test("only the worker process that runs a replica can make its pass", async () => {
+test("only the worker process that runs a replica can make its task token", async () => {
   const { attempt } = await replicaOf(leader, "token");
   const { incarnation } = workerInfo("w1", {});
   const own = workerKey(token, "w1", incarnation);
   const forged = [
-    makePass(workerKey(token, "w2", incarnation), attempt, undefined),
-    makePass(workerKey(token, "w1", "bbbbbbbbbbbbbbbb"), attempt, undefined),
-    makePass(own, { ...attempt, attempt: 2 }, undefined),
-    makePass(own, { ...attempt, task: 2 ** 40 }, undefined),
-    makePass(own, { ...attempt, task: 1 }, undefined).replace(/1\.1$/, "0.1"),
-    makePass(own, attempt, undefined).replace(/\..*/, ""),
+    makeTaskToken(workerKey(token, "w2", incarnation), attempt, undefined),
+    makeTaskToken(workerKey(token, "w1", "bbbbbbbbbbbbbbbb"), attempt, undefined),
+    makeTaskToken(own, { ...attempt, attempt: 2 }, undefined),
+    makeTaskToken(own, { ...attempt, task: 2 ** 40 }, undefined),
+    makeTaskToken(own, { ...attempt, task: 1 }, undefined).replace(/1\.1$/, "0.1"),
+    makeTaskToken(own, attempt, undefined).replace(/\..*/, ""),
   ];
   for (const text of forged) expect([text, await statusOf(bearing(text))]).toEqual([text, 401]);
 });
 
-test("an ordinary task has a pass", async () => {
+test("an ordinary task has a task token", async () => {
   const id = await leader.submit([1]);
   await expect.poll(() => leader.assigned(worker, id)).toHaveLength(1);
   const job = leader.master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
-  const pass = passOf({ job, task: 0, attempt: 1 });
+  const pass = taskTokenOf({ job, task: 0, attempt: 1 });
   expect(await statusOf(pass)).toBe(200);
 });
 
-test("a pass ends with its attempt, and every master cuts its streams", async () => {
+test("a task token ends with its attempt, and every master cuts its streams", async () => {
   const { pass, id, attempt } = await replicaOf(leader, "token");
   const opened = new Set<ApiWorld>();
   const streams = [leader, standby].map((world) => {
@@ -136,11 +136,11 @@ test("a pass ends with its attempt, and every master cuts its streams", async ()
   await Promise.all(streams);
   expect((await standby.get("/v1/whoami", pass)).json).toMatchObject({ status: 401, ended: true });
   await leader.pass(1_000);
-  await expect.poll(() => statusOf(passOf({ ...attempt, attempt: 2 }))).toBe(200);
+  await expect.poll(() => statusOf(taskTokenOf({ ...attempt, attempt: 2 }))).toBe(200);
   expect(await statusOf(pass)).toBe(401);
 });
 
-test("a pass works only while its person has a token that may submit", async () => {
+test("a task token works only while its person has a token that may submit", async () => {
   await holder(leader, "submitter", "ana");
   const { pass } = await replicaOf(leader, "ana");
   expect(await statusOf(pass)).toBe(200);
