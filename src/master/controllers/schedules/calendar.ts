@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import type * as Croner from "croner";
 import type { Calendar, CronTiming } from "../../../core/schedules/calendar.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { cronProblem, spelledOut } from "./cron-line.ts";
+import { ambiguityOf, spelledOut } from "./cron-line.ts";
 import { instantOf, offsetAt } from "./local-time.ts";
 import { checkZoneExists, zoneProblem } from "./zones.ts";
 
@@ -94,8 +94,8 @@ const fieldWords: Readonly<Record<string, string>> = {
 export function checkCron(timing: CronTiming, wall: number): void {
   const { cron, timezone } = timing;
   checkZoneExists(timezone);
-  const problem = [zoneProblem(timezone), cronProblem(cron)].find((one) => one?.refuses);
-  if (problem) throw new SkeinError("invalid", problem.what, { hint: problem.hint });
+  const ambiguity = [zoneProblem(timezone), ambiguityOf(cron)].find((one) => one?.refuses);
+  if (ambiguity) throw new SkeinError("invalid", ambiguity.what, { hint: ambiguity.hint });
   const text = JSON.stringify(cron);
   const hint = /\/(?:[6-9]\d|\d{3})/.test(cron)
     ? "A step value applies within one hour or day. For a longer period, use an interval: --every 90m"
@@ -114,7 +114,7 @@ export function checkCron(timing: CronTiming, wall: number): void {
 
 /** What the owner of a stored schedule should know about its times. */
 export function warningOf({ cron, timezone }: CronTiming): string | undefined {
-  const problems = [zoneProblem(timezone), cronProblem(cron)].filter((one) => one !== undefined);
+  const problems = [zoneProblem(timezone), ambiguityOf(cron)].filter((one) => one !== undefined);
   return problems.map(({ what, hint }) => `${what} ${hint}`).join(" ") || undefined;
 }
 

@@ -38,7 +38,7 @@ export function readCronLine(line: string, timezone: string | undefined): Timing
   checkNotJenkins(text);
   const typed = fromSystemd(text) ?? withoutYear(text);
   // `checkCron` would be too late for Quartz's range 6-2, whose days are spelled out with cron's names.
-  const problem = typed.includes("?") ? cronProblem(typed) : undefined;
+  const problem = typed.includes("?") ? ambiguityOf(typed) : undefined;
   if (problem?.refuses) throw new SkeinError("invalid", problem.what, { hint: problem.hint });
   return { kind: "cron", cron: spelledOut(typed), timezone: zones[0] ?? "UTC" };
 }
@@ -173,7 +173,7 @@ export interface CronProblem {
 }
 
 /** Says why an expression that Croner reads may not run when its author thinks. */
-export function cronProblem(cron: string): CronProblem | undefined {
+export function ambiguityOf(cron: string): CronProblem | undefined {
   const words = cron.split(" ");
   const text = JSON.stringify(cron);
   const both = withBothDays(cron);

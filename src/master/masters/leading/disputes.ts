@@ -20,7 +20,7 @@ export interface Refolded {
 export interface DisputesPorts {
   readonly log: Log;
   loop(): Pick<Loop, "leads" | "electedIndex">;
-  live(): readonly Pick<Standby, "id" | "disputes">[];
+  live(): readonly Pick<Standby, "id" | "doubts">[];
   /** Folds from disk up to a batch that contains a digest. */
   refold(index: number, done: (found: Refolded | Error) => void): void;
   readonly halt: (why: Error) => void;
@@ -42,13 +42,13 @@ export class DigestDisputes {
     const loop = this.#ports.loop();
     if (!loop.leads) return;
     const live = this.#ports.live();
-    const doubting = live.filter(({ doubts }) => doubts >= loop.electedIndex);
-    if (doubting.length === 0) return;
-    const who = doubting.map(({ id }) => id).join(", ");
-    if (doubting.length * 2 > live.length + 1) {
+    const disputing = live.filter(({ doubts }) => doubts >= loop.electedIndex);
+    if (disputing.length === 0) return;
+    const who = disputing.map(({ id }) => id).join(", ");
+    if (disputing.length * 2 > live.length + 1) {
       return halt(new Error(`this leader's state differs from the majority's (${who}); stopping`));
     }
-    const index = Math.max(...doubting.map(({ doubts }) => doubts));
+    const index = Math.max(...disputing.map(({ doubts }) => doubts));
     if (this.#folding || index <= this.#upheld) return;
     this.#folding = true;
     this.#ports.refold(index, (found) => {
