@@ -6,9 +6,9 @@ import type { Endpoint, Endpoints, PathParams, RouteName } from "./endpoints.ts"
 
 /**
  * A token's role, an invitation, an attempt's task token, or "master": the cluster's own token, which is also an admin.
- * A "scopedTaskToken" was signed by a worker that registered with an app's token, and is limited to that app (D19).
+ * A "scopedPass" was signed by a worker that registered with an app's token, and is limited to that app (D19).
  */
-export type Party = Role | "invitation" | "taskToken" | "scopedTaskToken" | "master";
+export type Party = Role | "invitation" | "pass" | "scopedPass" | "master";
 
 /** The list cannot be empty, and whoever is not in it is refused. The weakest role comes first. */
 export type May = readonly [Party, ...Party[]];

@@ -63,7 +63,7 @@ const patterns = {
     "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,proc,tar/tar}.test.ts",
     "src/lib/commands/start-command.test.ts",
     "src/master/api/{http/package-download,incidents/incidents,point-in-time/reads,services/services}.test.ts",
-    "src/master/api/tokens/{passes,roles}.test.ts",
+    "src/master/api/tokens/{roles,task-tokens}.test.ts",
     "src/master/point-in-time/point-in-time-client.test.ts",
     "src/master/storage/{archive/sqlite/sqlite-archive,backup/backup,backup/quiet-days,disk/data-dir}.test.ts",
     "src/master/{two-masters,worker-clones,wrong-clock}.test.ts",

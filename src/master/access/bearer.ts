@@ -67,13 +67,13 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
     });
   }
   if (bearer.scope) {
-    const what = party === "app" ? "token" : "taskToken";
+    const what = party === "app" ? "token" : "task token";
     const message = `This ${what} is limited to app ${bearer.scope.app}, and cannot ${act}.`;
     return new SkeinError("forbidden", message, {
       hint: "It can enqueue and manage that app's jobs. For anything else, use a token with another role.",
     });
   }
-  if (party === "taskToken") {
+  if (party === "pass") {
     const message = `This is a task token, which cannot ${act}.`;
     return new SkeinError("forbidden", message, {
       hint: "Give the client its own token: `skein token create NAME`, then `--env SKEIN_URL --env SKEIN_TOKEN`.",
@@ -108,16 +108,15 @@ export const partyLabels: Readonly<Record<Party, string>> = {
   gateway: "a gateway",
   producer: "a producer",
   app: "an app",
-  taskToken: "a task token",
-  scopedTaskToken: "a task token of an app's worker",
+  pass: "a task token",
+  scopedPass: "a task token of an app's worker",
   invitation: "an invitation",
   master: "the cluster's own token",
 };
 
 function howToBecome(party: Party): string {
   if (party === "master") return "To add a master: `skein invite --role master`.";
-  if (party === "taskToken")
-    return "Inside a task, use `ctx.skein`, or the task token in SKEIN_TOKEN.";
+  if (party === "pass") return "Inside a task, use `ctx.skein`, or the task token in SKEIN_TOKEN.";
   if (party === "gateway" || party === "producer" || party === "app")
     return `Create a token for it: \`skein token create NAME --role ${party}\`.`;
   if (party === "worker" || party === "invitation") {

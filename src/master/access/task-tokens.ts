@@ -106,14 +106,14 @@ export class TaskTokens {
       const scoped = this.#scopedBy(state, appToken);
       if (!scoped) return attemptOver();
       const { name, scope } = scoped;
-      return { hash: undefined, taskToken, isAborted, name, scope, party: "scopedTaskToken" };
+      return { hash: undefined, taskToken, isAborted, name, scope, party: "scopedPass" };
     }
     const name = running.job.spec.by;
     if (!this.#isVouchedFor(state, running.job))
       return running.isAborted
         ? attemptOver()
         : this.#ports.blocked.block(state, taskToken, personGone(name));
-    return { hash: undefined, taskToken, isAborted, name, party: "taskToken" };
+    return { hash: undefined, taskToken, isAborted, name, party: "pass" };
   }
 
   /** The task token acts as the app. In the name of the job's sender, it could replace that sender's unique jobs. */

@@ -2,10 +2,10 @@
 
 import type { May } from "../route.ts";
 
-const submit = ["submitter", "operator", "admin", "taskToken"] as const;
+const submit = ["submitter", "operator", "admin", "pass"] as const;
 const view = ["viewer", ...submit] as const;
 /** A route that admits these must keep them to their app (src/master/api/apps/scope-guard.ts). */
-const scoped = ["app", "scopedTaskToken"] as const;
+const scoped = ["app", "scopedPass"] as const;
 
 export const may = {
   view,
@@ -13,8 +13,8 @@ export const may = {
   submit,
   changeOwn: [...submit, ...scoped],
   /** An app's token enqueues, and only its task tokens create children. */
-  createJobs: [...submit, "scopedTaskToken"],
-  attempt: ["taskToken", "scopedTaskToken"],
+  createJobs: [...submit, "scopedPass"],
+  attempt: ["pass", "scopedPass"],
   /** A producer has only these calls, and only on named jobs. */
   produce: ["producer", ...submit, ...scoped],
   /** Without passes: a replica that is broken into must not make itself last, or lock its person out. */

@@ -32,7 +32,7 @@ export type ErasureView = z.infer<typeof erasureSchema>;
 
 export const tenantRoutes = {
   eraseTenant: {
-    may: ["operator", "admin", "app", "scopedTaskToken", "taskToken"],
+    may: ["operator", "admin", "app", "scopedPass", "pass"],
     only: "An app's token, or the task token of its task, erases only what belongs to that app.",
     summary:
       "Erase a tenant's jobs, schedules and outbox rows; ?wait=MS waits that long for the end (default 20 s)",

@@ -83,7 +83,7 @@ function operation(name: RouteName, route: Route): Json {
 
 function whoMay({ may, only }: Route): string {
   const who = `Allowed for: ${may.map((party) => partyLabels[party]).join(", ")}.`;
-  const isScoped = may.includes("app") || may.includes("scopedTaskToken");
+  const isScoped = may.includes("app") || may.includes("scopedPass");
   const scope = isScoped && "An app and its task tokens can access only what belongs to that app.";
   return [who, only, scope].filter(Boolean).join(" ");
 }

@@ -17,7 +17,7 @@ const clients = ["viewer", "submitter", "operator", "admin", "producer", "app"] 
  */
 const admitted: Readonly<Record<ProxiedPort, readonly Party[]>> = {
   proxy: [...clients, "gateway"],
-  public: [...clients, "scopedTaskToken"],
+  public: [...clients, "scopedPass"],
 };
 
 const proxied = Symbol("proxied");
@@ -42,7 +42,7 @@ export function isPublic(request: Marked): boolean {
 
 /** Returns the refusal that the request's port has for this bearer. For the main port, it is that of the proxy port. */
 export function checkForProxy(request: IncomingMessage, bearer: Bearer): SkeinError | undefined {
-  const party = bearer.appWorker === undefined ? bearer.party : "taskToken";
+  const party = bearer.appWorker === undefined ? bearer.party : "pass";
   if (!admitted[portOf(request) ?? "proxy"].includes(party))
     return notForProxy(request, partyLabels[party]);
   if (bearer.isPending) return notForProxy(request, "an unregistered token");
