@@ -32,7 +32,7 @@ export function AsOfField({ keysOn }: { readonly keysOn: boolean }) {
   const forth = () => step(stepMs);
   useKeys({ "[": back, ...(pointInTime && { "]": forth, n: () => go(undefined) }) }, keysOn);
   return (
-    <div className={pointInTime ? "as-of past" : "as-of"} role="group" aria-label="Moment shown">
+    <div className={pointInTime ? "as-of past" : "as-of"} role="group" aria-label="Time shown">
       <Entry wall={wall} onChoose={go} />
       <Step label="Step back in time" icon={pointInTime ? "left" : "back"} onClick={back} />
       {pointInTime ? (
