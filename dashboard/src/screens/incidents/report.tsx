@@ -4,7 +4,7 @@ import { Link, useParams, useSearch } from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import { byTime } from "../../../../src/display/by-time.ts";
 import { shellWord } from "../../../../src/text/shell/command-line.ts";
-import type { ReportView } from "../../../../src/protocol/past/incident-routes.ts";
+import type { ReportView } from "../../../../src/protocol/point-in-time/incident-routes.ts";
 import { count } from "../../../../src/text/format.ts";
 import { useReport, type Reported } from "../../api/incidents.ts";
 import { useCli } from "../../ui/cli.tsx";

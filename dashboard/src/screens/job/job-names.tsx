@@ -7,7 +7,7 @@ import { shortId } from "../../../../src/text/format.ts";
 import { isMounted } from "../../api/mount.ts";
 import { exactTime } from "../../ui/format.ts";
 import { Copy, Fact, Name } from "../../ui/parts.tsx";
-import { lostCommitsWait } from "../../../../src/display/loss-text.ts";
+import { lostCommitsWait } from "../../../../src/display/lost-commits-text.ts";
 
 const waitLabels = {
   sleep: "Suspended in",

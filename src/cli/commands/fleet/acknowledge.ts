@@ -6,8 +6,8 @@ import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { usageError } from "../../text/errors.ts";
 import { table, type Column } from "../../text/render.ts";
-import type { LossView } from "../../../protocol/past/incident-routes.ts";
-import { endedJobsNote, heldBackText, partOfText } from "../../../display/loss-text.ts";
+import type { LossView } from "../../../protocol/point-in-time/incident-routes.ts";
+import { endedJobsNote, heldBackText, partOfText } from "../../../display/lost-commits-text.ts";
 import { plural } from "../../../text/format.ts";
 
 const description = `Release the jobs that a restore or lost commits hold back.

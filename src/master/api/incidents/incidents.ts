@@ -2,8 +2,8 @@
 // point-in-time process. Neither waits for the journal, because people ask most urgently when it does not answer.
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import { parseWhen } from "../../../protocol/past/as-of.ts";
-import type { ReportView } from "../../../protocol/past/incident-routes.ts";
+import { parseWhen } from "../../../protocol/point-in-time/as-of.ts";
+import type { ReportView } from "../../../protocol/point-in-time/incident-routes.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { changeRows } from "../../health/incidents/changes.ts";

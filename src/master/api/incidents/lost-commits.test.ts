@@ -2,9 +2,9 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
-import { lossAt } from "../../../core/losses/losses.fixture.ts";
-import { heldBackText } from "../../../display/loss-text.ts";
-import type { LossView } from "../../../protocol/past/incident-routes.ts";
+import { lossAt } from "../../../core/lost-commits/lost-commits.fixture.ts";
+import { heldBackText } from "../../../display/lost-commits-text.ts";
+import type { LossView } from "../../../protocol/point-in-time/incident-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { checkLostCommits } from "../../health/alerts/check-lost-commits.ts";
 import { ApiWorld, workerInfo } from "../api-world.fixture.ts";

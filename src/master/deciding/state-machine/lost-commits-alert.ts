@@ -7,7 +7,7 @@ import { lostCommitsAlert, type RecordedAlert } from "../../../core/alerts/alert
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import type { StorageIdentity } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
-import { lostCommitsHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/lost-commits-text.ts";
 
 const copied = "the data directory was copied, restored or moved to another disk";
 

@@ -4,7 +4,7 @@
 import type { State } from "../../../core/state.ts";
 import { lostCommitsAlert } from "../../../core/alerts/alert.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
-import { lostCommitsHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/lost-commits-text.ts";
 import { listed } from "../../../text/format.ts";
 import { bad } from "./raise.ts";
 

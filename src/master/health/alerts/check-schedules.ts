@@ -20,7 +20,7 @@ import { alertKey } from "../../../core/alerts/alert.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../display/schedule-text.ts";
 import { count, lasting, plural, shortId } from "../../../text/format.ts";
-import { lostCommitsHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/lost-commits-text.ts";
 import type { StallLevel } from "../progress/stall-timers.ts";
 import type { ProgressWatch } from "../progress/progress-watch.ts";
 import { coversOf, type Cover } from "./check-owners.ts";

@@ -7,7 +7,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
 import { listed, plural, shortId, sizeText } from "../../../text/format.ts";
-import type { SpanFacts } from "../../past/incident-facts.ts";
+import type { SpanFacts } from "../../point-in-time/incident-facts.ts";
 import { factsOf, isOngoing, hasNewCode, isUncomparable, type Finding } from "./finding.ts";
 
 export type Advice = ReportView["todo"][number];

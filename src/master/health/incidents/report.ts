@@ -2,7 +2,7 @@
 // with "Probably", and what cannot be known is said to be unknown (X18).
 
 import { isoTime } from "../../../lib/clock.ts";
-import type { IncidentView, ReportView } from "../../../protocol/past/incident-routes.ts";
+import type { IncidentView, ReportView } from "../../../protocol/point-in-time/incident-routes.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
 import { count, plural } from "../../../text/format.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";

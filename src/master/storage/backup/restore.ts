@@ -42,7 +42,7 @@ import { forgetStore } from "../../../core/store/change.ts";
 import { addLoss } from "../../../core/lost-commits/apply.ts";
 import { lostCommitsAlert, type RecordedAlert } from "../../../core/alerts/alert.ts";
 import { systemClock } from "../../../lib/clock.ts";
-import { lostCommitsHint } from "../../../display/loss-text.ts";
+import { lostCommitsHint } from "../../../display/lost-commits-text.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
 
 export interface RestoreOptions {

@@ -1,6 +1,6 @@
 // Describes a job that a commit loss holds back, for the command line and the dashboard.
 
-import type { LossView } from "../protocol/past/incident-routes.ts";
+import type { LossView } from "../protocol/point-in-time/incident-routes.ts";
 
 /** A hint may be pasted unread, and the acknowledgement itself would repeat the work of the lost span. */
 export const lostCommitsHint = "skein journal acknowledge --dry-run";
