@@ -122,7 +122,10 @@ describe("its settings", () => {
 
   test("are not the task token of a command if the address is another", async () => {
     const pass = { job: 1, task: 0, attempt: 1 };
-    vi.stubEnv("SKEIN_TOKEN", formatToken({ secret: new Uint8Array(16), pin: undefined, pass }));
+    vi.stubEnv(
+      "SKEIN_TOKEN",
+      formatToken({ secret: new Uint8Array(16), pin: undefined, taskToken: pass }),
+    );
     vi.stubEnv("SKEIN_PASS_URL", "http://127.0.0.1:9");
     await expect(producer([accept], { token: undefined }).enqueue("t")).rejects.toThrow(/no token/);
     expect(sent).toEqual([]);
@@ -130,7 +133,11 @@ describe("its settings", () => {
 
   test("may be the task token of a command, whose pin the worker's tunnel checks", async () => {
     const pass = { job: 1, task: 0, attempt: 1 };
-    const given = formatToken({ secret: new Uint8Array(16), pin: "ab".repeat(16), pass });
+    const given = formatToken({
+      secret: new Uint8Array(16),
+      pin: "ab".repeat(16),
+      taskToken: pass,
+    });
     vi.stubEnv("SKEIN_PASS_URL", "http://127.0.0.1:9");
     await producer([accept], { url: "http://127.0.0.1:9", token: given }).enqueue("t");
     await expect(producer([accept], { token: given }).enqueue("t")).rejects.toThrow(/has a pin/);

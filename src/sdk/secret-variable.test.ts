@@ -33,7 +33,7 @@ test("a command's script can use a token file for another cluster, although it h
   const env = {
     XDG_CONFIG_HOME: folder,
     SKEIN_PASS_URL: "http://127.0.0.1:1",
-    SKEIN_TOKEN: formatToken({ secret: new Uint8Array(16), pin: undefined, pass }),
+    SKEIN_TOKEN: formatToken({ secret: new Uint8Array(16), pin: undefined, taskToken: pass }),
     SKEIN_TOKEN_FILE: full,
   };
   const found = await locateCluster({ url: "http://127.0.0.1:2", dataDir: folder }, env);

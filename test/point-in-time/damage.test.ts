@@ -1,4 +1,4 @@
-// Moments are rebuilt from histories that are damaged, mixed up, or changed while they are read.
+// Historical states are rebuilt from histories that are damaged, mixed up, or changed while they are read.
 
 import { randomBytes } from "node:crypto";
 import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";

@@ -111,7 +111,7 @@ async function prove({ batches, digests }: Noted, random: Random) {
   const bytesMax = batches.reduce((sum, { encoded }) => sum + encoded.length, 0) / 4;
   const layout = { segmentBatches: share(11), snapshotSegments: 3, bytesMax };
   using other = await MasterFolder.of(batches, layout);
-  const { index: first } = await (await other.moments()).oldest();
+  const { index: first } = await (await other.states()).oldest();
   const pruned = backwards.map(([index]) => index).filter((index) => index < first);
   expect(await refusedOf(other, backwards)).toEqual(pruned);
 
@@ -127,7 +127,7 @@ async function prove({ batches, digests }: Noted, random: Random) {
 /** Asks one reader for these moments in turn, and returns the batches that it refuses. */
 async function refusedOf(folder: MasterFolder, noted: readonly [number, string][]) {
   // With a real clock, the rebuild would pause on a busy machine.
-  const moments = await folder.moments({ now: () => 0, freeBytes: () => Infinity });
+  const moments = await folder.states({ now: () => 0, freeBytes: () => Infinity });
   const refused: number[] = [];
   for (const [index, digest] of noted) {
     const moment = await moments.at({ index }).catch((error: unknown) => {

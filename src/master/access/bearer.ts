@@ -86,7 +86,7 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
 
 /** A forged task token gets the same answer, so that an attacker does not learn which attempts run. */
 export function attemptOver(): SkeinError {
-  const message = "This pass does not belong to an attempt that is running in this cluster.";
+  const message = "This task token does not belong to an attempt that is running in this cluster.";
   return new SkeinError("unauthorized", message, {
     hint: "A task token expires when its task or replica ends. For a client that runs elsewhere, use `skein token create NAME`.",
     ended: true,

@@ -132,7 +132,7 @@ export class TaskTokens {
       const { info, number, state } = worker;
       if (!info.app || state === "gone" || this.#appTaskTokenClaims(info).task !== taskToken.task)
         continue;
-      // This pass would reach the tasks of every app. An app with a token uses that instead.
+      // This task token would reach the tasks of every app. An app with a token uses that instead.
       if (info.appToken !== undefined || !this.#isSignedBy(worker, secret, taskToken)) continue;
       if (isAway(worker)) return workerLost(info.id);
       const name = appOwnerName(info.app.name);
@@ -189,13 +189,13 @@ function runningAttempt(
 
 /** The worker may register again, so the caller should retry. */
 function workerLost(id: string): SkeinError {
-  const message = `This pass belongs to the app of worker ${id}, which is not connected to the leader.`;
+  const message = `This task token belongs to the app of worker ${id}, which is not connected to the leader.`;
   return new SkeinError("stalled", message, { hint: "Check the worker's log.", retryAfter: 1 });
 }
 
 /** This answer lacks `ended`, because a new token of that name makes the task token good again. */
 function personGone(name: string): SkeinError {
-  const message = `This pass acts on behalf of ${name}, who no longer has a token that can submit jobs.`;
+  const message = `This task token acts on behalf of ${name}, who no longer has a token that can submit jobs.`;
   return new SkeinError("unauthorized", message, {
     hint: `Run \`skein token create ${name}\`, or restart the job or service with another token.`,
   });

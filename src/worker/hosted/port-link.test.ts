@@ -188,7 +188,7 @@ test("an attempt gets its own task token unasked once its task has needed one, u
     { token: "pass 8", freshWall: undefined },
   ]);
   // Their timeouts must allow for a wait for the cluster that they have yet to report.
-  expect(next.map(({ hasPass }) => hasPass)).toEqual([true, true]);
+  expect(next.map(({ hasTaskToken }) => hasTaskToken)).toEqual([true, true]);
   expect(answers.taskTokensAhead([sent(2, { task: "other" })])).toBeUndefined();
   expect(answers.taskTokensAhead([sent(2, { cache: { ageMs: 1 } })])).toBeUndefined();
 });

@@ -230,7 +230,7 @@ export class SimFlow {
     if (wait) await this.#pause(pollMs);
     const usual = callOf("POST");
     // The route reads no more of a task token than its attempt.
-    const bearer = { ...usual.bearer, pass: this.#name as never };
+    const bearer = { ...usual.bearer, taskToken: this.#name as never };
     const body = { after, request, add, version };
     const call = { ...usual, bearer, params: undefined, query: {}, body };
     // It never sends its response by itself.

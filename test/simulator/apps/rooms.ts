@@ -100,7 +100,7 @@ export class SimRooms {
     const pass = { job: given.job.number, task: given.task, attempt: given.attempt } as never;
     const call = {
       ...usual,
-      bearer: { ...usual.bearer, pass },
+      bearer: { ...usual.bearer, taskToken: pass },
       params: undefined,
       body: undefined,
       bytes,

@@ -8,7 +8,7 @@ import {
 } from "../../../protocol/point-in-time/incident-routes.ts";
 import { countSpan } from "../../health/incidents/tally.ts";
 import { propose } from "../../deciding/loop/propose.ts";
-import { Moments } from "../../point-in-time/historical-states.ts";
+import { HistoricalStates } from "../../point-in-time/historical-states.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -112,7 +112,11 @@ test.each([
 test("a count that runs out of time says how far it has come", async () => {
   const { journal, loop, history } = world.master;
   await history.flush();
-  const moments = new Moments({ master: "m1", dir: world.folder, journalId: journal.journalId });
+  const moments = new HistoricalStates({
+    master: "m1",
+    dir: world.folder,
+    journalId: journal.journalId,
+  });
   await moments.refresh({ index: loop.durableIndex, wall: world.clock.wall(), isCurrent: true });
   const question = {
     since: 0,

@@ -146,7 +146,7 @@ test("a task token works only while its person has a token that may submit", asy
   expect(await statusOf(pass)).toBe(200);
   expect((await endName(leader, "ana")).json).toMatchObject({ services: ["web"], jobsTotal: 0 });
   expect(said(await leader.get("/v1/whoami", pass))).toBe(
-    "401 This pass acts on behalf of ana, who no longer has a token that can submit jobs.",
+    "401 This task token acts on behalf of ana, who no longer has a token that can submit jobs.",
   );
   await holder(leader, "viewer", "ana");
   await invitation(leader, "submitter", "ana");

@@ -17,7 +17,7 @@ async function refusedWith(error: SkeinError, onAsk = async () => {}): Promise<S
   await once(master.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(master.address() as AddressInfo).port}`;
   const pass = { job: 1, task: 0, attempt: 1 };
-  const token = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
+  const token = formatToken({ secret: new Uint8Array(32), pin: undefined, taskToken: pass });
   const files = { ask: () => onAsk().then(() => ({ url, token })) } as unknown as AttemptFiles;
   const attempt = new SlotSkein({
     scope: processScope,

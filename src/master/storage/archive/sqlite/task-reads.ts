@@ -26,8 +26,8 @@ import type {
 } from "../ended-attempts.ts";
 import { binsOver } from "./bins.ts";
 import { bitOf, stateBit } from "../block-scan.ts";
-import { endsOf, type EndRows, type Ends } from "../pictures/ends.ts";
-import type { EndsCursor } from "../pictures/ends-cache.ts";
+import { endsOf, type EndRows, type Ends } from "../charts/ends.ts";
+import type { EndsCursor } from "../charts/ends-cache.ts";
 import { isBefore } from "../timeline/timeline-order.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { firstBlockOf, type Row, type StoredBlock } from "./job-row.ts";
