@@ -84,7 +84,7 @@ const runSchedule = () => world.post("/v1/schedules/s/run", {});
 describe("a named task", () => {
   beforeEach(() => deploy(post));
 
-  test("its jobs line up by their field, as a number or as a string, whatever their size", async () => {
+  test("its jobs are ordered by their field, as a number or as a string, whatever their size", async () => {
     const inputs = [input, { ...input, account: "7" }, large(limits.enqueueInlineBytesMax)];
     const views = [];
     for (const one of [...inputs, { ...input, account: 8 }]) views.push(await enqueued(one));

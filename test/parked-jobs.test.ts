@@ -1,7 +1,7 @@
 // What the API, the SDK and the producer do with a parked job, against the real API.
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { offerAttempts } from "../src/client/named/attempt-line.ts";
+import { offerAttempts } from "../src/client/named/attempt-connection.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { refusal } from "../src/core/parking/parking.fixture.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";

@@ -15,7 +15,7 @@ export interface ReplicaFacts {
   /** The calls that one replica has at a time, and the cores that it may use. */
   readonly concurrency: number;
   readonly coresEach: number;
-  /** The calls at replicas or in line, on average since the last look. */
+  /** The calls at replicas or queued, on average since the last look. */
   readonly calls: number;
   /** The cores that the ready replicas use together. */
   readonly cores: number;

@@ -7,18 +7,18 @@
 // A waiter is either unsent or belongs to exactly one stream. When a stream ends without being taken over, its
 // waiters become unsent again. That one rule covers an expired wait, a broken connection and a failover (E3).
 //
-// A proxy that buffers responses would deliver nothing until the slowest job ends. So if the first line of a response
+// A proxy that buffers responses would deliver nothing until the slowest job ends. So if the first record of a response
 // is late, the client falls back to short polls, until a response arrives unbuffered. The fallback is not one long
 // poll per job, because an overloaded master looks the same as such a proxy, and would be flooded with connections.
 
 import { SkeinError } from "../protocol/errors.ts";
 import type {
-  EndedLine,
-  WaitLine,
+  EndedRecord,
+  WaitRecord,
   NamedWait,
-  ParkedLine,
-  ResultLine,
-} from "../protocol/job-lines.ts";
+  ParkedRecord,
+  ResultRecord,
+} from "../protocol/wait-records.ts";
 import { BlockedRoute, hasGivenUp, onGone, type Participant } from "./participant.ts";
 import { backoffMs, retryDelayMs } from "./retry.ts";
 import type { OpenWait, WaitBody } from "./wait-stream.ts";
@@ -31,7 +31,7 @@ export const waitJobsMax = 1_000;
 const keyCharsMax = 250_000;
 /** Proxies commonly end a request that is silent for 30 s or more. */
 const streamMs = 25_000;
-const firstLineMs = 1_500;
+const firstRecordMs = 1_500;
 const pollMs = 500;
 /** A stream that ends sooner than this without reporting a job is followed by a backoff. */
 const shortStreamMs = 400;
@@ -50,7 +50,7 @@ export interface WaitOptions {
 }
 
 /** Undefined means that the caller must send a request of its own, which also reports any error. */
-export type Waited<Line> = Line | "timeout" | undefined;
+export type Waited<Item> = Item | "timeout" | undefined;
 
 interface Waiter {
   readonly participant: WaitParticipant;
@@ -59,7 +59,7 @@ interface Waiter {
   readonly since: number;
   readonly retryMs: number;
   readonly unlessParked: boolean;
-  readonly resolve: (line: Waited<EndedLine | ResultLine>) => void;
+  readonly resolve: (record: Waited<EndedRecord | ResultRecord>) => void;
   readonly reject: (error: Error) => void;
   /** The set that contains it: the unsent waiters, or those of one stream. */
   owner: Set<Waiter>;
@@ -71,7 +71,7 @@ interface Stream {
   readonly number: number;
   readonly began: number;
   readonly stop: AbortController;
-  /** Undefined until its first line has arrived. */
+  /** Undefined until its first record has arrived. */
   name?: string;
   waiters: Set<Waiter>;
   isTakenOver?: boolean;
@@ -86,7 +86,7 @@ export class WaitMultiplexer {
   #streamCount = 0;
   /** The open stream that the next request takes over. */
   #newest: Stream | undefined;
-  /** Set while a request is scheduled or opening. It resolves when that has a first line or has failed. */
+  /** Set while a request is scheduled or opening. It resolves when that has a first record or has failed. */
   #opening: Promise<void> | undefined;
   /** Whether the master may still be watching a job whose caller has stopped waiting. */
   #hasLeftovers = false;
@@ -102,13 +102,13 @@ export class WaitMultiplexer {
     this.#schedule = schedule;
   }
 
-  wait(by: WaitParticipant, job: string, options: WaitOptions): Promise<Waited<EndedLine>>;
-  wait(by: WaitParticipant, job: NamedWait, options: WaitOptions): Promise<Waited<ResultLine>>;
+  wait(by: WaitParticipant, job: string, options: WaitOptions): Promise<Waited<EndedRecord>>;
+  wait(by: WaitParticipant, job: NamedWait, options: WaitOptions): Promise<Waited<ResultRecord>>;
   async wait(
     participant: WaitParticipant,
     job: string | NamedWait,
     { signal, timeoutMs = Infinity, retryMs = 0, unlessParked = false }: WaitOptions,
-  ): Promise<Waited<EndedLine | ResultLine>> {
+  ): Promise<Waited<EndedRecord | ResultRecord>> {
     if (signal?.aborted) throw abortReason(signal);
     const key = keyOf(job);
     if (this.#route.isBlocked || participant.over?.aborted || key.length > keyCharsMax) return;
@@ -181,13 +181,13 @@ export class WaitMultiplexer {
     if (stream.name) {
       // A request that failed while this stream was open was not the start of an outage.
       this.#failingSince = undefined;
-      // Only the first line of the next request shows whether it has taken this stream over.
+      // Only the first record of the next request shows whether it has taken this stream over.
       await this.#opening;
     } else {
       if (!signal.aborted) this.#fail(stream, carrier, failure);
       opened();
     }
-    // A stream that broke may have lost lines before it was taken over.
+    // A stream that broke may have lost records before it was taken over.
     if (stream.waiters.size > 0 && (!stream.isTakenOver || failure !== undefined)) {
       const ms = this.#backoffMs(stream, failure);
       if (ms > 0) await pause(ms, signal).catch(() => {});
@@ -211,7 +211,7 @@ export class WaitMultiplexer {
     return (this.#carrier = waiter?.participant);
   }
 
-  /** Sends the request and handles its lines. Returns the error that ended it, if any. */
+  /** Sends the request and handles its records. Returns the error that ended it, if any. */
   async #read(stream: Stream, carrier: WaitParticipant, opened: () => void): Promise<unknown> {
     const before = this.#newest;
     const body = { jobs: this.#take(stream, carrier), takeOver: before?.name };
@@ -230,20 +230,20 @@ export class WaitMultiplexer {
       this.#newest = undefined;
       stream.stop.abort();
     };
-    const timer = isBrief ? undefined : setTimeout(startPolling, firstLineMs);
+    const timer = isBrief ? undefined : setTimeout(startPolling, firstRecordMs);
     let openedAt: number | undefined;
     try {
-      return await carrier.openWait(body, options, (lines) => {
+      return await carrier.openWait(body, options, (records) => {
         clearTimeout(timer);
         openedAt ??= performance.now();
-        for (const line of lines) this.#onLine(line, stream, before);
+        for (const record of records) this.#onRecord(record, stream, before);
         opened();
       });
     } catch (error) {
       return error;
     } finally {
       clearTimeout(timer);
-      // A buffered response arrives in one piece. If this one outlasted its first line, streaming works again.
+      // A buffered response arrives in one piece. If this one outlasted its first record, streaming works again.
       const lastedMs = openedAt === undefined ? 0 : performance.now() - openedAt;
       if (timer === undefined && lastedMs > pollMs / 2) this.#isPolling = false;
     }
@@ -268,16 +268,16 @@ export class WaitMultiplexer {
     return jobs;
   }
 
-  #onLine(line: WaitLine, stream: Stream, before: Stream | undefined): void {
-    if (line.kind === "ended") this.#settle(line.id, stream, line);
-    else if (line.kind === "result") this.#settle(keyOf(line.job), stream, line);
-    else if (line.kind === "dropped") this.#settle(line.id, stream);
-    else if (line.kind === "parked") this.#rejectParked(line, stream);
-    if (line.kind !== "opened") return;
-    stream.name = line.stream;
+  #onRecord(record: WaitRecord, stream: Stream, before: Stream | undefined): void {
+    if (record.kind === "ended") this.#settle(record.id, stream, record);
+    else if (record.kind === "result") this.#settle(keyOf(record.job), stream, record);
+    else if (record.kind === "dropped") this.#settle(record.id, stream);
+    else if (record.kind === "parked") this.#rejectParked(record, stream);
+    if (record.kind !== "opened") return;
+    stream.name = record.stream;
     this.#newest = stream;
     this.#failingSince = undefined;
-    if (!line.tookOver || !before) return;
+    if (!record.tookOver || !before) return;
     before.isTakenOver = true;
     // The previous stream was still open when its name arrived, so responses are not being buffered.
     this.#isPolling = false;
@@ -285,18 +285,18 @@ export class WaitMultiplexer {
     stream.waiters = before.waiters;
   }
 
-  #settle(key: string, stream: Stream, line?: EndedLine | ResultLine): void {
+  #settle(key: string, stream: Stream, record?: EndedRecord | ResultRecord): void {
     this.#shortStreams = 0;
     for (const waiter of this.#byKey.get(key) ?? []) {
-      // Ignore a stream that is older than the waiter. A retry inherits the caller's id, so the line may be about the
+      // Ignore a stream that is older than the waiter. A retry inherits the caller's id, so the record may be about the
       // job that the retry replaced.
       if (waiter.stream === 0 || waiter.stream > stream.number) continue;
       this.#remove(waiter);
-      waiter.resolve(line);
+      waiter.resolve(record);
     }
   }
 
-  #rejectParked({ job, parked }: ParkedLine, stream: Stream): void {
+  #rejectParked({ job, parked }: ParkedRecord, stream: Stream): void {
     for (const waiter of this.#byKey.get(keyOf(job)) ?? []) {
       if (!waiter.unlessParked || waiter.stream === 0 || waiter.stream > stream.number) continue;
       this.#hasLeftovers = true;
@@ -306,7 +306,7 @@ export class WaitMultiplexer {
   }
 
   /**
-   * Handles a request that failed before its first line. Only the carrier or the masters can have caused that, so the
+   * Handles a request that failed before its first record. Only the carrier or the masters can have caused that, so the
    * waits of other attempts for job ids stay pending and are sent again.
    */
   #fail({ waiters, began }: Stream, carrier: WaitParticipant, error: unknown): void {

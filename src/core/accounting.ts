@@ -55,7 +55,7 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
 
 /** How many of the job's attempts could become active at once, if they were assigned now. */
 export function roomNow(worker: Worker, job: Job, most: number): number {
-  // Replicas have a line of their own on the worker, and it goes first.
+  // Replicas have a wait queue of their own on the worker, and it goes first.
   if (worker.aheadCount === 0 || job.spec.serves) return fitCount(worker, job, most);
   // Nothing waits for a permit that is free.
   if (worker.hosted) return fitCount(worker, job, most);

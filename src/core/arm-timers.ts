@@ -3,7 +3,7 @@
 import { taskState } from "../protocol/model.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
-import { armLines } from "./batching/lines.ts";
+import { armWaitQueues } from "./batching/wait-queues.ts";
 import { isHeld } from "./flows/held.ts";
 import { armProbation } from "./hosted/suspects.ts";
 import { isPacked } from "./packing/scanned.ts";
@@ -53,7 +53,7 @@ export function armTimers(state: State): void {
     if (at > state.time) addTimer(timers, { at, kind: "hook" });
   armPauses(state);
   armBuilds(state);
-  armLines(state);
+  armWaitQueues(state);
   for (const worker of state.workers.values()) {
     if (isAway(worker)) armForgetting(state, worker);
     armProbation(state, worker);

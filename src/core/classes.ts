@@ -11,9 +11,9 @@
 import type { WorkerNumber } from "../protocol/ids.ts";
 import { taskState, type Needs, environmentHash } from "../protocol/model.ts";
 import { drillQueue } from "../protocol/model/drills.ts";
-import { countInLine, joinLine, leaveLine } from "./batching/lines.ts";
+import { countInWaitQueue, joinWaitQueue, leaveWaitQueue } from "./batching/wait-queues.ts";
 import { present } from "./invariants.ts";
-import { insertJob, makeLine, removeJob, scanLine } from "./job-line.ts";
+import { insertJob, makeWaitQueue, removeJob, scanWaitQueue } from "./wait-queue.ts";
 import { isCrowded } from "./flows/crowds.ts";
 import { suspectsKey, waitsAsSuspect } from "./hosted/suspects.ts";
 import { jobsInPhase } from "./jobs/phases.ts";
@@ -90,7 +90,7 @@ function makeClass(state: State, job: Job): TaskClass {
     blocks: [],
     tickets: null,
     size: 0,
-    open: makeLine(state),
+    open: makeWaitQueue(state),
     ready: 0,
     headSince: -1,
     reserved: 0,
@@ -219,32 +219,38 @@ export function readyAssigned(state: State, job: Job, count: number, now: number
   if (job.ticket === 0) return;
   const own = classOf(state, job);
   const { batch } = job.spec;
-  (batch ? leaveLine : closeJob)(state, own, job);
+  (batch ? leaveWaitQueue : closeJob)(state, own, job);
   job.ticket += count;
-  (batch ? joinLine : openJob)(state, own, job);
+  (batch ? joinWaitQueue : openJob)(state, own, job);
 }
 
 function changeClass(state: State, job: Job, change: number, now: number): void {
-  changeLines(state, classOf(state, job), job, change, now);
+  changeWaitQueues(state, classOf(state, job), job, change, now);
 }
 
 /** Called when a ready job is loaded as a row. */
 export function restoreReady(state: State, job: PackedJob): void {
   const own = state.classes.get(keyOfClass(job)) ?? addClass(state, job.toJob());
-  changeLines(state, own, job, 1, 1);
+  changeWaitQueues(state, own, job, 1, 1);
 }
 
-function changeLines(state: State, own: TaskClass, job: ScannedJob, change: number, now: number) {
+function changeWaitQueues(
+  state: State,
+  own: TaskClass,
+  job: ScannedJob,
+  change: number,
+  now: number,
+) {
   const before = now - change;
   const { batch } = job.kind.spec;
   if (before === 0 && now > 0) {
     insertJob(own, job.number);
-    (batch ? joinLine : openJob)(state, own, job);
+    (batch ? joinWaitQueue : openJob)(state, own, job);
   } else if (before > 0 && now === 0) {
     removeJob(own, job.number);
-    (batch ? leaveLine : closeJob)(state, own, job);
+    (batch ? leaveWaitQueue : closeJob)(state, own, job);
   }
-  if (batch) countInLine(state, job, change);
+  if (batch) countInWaitQueue(state, job, change);
   own.ready += change;
   if (own.ready === 0) {
     own.headSince = -1;
@@ -278,14 +284,14 @@ export function moveApart(state: State, key: string): void {
   if (!common || state.classes.get(key)?.splitFrom) return;
   const { headSince } = common;
   const numbers: number[] = [];
-  for (const job of scanLine(common)) if (job.parentKey === key) numbers.push(job.number);
+  for (const job of scanWaitQueue(common)) if (job.parentKey === key) numbers.push(job.number);
   for (const number of numbers) {
     const job = present(state.jobs.peek(number), "a job of a class");
     const ready = isPacked(job) ? 1 : (job.tasks.counts[taskState.ready] ?? 0);
-    changeLines(state, common, job, -ready, 0);
+    changeWaitQueues(state, common, job, -ready, 0);
     if (!isPacked(job)) job.apartKey = key;
     const own = state.classes.get(key) ?? addClass(state, { ...wholeJob(job), apartKey: key });
-    changeLines(state, own, job, ready, ready);
+    changeWaitQueues(state, own, job, ready, ready);
     own.headSince = headSince;
   }
   if (common.ready > 0) common.headSince = headSince;

@@ -51,7 +51,7 @@ test.each<[string, (n: number) => Partial<SubmitRequest>]>([
   ["a tenant each", (n) => spec({ tenant: name(n) })],
   ["a concurrency key each", (n) => spec({ concurrency: { key: name(n), limit: 1 } })],
   ["an ordered key each", (n) => spec({ concurrency: { key: name(n), limit: 1, hold: true } })],
-  ["a line of batches each", (n) => spec({ tenant: name(n), batch: { size: 9, waitMs: 9 } })],
+  ["a batch wait queue each", (n) => spec({ tenant: name(n), batch: { size: 9, waitMs: 9 } })],
 ])("the model covers the heap of packed jobs with %s", (_, more) => {
   const data = encodeState(packedBacklog(5 * jobs, more));
   const held = Array.from({ length: 3 }, () => decodeState(data, { spill: diskLike() }));

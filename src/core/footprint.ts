@@ -44,7 +44,7 @@ const bytesPerClientKey = 200;
 const bytesPerBatchMember = 330;
 const bytesPerUniqueName = 24;
 const bytesPerErasure = 800;
-/** A bucket, a lane or a line of limits on calls, and a job or a step in a lane. */
+/** A bucket, a lane or a wait queue of limits on calls, and a job or a step in a lane. */
 const bytesPerLimitRecord = 900;
 const bytesPerWaiter = 70;
 /** A running call or a span of past calls in a bucket. */
@@ -56,7 +56,7 @@ const bytesPerTimerObject = 76;
 const bytesPerBuffer = 600;
 /** About what the estimate charges for a delayed or suspended job with a small input. */
 export const bytesPerWaitingJob = 1_200;
-/** The positions of a packed job in the indexes and lines, and how much of that is outside the heap. */
+/** The positions of a packed job in the indexes and wait queues, and how much of that is outside the heap. */
 const bytesPerRow = 60;
 const offHeapPerRow = 24;
 const bytesPerPage = 300;
@@ -144,7 +144,7 @@ function bytesUnpacked(state: State): number {
     state.footprint.keys +
     state.queues.size * bytesPerQueue +
     (state.batching.members + state.batching.open.size) * bytesPerBatchMember +
-    state.batching.lineBytes +
+    state.batching.waitQueueBytes +
     state.classes.size * bytesPerClass +
     state.unique.size * bytesPerUniqueName +
     state.orderedKeys.size * bytesPerOrderedKey +
@@ -158,7 +158,7 @@ function bytesUnpacked(state: State): number {
 function bytesOfLimits({ ledger, waiters }: State): number {
   const calls = ledger.holds.size + waiters.invitations.size;
   const records =
-    ledger.limits.size + ledger.buckets.size + waiters.lanes.size + waiters.lines.size;
+    ledger.limits.size + ledger.buckets.size + waiters.lanes.size + waiters.waitQueues.size;
   return (
     (records + calls) * bytesPerLimitRecord +
     ledger.items * bytesPerBucketItem +

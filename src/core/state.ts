@@ -91,7 +91,7 @@ export interface State {
   readonly ledger: Ledger;
   /** By `parentKey`, in the order of their last failures (S16). */
   readonly streaks: Map<string, Streaks>;
-  readonly batching: Batching<BatchLine>;
+  readonly batching: Batching<BatchWaitQueue>;
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
   /** Derived from `userKeys`, for deletions. Nearly every job here has one key, which needs no set. */
@@ -151,10 +151,10 @@ export interface State {
   readonly retirable: Set<JobNumber>;
   /** Derived: the classes of each queue that has any. */
   readonly classesOf: Map<Queue, Set<TaskClass>>;
-  /** Derived: concurrency key → its ready jobs, in one line for each class. Those with `hold` are apart. */
-  readonly keyLines: Map<string, readonly KeyLine[]>;
+  /** Derived: concurrency key → its ready jobs, in one wait queue for each class. Those with `hold` are apart. */
+  readonly keyWaitQueues: Map<string, readonly KeyWaitQueue[]>;
   /** Derived: the jobs and steps that wait for limits (S20). */
-  readonly waiters: Waiters<JobLine>;
+  readonly waiters: Waiters<WaitQueue>;
   /** Derived: worker → the class that has reserved it. */
   readonly reserved: Map<WorkerNumber, TaskClass>;
   /** Derived: the classes that found no room during a placement pass that spans several turns. */
@@ -186,7 +186,7 @@ export interface State {
   readonly outstanding: Map<string, Set<JobNumber>>;
   /** Derived: the unsuccessful jobs that are outstanding, by each name that a successor may share. */
   readonly predecessors: Map<string, Set<Job>>;
-  /** Derived: the line of each ordered key, and by a holder's number that of its descendants (see settling/ordered-keys.ts). */
+  /** Derived: the wait queue of each ordered key, and by a holder's number that of its descendants (see settling/ordered-keys.ts). */
   readonly orderedKeys: Map<string | number, OrderedKey>;
   /** Derived: the unfinished jobs of each unique name, in all scopes (see flows/unique.ts). */
   readonly unique: JobIndex;
@@ -575,8 +575,8 @@ export interface RunColumns {
   reason: Uint8Array;
 }
 
-/** The numbers of jobs in order, in blocks that are never empty. Use it through job-line.ts. */
-export interface JobLine {
+/** The numbers of jobs in order, in blocks that are never empty. Use it through wait-queue.ts. */
+export interface WaitQueue {
   readonly jobs: State["jobs"];
   blocks: JobNumber[][];
   /** The ticket of each job in `blocks`, or null while all are 0. */
@@ -585,7 +585,7 @@ export interface JobLine {
 }
 
 /** The jobs that have ready tasks and share the same needs, queue, and priority, oldest first. */
-export interface TaskClass extends JobLine {
+export interface TaskClass extends WaitQueue {
   readonly key: string;
   readonly queue: string;
   readonly priority: number;
@@ -598,7 +598,7 @@ export interface TaskClass extends JobLine {
   /** If its jobs are split off because they may not use all workers, their `parentKey` (see classes.ts). */
   readonly splitFrom: string | null;
   /** The jobs that their concurrency keys allow to run, in the order of their turns (see open-jobs.ts). */
-  readonly open: JobLine;
+  readonly open: WaitQueue;
   ready: number;
   /** The time since which the class has had ready tasks but no assignment, or -1 if none are ready. */
   headSince: number;
@@ -607,25 +607,25 @@ export interface TaskClass extends JobLine {
 }
 
 /** The jobs of a class that share a concurrency key. */
-export interface KeyLine extends JobLine {
+export interface KeyWaitQueue extends WaitQueue {
   readonly name: "plain" | "held" | "lost";
   readonly own: TaskClass;
   /** Its jobs that are not set aside for a limit. Absent until one is. */
-  admitted?: JobLine;
-  /** The job that represents this line in the class's `open` list, or 0, and its ticket. */
+  admitted?: WaitQueue;
+  /** The job that represents this wait queue in the class's `open` list, or 0, and its ticket. */
   shown: JobNumber;
   shownTicket: number;
 }
 
-/** The jobs whose ready tasks may be batched together (see batching/lines.ts). */
-export interface BatchLine extends JobLine {
+/** The jobs whose ready tasks may be batched together (see batching/wait-queues.ts). */
+export interface BatchWaitQueue extends WaitQueue {
   readonly key: string;
   /** The number of those tasks. */
   ready: number;
   /** The cluster time at which a batch starts although it is not full, and whether that time has come. */
   dueAt: number;
   hasWaited: boolean;
-  /** The job that represents this line among the open jobs of a class, or 0. */
+  /** The job that represents this wait queue among the open jobs of a class, or 0. */
   shown: JobNumber;
   shownIn: TaskClass | undefined;
   /** What its next batch takes from limits, once placement has considered that under these `uses`. */
@@ -633,7 +633,7 @@ export interface BatchLine extends JobLine {
 }
 
 /** The unsettled jobs with one ordered key, oldest first. */
-export interface OrderedKey extends JobLine {
+export interface OrderedKey extends WaitQueue {
   /** The job that has `holdsKey`, or 0. */
   holder: JobNumber;
 }
@@ -961,8 +961,8 @@ function createDerived() {
     sweeping: new Set(),
     retirable: new Set(),
     classesOf: new Map(),
-    keyLines: new Map(),
-    waiters: createWaiters<JobLine>(),
+    keyWaitQueues: new Map(),
+    waiters: createWaiters<WaitQueue>(),
     reserved: new Map(),
     passedOver: new Set(),
     isolation: { suspects: new Map(), closed: new Set() },

@@ -203,7 +203,7 @@ describe("tenants", () => {
     expect(explain(state, job, 0, time).reasons.map(({ text }) => text)).toContain(
       'Tenants are served round-robin, and 3 jobs in queue "q" with the same needs are ahead of it.',
     );
-    expect(outlook(state, job, 0, time).line).toMatchObject({ tasks: 5, jobs: 3 });
+    expect(outlook(state, job, 0, time).ahead).toMatchObject({ tasks: 5, jobs: 3 });
     cluster.setQueue({}, false);
     cluster.end(5);
     expect(cluster.running).toMatchObject([{ job: job.number }]);

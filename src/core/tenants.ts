@@ -1,16 +1,16 @@
-// The tenants of one queue and priority take turns (S10). Each ready job has a ticket, and lines are ordered by
+// The tenants of one queue and priority take turns (S10). Each ready job has a ticket, and wait queues are ordered by
 // ticket before age. A ticket stands for the job's first ready task, and its other tasks have the numbers after it.
 //
 // - Tickets exist from a tenant's first ready job until no job is ready. Meanwhile, jobs without a tenant count as one.
 // - A tenant is known only while it has ready jobs. A job that waits in any other way gets its ticket later.
-// - Tickets are part of the state. So they never depend on a class's `open` line, which follows the leader's timers.
+// - Tickets are part of the state. So they never depend on a class's `open` wait queue, which follows the leader's timers.
 
 import type { JobNumber } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
 import { present } from "./invariants.ts";
 import { countTenant } from "./footprint.ts";
-import { peekFront, setTickets, sortedNumbersIn } from "./job-line.ts";
+import { peekFront, setTickets, sortedNumbersIn } from "./wait-queue.ts";
 import { favorsSmallTenants } from "./masters/old-rules.ts";
 import { pairs, type Loose } from "./plain.ts";
 import type { Job, Queue, State, TaskClass, Tenant, Tickets } from "./state.ts";
@@ -19,7 +19,7 @@ import type { Job, Queue, State, TaskClass, Tenant, Tickets } from "./state.ts";
 const smallTenantTasks = 32;
 
 /**
- * Called before a job enters its lines with `ready` tasks. It gets a ticket after its tenant's last. A job that
+ * Called before a job enters its wait queues with `ready` tasks. It gets a ticket after its tenant's last. A job that
  * `isBack` from a worker has had its turn, so it does not go behind its tenant's backlog.
  */
 export function takeTicket(state: State, job: Job, ready: number, isBack: boolean): void {
@@ -38,7 +38,7 @@ export function takeTicket(state: State, job: Job, ready: number, isBack: boolea
 }
 
 /**
- * The jobs that are ready get their tickets by age, so every line stays sorted. There may be a million, and the leader
+ * The jobs that are ready get their tickets by age, so every wait queue stays sorted. There may be a million, and the leader
  * must keep its lease meanwhile, so none is unpacked.
  */
 function beginTickets(state: State, queue: Queue, priority: number): Tickets {
@@ -64,18 +64,18 @@ function beginTickets(state: State, queue: Queue, priority: number): Tickets {
   const ticketOf = (number: JobNumber) => given[indexIn(numbers, number)] ?? 0;
   state.jobs.giveTickets(numbers, ticketOf);
   for (const { open } of classes) setTickets(open, ticketOf);
-  for (const line of [...state.keyLines.values()].flat()) {
-    if (line.own.queue !== queue.name || line.own.priority !== priority) continue;
-    setTickets(line, ticketOf);
-    if (line.admitted) setTickets(line.admitted, ticketOf);
-    line.shownTicket = ticketOf(line.shown);
+  for (const waitQueue of [...state.keyWaitQueues.values()].flat()) {
+    if (waitQueue.own.queue !== queue.name || waitQueue.own.priority !== priority) continue;
+    setTickets(waitQueue, ticketOf);
+    if (waitQueue.admitted) setTickets(waitQueue.admitted, ticketOf);
+    waitQueue.shownTicket = ticketOf(waitQueue.shown);
   }
   const keys = new Set(classes.map(({ key }) => key));
   for (const { classKey, members } of state.waiters.lanes.values())
     if (keys.has(classKey)) setTickets(members, ticketOf);
-  for (const line of state.batching.lines.values()) {
-    const spec = peekFront(line)?.kind.spec;
-    if (spec?.queue === queue.name && spec.priority === priority) setTickets(line, ticketOf);
+  for (const waitQueue of state.batching.waitQueues.values()) {
+    const spec = peekFront(waitQueue)?.kind.spec;
+    if (spec?.queue === queue.name && spec.priority === priority) setTickets(waitQueue, ticketOf);
   }
   return tickets;
 }
@@ -106,7 +106,7 @@ function join(state: State, { tenants }: Tickets, { spec: { tenant = "" } }: Job
 }
 
 /**
- * The ticket from which a newcomer counts. `serving` follows the fastest line, and may be far ahead of the jobs
+ * The ticket from which a newcomer counts. `serving` follows the fastest wait queue, and may be far ahead of the jobs
  * that wait for the same key or the same workers as this one. It must not end up behind all of those.
  *
  * Other classes may wait for the same workers too. Only a small tenant counts from them, because if they do not, it overtakes
@@ -121,10 +121,14 @@ function beingServed(
 ): number {
   const { concurrency, priority } = job.spec;
   let least = Infinity;
-  for (const line of (concurrency && state.keyLines.get(concurrency.key)) ?? []) {
-    const first = peekFront(line);
-    // A job with `batch` is in such a line only while its batch is due, which follows the leader's timers.
-    if (line.own.queue === queue.name && line.own.priority === priority && !first?.kind.spec.batch)
+  for (const waitQueue of (concurrency && state.keyWaitQueues.get(concurrency.key)) ?? []) {
+    const first = peekFront(waitQueue);
+    // A job with `batch` is in such a wait queue only while its batch is due, which follows the leader's timers.
+    if (
+      waitQueue.own.queue === queue.name &&
+      waitQueue.own.priority === priority &&
+      !first?.kind.spec.batch
+    )
       least = Math.min(least, first?.ticket ?? Infinity);
   }
   if (least === Infinity) least = oldestTicket(state.classes.get(job.apartKey ?? job.classKey));
@@ -157,7 +161,7 @@ export function noteServed(state: State, job: Job, count: number): void {
   );
 }
 
-/** Called after a job with a ticket has left its lines. */
+/** Called after a job with a ticket has left its wait queues. */
 export function dropTicket(state: State, job: Job): void {
   const tickets = ticketsOf(state, job);
   job.ticket = 0;

@@ -5,7 +5,7 @@
 import { resumeBuilds } from "./environments/pauses.ts";
 import { areKeysCrowded, keyCheckMs } from "./jobs/key-room.ts";
 import { outboxClient } from "./ids/outbox.ts";
-import { fireLine } from "./batching/lines.ts";
+import { fireWaitQueue } from "./batching/wait-queues.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
 import { expireHeld, giveUp } from "./flows/holding.ts";
@@ -125,7 +125,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "rate") fireRate(turn, timer);
   else if (timer.kind === "limit") fireLimit(turn, timer);
   else if (timer.kind === "pause") resumeKey(turn, timer.key);
-  else if (timer.kind === "inputBatch") fireLine(state, timer.key, turn.time);
+  else if (timer.kind === "inputBatch") fireWaitQueue(state, timer.key, turn.time);
   else if (timer.kind === "build") resumeBuilds(turn, timer.worker);
   else if (timer.kind === "forget") forgetHosted(turn, timer.worker);
   else if (timer.kind === "trial") state.parking.areAllDue = true;

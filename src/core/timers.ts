@@ -24,11 +24,11 @@ export type Timer =
   | { readonly at: number; readonly kind: "name"; readonly name: string }
   | { readonly at: number; readonly kind: "payload"; readonly hash: string };
 
-/** A line of limits may move, a bucket may be forgotten, or an invitation may expire. */
+/** A wait queue of limits may move, a bucket may be forgotten, or an invitation may expire. */
 export interface LimitTimer {
   readonly at: number;
   readonly kind: "limit";
-  readonly of: "line" | "bucket" | "invitations";
+  readonly of: "waitQueue" | "bucket" | "invitations";
   readonly id: string;
 }
 

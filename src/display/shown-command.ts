@@ -10,7 +10,7 @@ import {
 } from "../text/shell/command-line.ts";
 import { outMark } from "../protocol/data/kept-files.ts";
 import { unseen } from "../text/visible-text.ts";
-import { hasChecks, lineOf } from "../text/shell/wrapped-line.ts";
+import { hasChecks, lineOf } from "../text/shell/wrapped-command.ts";
 
 /** Control characters are escaped. `isFilled` says that the arguments are values, not placeholders. */
 export function shownCommand(argv: readonly string[], { isFilled = false } = {}): string {

@@ -14,7 +14,7 @@ import { failsOver, namedRetries, quietMsOf, sendingMs } from "../client/retry.t
 import { Race, type Sending } from "../client/silence.ts";
 import { streamSilenceMs } from "../client/task-stream.ts";
 import type { TransportResponse } from "../client/transport.ts";
-import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-stream.ts";
+import { waitRecordParser, type OnRecords, type OpenWait } from "../client/wait-stream.ts";
 import { atLimit, onAbort } from "../client/wait.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import {
@@ -33,11 +33,11 @@ const overdueMsMax = 30_000;
 /** Frameworks such as Next.js would otherwise cache the response to a read. */
 const always = { redirect: "manual", cache: "no-store" } as const;
 
-/** With `onLines`, the response is a stream of lines. For server-sent events, it resolves to a `ReadBody`. */
+/** With `onRecords`, the response is a stream of records. For server-sent events, it resolves to a `ReadBody`. */
 export type FetchSend = (
   request: NamedRequest,
   signal: AbortSignal,
-  onLines?: OnLines,
+  onRecords?: OnRecords,
 ) => Promise<unknown>;
 
 /** A response from `fetch` or from a link. */
@@ -63,12 +63,12 @@ type Sent = [
 export type Exchange = (...sent: Sent) => Promise<Received>;
 
 export function openWaitBy(send: FetchSend): OpenWait {
-  return async (body, { waitMs, callMs, signal }, onLines) => {
+  return async (body, { waitMs, callMs, signal }, onRecords) => {
     const path = `${producerPaths.waitJobs}?wait=${waitMs}`;
     await send(
       { method: "POST", path, body: JSON.stringify(body), waitMs, callMs },
       signal,
-      onLines,
+      onRecords,
     );
   };
 }
@@ -110,17 +110,17 @@ export function sendByFetch(
     }
     return error;
   };
-  return async (request, signal, onLines) => {
+  return async (request, signal, onRecords) => {
     signal.throwIfAborted();
     const { waitMs = 0, callMs = Infinity } = request;
     const headers = headersOf(authorization, request);
-    if (onLines) headers["accept"] = pulsedLinesType;
+    if (onRecords) headers["accept"] = pulsedLinesType;
     let origin = current;
     const race = new Race<Tried>({
       origin,
       origins: () => [...origins, current],
       // A stream begins immediately, however long it lasts.
-      expectedMs: (onLines ? 0 : waitMs) + sendingMs(request.body),
+      expectedMs: (onRecords ? 0 : waitMs) + sendingMs(request.body),
       quietMs: quietMsOf(namedRetries, callMs),
       callMs,
       order: request.order,
@@ -130,21 +130,21 @@ export function sendByFetch(
           return await sendTo(to, sent, headers, own, sending);
         } catch (thrown) {
           own.throwIfAborted();
-          return { origin: to, error: (onLines && asBlockedRoute(thrown)) ?? failed(to, thrown) };
+          return { origin: to, error: (onRecords && asBlockedRoute(thrown)) ?? failed(to, thrown) };
         }
       },
     });
     const abort = () => race.abort(new Error("the request timed out"));
     const ms = waitMs + Math.min(callMs, overdueMsMax);
-    const forget = onLines ? atLimit({ ms, signal }, abort) : onAbort(signal, abort);
+    const forget = onRecords ? atLimit({ ms, signal }, abort) : onAbort(signal, abort);
     try {
       const tried = await race.outcome;
       if (tried.origin !== origin) current = origin = tried.origin;
       if (tried.error) throw tried.error;
       const { stream } = tried;
       if (stream) {
-        if (!onLines) return (own?: AbortSignal) => chunksOf(stream, abort, own);
-        await readLines(chunksOf(stream, abort), onLines);
+        if (!onRecords) return (own?: AbortSignal) => chunksOf(stream, abort, own);
+        await readRecords(chunksOf(stream, abort), onRecords);
       }
       race.release();
       return tried.value;
@@ -229,11 +229,11 @@ function refusalOf(head: Received, text: string, path: string): SkeinError {
   return new SkeinError(code, message, { ...details, hint: hints[code] ?? error.hint });
 }
 
-async function readLines(chunks: AsyncIterable<Uint8Array>, onLines: OnLines): Promise<void> {
-  const parse = jobLineParser();
+async function readRecords(chunks: AsyncIterable<Uint8Array>, onRecords: OnRecords): Promise<void> {
+  const parse = waitRecordParser();
   for await (const chunk of chunks) {
-    const lines = parse(chunk);
-    if (lines.length > 0) onLines(lines);
+    const records = parse(chunk);
+    if (records.length > 0) onRecords(records);
   }
 }
 

@@ -2,7 +2,7 @@
 // the attempt's permit (F15). A client with a task token announces its waits itself.
 
 import type { Client } from "../client/index.ts";
-import { waitChannel, type WaitById } from "../client/named/line-channel.ts";
+import { waitChannel, type WaitById } from "../client/named/connection-channel.ts";
 
 export function whileWaiting<T>(client: Client, job: string, wait: () => Promise<T>): Promise<T> {
   const stop = beginWait(client, job);

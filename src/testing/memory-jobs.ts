@@ -13,7 +13,7 @@ import { decodeValue } from "../values/decode.ts";
 import { encodeValue } from "../values/encode.ts";
 import { isSameJson } from "../values/same-value.ts";
 import { SkeinError } from "../protocol/errors.ts";
-import type { NamedResult } from "../protocol/job-lines.ts";
+import type { NamedResult } from "../protocol/wait-records.ts";
 import type { BulkView } from "../protocol/routes/bulk-view.ts";
 import type { ErasureView } from "../protocol/routes/tenant-routes.ts";
 import type { JobView } from "../protocol/views.ts";

@@ -9,7 +9,7 @@ import { toPlain } from "./decode.ts";
 import { withDatesAsText } from "../protocol/data/spellings.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import type { CommandCode } from "../protocol/model.ts";
-import { lineOf } from "../text/shell/wrapped-line.ts";
+import { lineOf } from "../text/shell/wrapped-command.ts";
 import type { InputIdentity } from "../protocol/compute/resume-routes.ts";
 
 type Filled = Pick<CommandCode, "argv" | "fill" | "cwd"> & { readonly stdin?: string | undefined };

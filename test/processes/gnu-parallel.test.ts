@@ -81,7 +81,7 @@ describe.skipIf(!parallel)(`with seed ${seed} (needs GNU parallel)`, async () =>
   const print = ["printf", "<%s>\\n"];
   const paths = await some(path(), 40);
   const lines = paths.join("\n");
-  /** --bash refuses what could be a subscript with a substitution, as pasted-lines.test.ts shows. */
+  /** --bash refuses what could be a subscript with a substitution, as pasted-commands.test.ts shows. */
   const forBash = (value: string) => (/[$`]/.test(value) ? value.replaceAll("[", "]") : value);
 
   test("every placeholder has the same value for a line", async () => {

@@ -1,4 +1,4 @@
-/** A pool under the real machine policy, in a closed loop. Machines take time to boot, and tasks wait in line. */
+/** A pool under the real machine policy, in a closed loop. Machines take time to boot, and tasks are queued. */
 import { MachinePolicy } from "../../src/autoscaler/machines.ts";
 import type { ScalingTimes } from "../../src/autoscaler/times.ts";
 import type { Random } from "../simulator/random.ts";

@@ -1,5 +1,5 @@
 /**
- * A service under the real replica policy, in a closed loop. Replicas take time to start, calls wait in line
+ * A service under the real replica policy, in a closed loop. Replicas take time to start, calls are queued
  * while all are full, and the policy sees each second's load one second late.
  */
 import { ReplicaPolicy } from "../../src/autoscaler/replicas.ts";
@@ -37,7 +37,7 @@ export interface ServiceRun {
   /** The ready replicas in each second. */
   readonly ready: Uint16Array;
   readonly wanted: { least: number; most: number };
-  /** The calls that came, and those that found the line full or waited too long. */
+  /** The calls that came, and those that found the wait queue full or waited too long. */
   calls: number;
   refused: number;
   /** Replica-seconds: those paid for, and those that an all-knowing policy would use at 70 %. */

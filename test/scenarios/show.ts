@@ -423,7 +423,7 @@ export function showExplanation(
 }
 
 export function showState(state: State, names: Names): string[] {
-  return [...jobLines(state, names), ...workerLines(state), ...queueLines(state)];
+  return [...jobLines(state, names), ...workerLines(state), ...queueCursors(state)];
 }
 
 function jobLines(state: State, names: Names): string[] {
@@ -449,7 +449,7 @@ function workerLines(state: State): string[] {
   });
 }
 
-function queueLines(state: State): string[] {
+function queueCursors(state: State): string[] {
   const queues = [...state.queues.values()].map((queue) => {
     const { name, assigned, waiting, jobs } = queue;
     return `queue ${name}: ${jobs} jobs, ${waiting} waiting, ${assigned} assigned`;

@@ -1,6 +1,6 @@
 // Recounts which jobs are settled, from their tasks and undos alone, and checks the indexes and ordered keys against that.
 
-import { jobsIn } from "../../src/core/job-line.ts";
+import { jobsIn } from "../../src/core/wait-queue.ts";
 import type { Job, State } from "../../src/core/state.ts";
 import { allSteps } from "../../src/core/steps/steps.ts";
 import { taskState } from "../../src/protocol/model.ts";
@@ -16,9 +16,10 @@ export interface Settling {
 export function recountSettling(state: State): Settling {
   const jobs = [...state.jobs.values()];
   const byId = new Map(jobs.map((job) => [job.id, job]));
-  const lineOf = (job: Job | undefined): Job[] =>
-    job ? [job, ...lineOf(byId.get(above(job)))] : [];
-  const withThoseAbove = (some: Job[]) => new Set(some.flatMap(lineOf).map(({ number }) => number));
+  const ancestryOf = (job: Job | undefined): Job[] =>
+    job ? [job, ...ancestryOf(byId.get(above(job)))] : [];
+  const withThoseAbove = (some: Job[]) =>
+    new Set(some.flatMap(ancestryOf).map(({ number }) => number));
   const failed = jobs.filter((job) => undosOf(job).includes("failed"));
   const unsettled = withThoseAbove(jobs.filter(isBusy));
   const outstanding = new Set([...unsettled, ...withThoseAbove(failed)]);
@@ -33,8 +34,8 @@ export function recountSettling(state: State): Settling {
   const indexed = new Set([...state.predecessors.values()].flatMap((named) => [...named]));
   sameJobs(indexed, predecessors, "predecessors");
   const isOwner = (job: Job) =>
-    hasOrderedKey(job) && !(job.spec.undoOf && lineOf(job).slice(1).some(hasOrderedKey));
-  const ownersOf = (job: Job) => lineOf(job).filter(isOwner);
+    hasOrderedKey(job) && !(job.spec.undoOf && ancestryOf(job).slice(1).some(hasOrderedKey));
+  const ownersOf = (job: Job) => ancestryOf(job).filter(isOwner);
   const blocked = checkOrderedKeys(
     state,
     jobs.filter(({ number }) => unsettled.has(number)),
@@ -54,14 +55,18 @@ function checkOrderedKeys(
   ownersOf: (job: Job) => Job[],
 ): Set<number> {
   const owners = unsettled.filter((job) => ownersOf(job)[0] === job);
-  const lineNameOf = (job: Job) => ownersOf(job)[1]?.number ?? keyOf(job);
-  same(orderedKeys.size, new Set(owners.map(lineNameOf)).size, "orderedKeys");
+  const waitQueueNameOf = (job: Job) => ownersOf(job)[1]?.number ?? keyOf(job);
+  same(orderedKeys.size, new Set(owners.map(waitQueueNameOf)).size, "orderedKeys");
   const turns = new Set<Job | undefined>();
-  for (const [key, line] of orderedKeys) {
-    const own = owners.filter((job) => lineNameOf(job) === key);
-    sameJobs(jobsIn(line), own, `the line of key ${key}`);
+  for (const [key, waitQueue] of orderedKeys) {
+    const own = owners.filter((job) => waitQueueNameOf(job) === key);
+    sameJobs(jobsIn(waitQueue), own, `the wait queue of key ${key}`);
     const holders = own.filter(({ holdsKey }) => holdsKey);
-    sameJobs(line.holder ? [{ number: line.holder }] : [], holders, `the holder of key ${key}`);
+    sameJobs(
+      waitQueue.holder ? [{ number: waitQueue.holder }] : [],
+      holders,
+      `the holder of key ${key}`,
+    );
     const running = unsettled.filter((job) => keyOf(job) === key && hasAttempts(job));
     const modes = new Set(running.map(({ spec }) => spec.concurrency?.hold === true));
     holds(modes.size <= 1, `F14: a plain job runs beside the holder of key ${key}`);

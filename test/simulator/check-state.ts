@@ -36,7 +36,7 @@ import { isSuspended } from "../../src/core/steps/steps.ts";
 import { recountApps } from "./apps/recount.ts";
 import { checkQueue, checkWaits, checkWorker, sleepersOf } from "./check-booking.ts";
 import { holds, same, type Counted, timersOf } from "./counted.ts";
-import { jobsIn } from "../../src/core/job-line.ts";
+import { jobsIn } from "../../src/core/wait-queue.ts";
 import { bytesPerOccurrence } from "../../src/core/hooks/occurrences.ts";
 import { allSteps, stepsOf } from "../../src/core/steps/steps.ts";
 import { waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
@@ -323,8 +323,8 @@ function checkKeys(state: State, counted: Counted): void {
     same(claimed, own.jobs, `key ${key} claims`);
     holds(use.active > 0 || use.jobs > 0, `key ${key} is kept for nothing`);
   }
-  for (const [key, lines] of state.keyLines) {
-    const waits = [...lines.values()].some(({ own }) => state.classes.get(own.key) === own);
+  for (const [key, waitQueues] of state.keyWaitQueues) {
+    const waits = [...waitQueues.values()].some(({ own }) => state.classes.get(own.key) === own);
     holds(waits, `jobs with key ${key} stand in no class`);
   }
   for (const [key, own] of counted.keys) {

@@ -1,4 +1,4 @@
-// test/processes/bash-line.test.ts runs the accepted lines in bash.
+// test/processes/bash-command.test.ts runs the accepted lines in bash.
 
 import { expect, test } from "vitest";
 import { fillCommand } from "./placeholders.ts";

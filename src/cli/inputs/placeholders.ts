@@ -15,7 +15,7 @@ import { withSlashes } from "../../lib/platform/paths.ts";
 import { columnsKey, crossedInputKey, sentFileKey } from "../../values/command-input.ts";
 import { JsonNumber, stringifyExact } from "../../text/exact-json.ts";
 import { usageError } from "../text/errors.ts";
-import { bashCommand } from "./bash-line.ts";
+import { bashCommand } from "./bash-command.ts";
 import {
   checkBashValue,
   checkNestedValue,

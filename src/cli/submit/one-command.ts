@@ -1,6 +1,6 @@
 // The command of `skein run` or of a schedule: a line of --bash, or a program and its arguments.
 
-import { bashCommand } from "../inputs/bash-line.ts";
+import { bashCommand } from "../inputs/bash-command.ts";
 import { checkShellScripts } from "../inputs/bash-values.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";

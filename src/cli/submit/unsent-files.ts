@@ -8,7 +8,7 @@ import type { AnyView } from "../../client/index.ts";
 import { shellWord } from "../../text/shell/command-line.ts";
 import { commandArguments, sentFileKey } from "../../values/command-input.ts";
 import { listed } from "../../text/format.ts";
-import { lineOf } from "../../text/shell/wrapped-line.ts";
+import { lineOf } from "../../text/shell/wrapped-command.ts";
 import { crossedField } from "../inputs/input-file.ts";
 import { marksIn } from "../inputs/braces.ts";
 import { isRow, outFolder } from "../inputs/placeholders.ts";

@@ -5,7 +5,7 @@ import { checkMethods } from "../../options/checker/check-call.ts";
 import { parseDuration } from "../../protocol/units/duration.ts";
 import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
-import type { NamedResult, NamedWait, ResultLine } from "../../protocol/job-lines.ts";
+import type { NamedResult, NamedWait, ResultRecord } from "../../protocol/wait-records.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { IdempotencyKeys, newClientId } from "../keys.ts";
 import { producerPaths } from "../../protocol/producer-paths.ts";
@@ -27,9 +27,9 @@ import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { JobCalls, NamedCallOptions, NamedResultOptions } from "./types.ts";
 import { parkedError } from "../../protocol/parked-error.ts";
 
-export interface Line {
+export interface Connection {
   readonly send: Send;
-  readonly wait: (job: NamedWait, options: WaitOptions) => Promise<Waited<ResultLine>>;
+  readonly wait: (job: NamedWait, options: WaitOptions) => Promise<Waited<ResultRecord>>;
   readonly stream: (
     job: NamedWait & { readonly path: string },
     options: StreamOptions,
@@ -38,16 +38,16 @@ export interface Line {
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Inside a task, this overrides the limit in a call's options. */
   readonly limitOf: (options: NamedCallOptions) => Limit;
-  /** The line belongs to one attempt or replica, whichever code makes the call. */
+  /** The connection belongs to one attempt or replica, whichever code makes the call. */
   readonly isOfAttempt?: boolean;
-  /** The line belongs to a producer, but an attempt makes the call. */
+  /** The connection belongs to a producer, but an attempt makes the call. */
   readonly isDuringAttempt?: boolean;
   /** Returns an error if the calling code may not start a job. */
   readonly refusal?: () => Error | undefined;
 }
 
 /** Returns the rejection of a call that may not start a job. As with `ctx.skein`, it is never an unhandled one. */
-export function refusedOn({ refusal }: Line): Promise<never> | undefined {
+export function refusedOn({ refusal }: Connection): Promise<never> | undefined {
   const error = refusal?.();
   if (!error) return undefined;
   const refused = Promise.reject(error);
@@ -60,16 +60,23 @@ const pollMs = 20_000;
 /** A standby that lags would call a job missing that has just been enqueued. */
 const strong = "?strong=true";
 
-export function waitBy(participant: WaitParticipant, waits = new WaitMultiplexer()): Line["wait"] {
+export function waitBy(
+  participant: WaitParticipant,
+  waits = new WaitMultiplexer(),
+): Connection["wait"] {
   return (job, options) => waits.wait(participant, job, options);
 }
 
-/** A handle may outlive an attempt or predate it, so each call asks for its own `line`. */
-export function namedJob<Output>(line: () => Line, task: string, id: string): JobCalls<Output> {
-  const limitOf = (options: NamedCallOptions = {}) => line().limitOf(options);
+/** A handle may outlive an attempt or predate it, so each call asks for its own `connection`. */
+export function namedJob<Output>(
+  connection: () => Connection,
+  task: string,
+  id: string,
+): JobCalls<Output> {
+  const limitOf = (options: NamedCallOptions = {}) => connection().limitOf(options);
   const path = namedJobPath(task, id);
   const read = <T>(request: NamedRequest, limit: Limit) =>
-    resend<T>(line().send, request, limit, { id });
+    resend<T>(connection().send, request, limit, { id });
   const change = <T>(
     method: string,
     to: string,
@@ -80,7 +87,9 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Jo
       typeof json === "string" ? json : JSON.stringify(json),
       limitOf(options),
     ];
-    return line().track(withKey((key) => read<T>({ method, path: path + to, body, key }, limit)));
+    return connection().track(
+      withKey((key) => read<T>({ method, path: path + to, body, key }, limit)),
+    );
   };
   const view = (limit: Limit) => read<JobView>({ method: "GET", path: path + strong }, limit);
   const remove = async (options?: NamedCallOptions) => {
@@ -98,15 +107,16 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Jo
     id,
     view: async (options) => view(limitOf(options)),
     // Types do not cross the wire, so trust the task's definition.
-    result: (options = {}) => resultOf(line(), { task, id }, path, options) as Promise<Output>,
+    result: (options = {}) =>
+      resultOf(connection(), { task, id }, path, options) as Promise<Output>,
     // Nor are the types of emitted values checked.
     stream: <Value>(options?: StreamOptions) => {
-      const { stream } = line();
+      const { stream } = connection();
       return closable(options, (own) => stream({ task, id, path }, own)) as TaskStream<Value>;
     },
     cancel: async (options) => change("POST", "/cancel", {}, options),
     retry: ({ fromStart, again, from, later, force, ...options } = {}) =>
-      refusedOn(line()) ??
+      refusedOn(connection()) ??
       change("POST", "/retry", { fromStart, again, from, later, force }, options),
     change: async (wanted, options) => {
       const json = { ...wanted, at: timeText(wanted.at) };
@@ -124,7 +134,7 @@ export function namedJob<Output>(line: () => Line, task: string, id: string): Jo
       type Sent = { readonly outcome: Awaited<ReturnType<JobCalls["send"]>> };
       return (await change<Sent>("POST", to, body, options)).outcome;
     },
-    delete: (options) => line().track(remove(options)),
+    delete: (options) => connection().track(remove(options)),
   };
   return checkMethods(job, jobCallSignatures, "job.");
 }
@@ -154,7 +164,7 @@ export function unlessMissing(error: unknown): undefined {
 }
 
 async function resultOf(
-  line: Line,
+  connection: Connection,
   job: NamedWait,
   path: string,
   options: NamedResultOptions,
@@ -162,17 +172,17 @@ async function resultOf(
   const { timeout } = options;
   const timeoutMs = timeout === undefined ? Infinity : parseDuration(timeout, "timeout");
   const end = performance.now() + timeoutMs;
-  const limit = line.limitOf(options);
+  const limit = connection.limitOf(options);
   const poll = () => {
     const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
     const query = `${strong}&plain=true&encoded=true&wait=${waitMs}`;
     const request = { method: "GET", path: `${path}/result${query}`, waitMs };
-    return resend<NamedResult>(line.send, request, limit, job);
+    return resend<NamedResult>(connection.send, request, limit, job);
   };
   for (;;) {
-    const known = await fromStream(line, job, end - performance.now(), limit);
+    const known = await fromStream(connection, job, end - performance.now(), limit);
     const { jobId, state, result = null, encoded, error, parked } = known ?? (await poll());
-    if (parked && isOutside(line)) throw parkedError(parked);
+    if (parked && isOutside(connection)) throw parkedError(parked);
     if (state === "succeeded") return encoded === undefined ? result : decodeResult(encoded);
     if (state === "failed" || state === "cancelled") {
       // The message of a cancellation already says what happened.
@@ -202,7 +212,7 @@ function decodeResult(json: string): unknown {
 }
 
 /** A task keeps waiting for a parked job, because an error could fail it and start its undo (Q34). */
-function isOutside({ isOfAttempt, isDuringAttempt }: Line): boolean {
+function isOutside({ isOfAttempt, isDuringAttempt }: Connection): boolean {
   return !isOfAttempt && !isDuringAttempt;
 }
 
@@ -211,7 +221,7 @@ function isOutside({ isOfAttempt, isDuringAttempt }: Line): boolean {
  * poll is needed: the stream is blocked, the job is missing, or its result is large.
  */
 async function fromStream(
-  over: Line,
+  over: Connection,
   job: NamedWait,
   timeoutMs: number,
   limit: Limit,
@@ -219,11 +229,11 @@ async function fromStream(
   const { signal, ms: retryMs } = limit;
   const [{ wait }, unlessParked] = [over, isOutside(over)];
   try {
-    let line =
+    let record =
       timeoutMs > 0 ? await wait(job, { signal, timeoutMs, retryMs, unlessParked }) : "timeout";
-    if (line === "timeout")
-      line = await wait({ ...job, waits: false }, { signal, timeoutMs: retryMs, retryMs });
-    if (line !== "timeout") return line?.item;
+    if (record === "timeout")
+      record = await wait({ ...job, waits: false }, { signal, timeoutMs: retryMs, retryMs });
+    if (record !== "timeout") return record?.item;
   } catch (error) {
     if (error instanceof SkeinError && error.code === "parked") throw error;
     throw unanswered("GET", limit, isRetried(error) ? error : undefined, job);

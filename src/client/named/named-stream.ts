@@ -2,7 +2,7 @@
 
 import { queryText } from "../query.ts";
 import { taskStream } from "../task-stream.ts";
-import type { Line } from "./named-job.ts";
+import type { Connection } from "./named-job.ts";
 import { resend } from "./resend.ts";
 import type { Send } from "./tries.ts";
 
@@ -12,7 +12,7 @@ export const connectMs = 30_000;
 /** Reads the body of a response that has begun. It throws after a silence or an abort. */
 export type ReadBody = (signal: AbortSignal | undefined) => AsyncIterable<Uint8Array>;
 
-export function streamBy(send: Send): Line["stream"] {
+export function streamBy(send: Send): Connection["stream"] {
   return (job, options) =>
     taskStream(async (after) => {
       const { signal } = options;

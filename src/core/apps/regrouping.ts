@@ -8,7 +8,7 @@ import type { JobNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isSplitByVersion, regroup } from "../classes.ts";
 import { present } from "../invariants.ts";
-import { numbersAfter, peekFront } from "../job-line.ts";
+import { numbersAfter, peekFront } from "../wait-queue.ts";
 import { spillsBacklog } from "../masters/level-table.ts";
 import { isPacked } from "../packing/scanned.ts";
 import type { State, TaskClass } from "../state.ts";

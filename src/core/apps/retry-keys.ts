@@ -1,7 +1,7 @@
 // Puts a retry under the concurrency that its task declares now (S17). A retry repeats the spec of its original, so a
 // recovery would otherwise ignore the very limit that a deploy has added to prevent the failures.
 //
-// Ordered keys are left alone, because a position in a key's line also decides which jobs are superseded (F12).
+// Ordered keys are left alone, because a position in a key's wait queue also decides which jobs are superseded (F12).
 
 import { keysOfParts } from "../../protocol/apps/input-keys.ts";
 import type { JobSpec, KeySource } from "../../protocol/model.ts";

@@ -19,7 +19,7 @@ import { emit, type Turn } from "../turn.ts";
 import { chargesOfRestart, openBill } from "./charges.ts";
 import { gather } from "./gather.ts";
 import type { InputBatch, TaskName } from "./input-batch.ts";
-import { lineOf, renewWait } from "./lines.ts";
+import { waitQueueOf, renewWait } from "./wait-queues.ts";
 import { memberOf } from "./members.ts";
 
 export interface BatchHead {
@@ -41,13 +41,13 @@ export function assignBatch(
   const { job, task, worker } = head;
   const size = sizeOn(state, worker, job);
   if (size === 0) return 0;
-  const line = present(lineOf(state, job), "the line of a ready job");
+  const waitQueue = present(waitQueueOf(state, job), "the wait queue of a ready job");
   const earlier = memberOf(state, job, task)?.batch;
   const repeated = earlier && awaited && chargesOfRestart(state, earlier);
   const bill = awaited && !earlier ? openBill(turn, head, awaited) : undefined;
   const members = earlier
     ? wakeMembers(turn, earlier)
-    : gather(turn, line, head, { size, charge: bill?.add });
+    : gather(turn, waitQueue, head, { size, charge: bill?.add });
   emit(turn, {
     kind: "inputBatchStarted",
     v: 1,
@@ -59,8 +59,8 @@ export function assignBatch(
   assignMembers(turn, members, worker);
   const charges = bill?.charges ?? repeated;
   if (charges) takeLimits(turn, job, task, charges);
-  line.cost = undefined;
-  renewWait(state, line);
+  waitQueue.cost = undefined;
+  renewWait(state, waitQueue);
   return members.length;
 }
 

@@ -5,11 +5,11 @@ import { chargesOfStart, usesOf } from "../call-limits/charges.ts";
 import { endInvitations, roomAt } from "../call-limits/lanes.ts";
 import { bucketId, type Charge } from "../call-limits/ledger.ts";
 import { present } from "../invariants.ts";
-import type { BatchLine, ScannedJob, State } from "../state.ts";
+import type { BatchWaitQueue, ScannedJob, State } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { candidatesIn, type Candidate, type Charging } from "./gather.ts";
 import type { InputBatch } from "./input-batch.ts";
-import { lineOf, settingsOf } from "./lines.ts";
+import { waitQueueOf, settingsOf } from "./wait-queues.ts";
 import { memberOf } from "./members.ts";
 
 /** A batch that exceeds an entire rate waits for this share of it. More would leave the rate unused meanwhile. */
@@ -17,15 +17,17 @@ const shareOfCut = 0.1;
 
 /** What the batch of a ready task waits for. That is its whole cost, so that a backlog has full batches. */
 export function awaitedCharges(state: State, job: ScannedJob, task: number): Charge[] {
-  const line = lineOf(state, job);
-  if (line && !memberOf(state, job, task)) line.cost = costOf(state, line, job);
+  const waitQueue = waitQueueOf(state, job);
+  if (waitQueue && !memberOf(state, job, task)) waitQueue.cost = costOf(state, waitQueue, job);
   return peekAwaitedCharges(state, job, task);
 }
 
 /** Like `awaitedCharges`, but has no effect on later decisions. */
 export function peekAwaitedCharges(state: State, job: ScannedJob, task: number): Charge[] {
-  const [line, batch] = [lineOf(state, job), memberOf(state, job, task)?.batch];
-  const sums = batch ? chargesOfRestart(state, batch) : line && costOf(state, line, job).charges;
+  const [waitQueue, batch] = [waitQueueOf(state, job), memberOf(state, job, task)?.batch];
+  const sums = batch
+    ? chargesOfRestart(state, batch)
+    : waitQueue && costOf(state, waitQueue, job).charges;
   return chargesOfStart(state, job, task).map((own, at) => {
     const sum = sums?.[at]?.cost ?? 0;
     const most = state.ledger.limits.get(own.limit)?.limit.rate?.count ?? Infinity;
@@ -34,11 +36,15 @@ export function peekAwaitedCharges(state: State, job: ScannedJob, task: number):
 }
 
 /** It is read once for each batch, however often that is considered while it waits. */
-function costOf(state: State, line: BatchLine, job: ScannedJob): NonNullable<BatchLine["cost"]> {
+function costOf(
+  state: State,
+  waitQueue: BatchWaitQueue,
+  job: ScannedJob,
+): NonNullable<BatchWaitQueue["cost"]> {
   const uses = usesOf(state, job.kind.spec);
-  if (line.cost && line.cost.uses === uses) return line.cost;
+  if (waitQueue.cost && waitQueue.cost.uses === uses) return waitQueue.cost;
   const { size } = settingsOf(state, job);
-  return { uses, charges: sumOf(state, candidatesIn(state, line, size).take(size)) };
+  return { uses, charges: sumOf(state, candidatesIn(state, waitQueue, size).take(size)) };
 }
 
 /** The function gets the inputs of the members that have ended too. */

@@ -1,5 +1,5 @@
-// Chooses the members of a new input batch from the front of its line. It looks at a bounded number of tasks, however
-// long the line is.
+// Chooses the members of a new input batch from the front of its wait queue. It looks at a bounded number of tasks, however
+// long the wait queue is.
 
 import { keyOf, variousKeys } from "../../protocol/apps/input-keys.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -8,12 +8,12 @@ import { readerOfTask } from "../call-limits/charges.ts";
 import { peekFirstReady } from "../columns.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
 import { jobNumbered, present } from "../invariants.ts";
-import { byTicket, scanLine } from "../job-line.ts";
+import { byTicket, scanWaitQueue } from "../wait-queue.ts";
 import { isPacked, isStopping } from "../packing/scanned.ts";
 import { inputsOf } from "../parts.ts";
 import { isNewEnough } from "../placement/filters.ts";
 import { Heap } from "../placement/heap.ts";
-import type { BatchLine, Job, ScannedJob, State, Worker } from "../state.ts";
+import type { BatchWaitQueue, Job, ScannedJob, State, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import type { TaskName } from "./input-batch.ts";
 import { memberOf } from "./members.ts";
@@ -35,14 +35,14 @@ export type Charging = (candidate: Candidate) => "added" | "unlike" | "full";
 /** `head` is always the first member. */
 export function gather(
   { state, time }: Turn,
-  line: BatchLine,
+  waitQueue: BatchWaitQueue,
   head: Candidate & { readonly worker: Worker },
   { size, charge }: { readonly size: number; readonly charge: Charging | undefined },
 ): TaskName[] {
   const members: TaskName[] = [[head.job.number, head.task]];
   const key = ownKeyOf(head);
   let { inOrder, inAll } = bytesOf(head);
-  for (const { job: scanned, task } of size > 1 ? candidatesIn(state, line, size) : []) {
+  for (const { job: scanned, task } of size > 1 ? candidatesIn(state, waitQueue, size) : []) {
     const job = jobNumbered(state, scanned.number);
     if (job === head.job && task === head.task) continue;
     if (ownKeyOf({ job, task }) !== key || !isNewEnough(state, job, head.worker, time)) continue;
@@ -58,7 +58,7 @@ export function gather(
   return members;
 }
 
-/** Only the line of jobs with various keys holds tasks that must not be batched together. */
+/** Only the wait queue of jobs with various keys holds tasks that must not be batched together. */
 function ownKeyOf({ job, task }: Candidate): string | undefined {
   const from = job.spec.batch?.keyFrom;
   if (from === undefined || job.spec.batchKey !== variousKeys) return undefined;
@@ -67,9 +67,9 @@ function ownKeyOf({ job, task }: Candidate): string | undefined {
   return typeof key === "string" ? key : `\n${job.number}/${task}`;
 }
 
-/** The first tasks of a line that may join a new batch. Packed jobs stay packed. */
-export function candidatesIn(state: State, line: BatchLine, size: number) {
-  return inTurn(line)
+/** The first tasks of a wait queue that may join a new batch. Packed jobs stay packed. */
+export function candidatesIn(state: State, waitQueue: BatchWaitQueue, size: number) {
+  return inTurn(waitQueue)
     .take(looksPerMember * size + limits.headTasksMax)
     .filter(({ job, task }) => !isStopping(job) && !memberOf(state, job, task));
 }
@@ -82,9 +82,9 @@ interface Cursor {
 }
 
 /** The ready tasks in the order of their turns. A job's ticket stands for its first one, and the others follow (S10). */
-function* inTurn(line: BatchLine): Generator<Candidate<ScannedJob>> {
+function* inTurn(waitQueue: BatchWaitQueue): Generator<Candidate<ScannedJob>> {
   const cursors = new Heap<Cursor>([], byTicket);
-  const jobs = scanLine(line);
+  const jobs = scanWaitQueue(waitQueue);
   let next: ScannedJob | undefined = jobs.next().value;
   for (;;) {
     if (next && (!cursors.first || byTicket(next, cursors.first))) {

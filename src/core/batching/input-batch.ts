@@ -40,8 +40,8 @@ export interface Member {
   holdsInput: boolean;
 }
 
-/** `Line` is a parameter only because its type depends on the state. */
-export interface Batching<Line> {
+/** `Waiting` is a parameter only because its type depends on the state. */
+export interface Batching<Waiting> {
   next: number;
   readonly open: Map<number, InputBatch>;
   /** Derived: job → task → member, and their number. A task is in at most one batch. */
@@ -51,12 +51,12 @@ export interface Batching<Line> {
   running: number;
   /** Derived: the batches that the current entry has left without a running or a pending member (see settle.ts). */
   readonly changed: Set<InputBatch>;
-  /** Derived: the ready tasks that may be batched together, and the memory of these lines (see lines.ts). */
-  readonly lines: Map<string, Line>;
-  lineBytes: number;
+  /** Derived: the ready tasks that may be batched together, and the memory of these wait queues (see wait-queues.ts). */
+  readonly waitQueues: Map<string, Waiting>;
+  waitQueueBytes: number;
 }
 
-export function createBatching<Line>(): Batching<Line> {
+export function createBatching<Waiting>(): Batching<Waiting> {
   return {
     next: 1,
     open: new Map(),
@@ -64,8 +64,8 @@ export function createBatching<Line>(): Batching<Line> {
     members: 0,
     running: 0,
     changed: new Set(),
-    lines: new Map(),
-    lineBytes: 0,
+    waitQueues: new Map(),
+    waitQueueBytes: 0,
   };
 }
 

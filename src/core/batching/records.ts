@@ -32,7 +32,7 @@ export function storedBatching({ next, open }: State["batching"]): StoredBatchin
   return { next, open: batches };
 }
 
-/** Call this before the jobs are loaded, whose lines must know that a batch is waiting to restart. */
+/** Call this before the jobs are loaded, whose wait queues must know that a batch is waiting to restart. */
 export function restoreBatching(state: State, { next, open }: StoredBatching): void {
   state.batching.next = next;
   for (const { members, ...stored } of open) {

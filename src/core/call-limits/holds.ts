@@ -18,7 +18,7 @@ export function applyLimitEntry(state: State, entry: LimitEntry): void {
       const { limit, source, forgets } = entry;
       const known = ledger.limits.get(limit.name);
       if (known && !isSameLimit(known.limit, limit))
-        for (const line of waiters.lines.values()) waiters.dueLines.add(line);
+        for (const waitQueue of waiters.waitQueues.values()) waiters.dueWaitQueues.add(waitQueue);
       ledger.limits.delete(forgets);
       return void ledger.limits.set(limit.name, { limit, source });
     }

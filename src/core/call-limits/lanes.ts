@@ -1,20 +1,20 @@
-// Keeps the calls that wait for limits in lanes, and the lanes in the lines of buckets (S20). serve.ts moves them.
+// Keeps the calls that wait for limits in lanes, and the lanes in the wait queues of buckets (S20). serve.ts moves them.
 //
-// A line serves higher priorities first, and shares the rest among tenants by cost (self-clocked fair queueing). Its first
+// A wait queue serves higher priorities first, and shares the rest among tenants by cost (self-clocked fair queueing). Its first
 // lane keeps its position until there is room, so cheaper calls cannot overtake it forever.
 
-import { insertJob, makeLine, removeJob, firstOf } from "../job-line.ts";
+import { insertJob, makeWaitQueue, removeJob, firstOf } from "../wait-queue.ts";
 import { Heap } from "../placement/heap.ts";
-import type { JobLine, ScannedJob, State } from "../state.ts";
+import type { WaitQueue, ScannedJob, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
 import { createBucket, fitsAt, pacedAt, unreserved } from "./buckets.ts";
 import { bucketId, taskKey } from "./ledger.ts";
 import type * as Of from "./ledger.ts";
 import type { Charge, Invitation, LimitWait } from "./ledger.ts";
 
-export type Lane = Of.Lane<JobLine>;
-export type Line = Of.Line<JobLine>;
-type Position = Of.Position<JobLine>;
+export type Lane = Of.Lane<WaitQueue>;
+export type LimitWaitQueue = Of.LimitWaitQueue<WaitQueue>;
+type Position = Of.Position<WaitQueue>;
 
 const noCharges: readonly Charge[] = [];
 const newBucket = createBucket("");
@@ -34,54 +34,56 @@ export function roomAt(state: State, charge: Charge): number {
   if (!limit) return allowedAt(state, charge);
   const id = bucketId(charge);
   const bucket = state.ledger.buckets.get(id) ?? newBucket;
-  const reserved = state.waiters.lines.get(id) ?? unreserved;
+  const reserved = state.waiters.waitQueues.get(id) ?? unreserved;
   return Math.max(fitsAt(limit, bucket, charge.cost, reserved), pacedAt(limit, bucket, reserved));
 }
 
 /** Whether a call that has just arrived must wait for this limit. */
 export function isBlocked(state: State, charge: Charge, time: number): boolean {
-  return Boolean(state.waiters.lines.get(bucketId(charge))?.size) || roomAt(state, charge) > time;
+  return (
+    Boolean(state.waiters.waitQueues.get(bucketId(charge))?.size) || roomAt(state, charge) > time
+  );
 }
 
 /** Called when a bucket may have more room. */
 export function bucketChanged({ waiters }: State, id: string): void {
-  const line = waiters.lines.get(id);
-  if (line) waiters.dueLines.add(line);
+  const waitQueue = waiters.waitQueues.get(id);
+  if (waitQueue) waiters.dueWaitQueues.add(waitQueue);
 }
 
-export function lineOf({ waiters }: State, id: string): Line {
-  let line = waiters.lines.get(id);
-  if (line) return line;
+export function waitQueueOf({ waiters }: State, id: string): LimitWaitQueue {
+  let waitQueue = waiters.waitQueues.get(id);
+  if (waitQueue) return waitQueue;
   // oxfmt-ignore
-  line = {
+  waitQueue = {
     id, positions: undefined, size: 0, serving: 0, turns: undefined, reserving: undefined,
     reservedCalls: 0, reservedCost: 0, timerAt: Infinity,
   };
-  waiters.lines.set(id, line);
-  return line;
+  waiters.waitQueues.set(id, waitQueue);
+  return waitQueue;
 }
 
-export function serveAgainAt(state: State, line: Line, at: number): void {
-  if (at >= line.timerAt) return;
-  line.timerAt = at;
-  addTimer(state.timers, { at, kind: "limit", of: "line", id: line.id });
+export function serveAgainAt(state: State, waitQueue: LimitWaitQueue, at: number): void {
+  if (at >= waitQueue.timerAt) return;
+  waitQueue.timerAt = at;
+  addTimer(state.timers, { at, kind: "limit", of: "waitQueue", id: waitQueue.id });
 }
 
 export function reserve(state: State, charges: readonly Charge[], sign: 1 | -1): void {
   for (const charge of charges) {
-    const line = lineOf(state, bucketId(charge));
-    line.reservedCalls += sign;
-    line.reservedCost += sign * charge.cost;
-    if (sign < 0) lineChanged(state, line);
+    const waitQueue = waitQueueOf(state, bucketId(charge));
+    waitQueue.reservedCalls += sign;
+    waitQueue.reservedCost += sign * charge.cost;
+    if (sign < 0) waitQueueChanged(state, waitQueue);
   }
 }
 
-/** A standby serves no line, so it must not keep the empty ones. */
-export function lineChanged({ waiters }: State, line: Line): void {
-  if (line.size > 0) return void waiters.dueLines.add(line);
-  waiters.dueLines.delete(line);
-  if (line.reservedCalls === 0) waiters.lines.delete(line.id);
-  else [line.positions, line.turns] = [undefined, undefined];
+/** A standby serves no wait queue, so it must not keep the empty ones. */
+export function waitQueueChanged({ waiters }: State, waitQueue: LimitWaitQueue): void {
+  if (waitQueue.size > 0) return void waiters.dueWaitQueues.add(waitQueue);
+  waiters.dueWaitQueues.delete(waitQueue);
+  if (waitQueue.reservedCalls === 0) waiters.waitQueues.delete(waitQueue.id);
+  else [waitQueue.positions, waitQueue.turns] = [undefined, undefined];
 }
 
 // ── members ──────────────────────────────────────────────────────────────────────────────
@@ -105,7 +107,7 @@ function laneFor(state: State, ...of: Parameters<typeof laneIdOf>): Lane {
   const [classKey, { spec }, , isKeyed] = of;
   // oxfmt-ignore
   lane = {
-    id, classKey, tenant: spec.tenant ?? "", priority: spec.priority, isKeyed, members: makeLine(state),
+    id, classKey, tenant: spec.tenant ?? "", priority: spec.priority, isKeyed, members: makeWaitQueue(state),
     position: undefined, restsIn: undefined, moves: 0, reserved: noCharges,
   };
   state.waiters.lanes.set(id, lane);
@@ -118,7 +120,8 @@ export function addJob(state: State, task: number, ...of: Parameters<typeof lane
   insertJob(lane.members, job.number, job.ticket);
   state.waiters.jobs.set(job.number, lane);
   if (task > 0) state.waiters.taskOfJob.set(job.number, task);
-  if (lane.position && firstOf(lane.members) === job.number) lineChanged(state, lane.position.line);
+  if (lane.position && firstOf(lane.members) === job.number)
+    waitQueueChanged(state, lane.position.waitQueue);
 }
 
 /** Returns whether the job was in a lane. */
@@ -144,7 +147,7 @@ export function addStep(
   if (task > 0) state.waiters.taskOfStep.set(ticket, task);
   for (const { limit } of charges) count(state.waiters.stepCounts, limit, 1);
   if (firstTicket(lane) !== ticket) return;
-  if (lane.position) lineChanged(state, lane.position.line);
+  if (lane.position) waitQueueChanged(state, lane.position.waitQueue);
   // This step's attempt may hold the key that the lane waits for.
   else rouse(state, [lane]);
 }
@@ -184,23 +187,23 @@ export function setReserved(state: State, lane: Lane, charges: readonly Charge[]
   reserve(state, charges, 1);
   reserve(state, lane.reserved, -1);
   lane.reserved = charges;
-  lane.position?.line.reserving?.delete(lane);
+  lane.position?.waitQueue.reserving?.delete(lane);
 }
 
 // ── positions ───────────────────────────────────────────────────────────────────────────────
 
-export function enterLine(state: State, lane: Lane, charge: Charge): void {
+export function enterWaitQueue(state: State, lane: Lane, charge: Charge): void {
   unplace(state, lane);
-  const line = lineOf(state, bucketId(charge));
-  const turns = (line.turns ??= new Map<string, number>());
-  const after = Math.max(line.serving, turns.get(lane.tenant) ?? 0);
+  const waitQueue = waitQueueOf(state, bucketId(charge));
+  const turns = (waitQueue.turns ??= new Map<string, number>());
+  const after = Math.max(waitQueue.serving, turns.get(lane.tenant) ?? 0);
   const turn = after + Math.max(1, charge.cost);
   turns.set(lane.tenant, turn);
-  lane.position = { lane, line, after, turn, arrival: state.waiters.arrivals++ };
-  if (lane.reserved.length > 0) (line.reserving ??= new Set()).add(lane);
-  (line.positions ??= new Heap([], isBefore)).push(lane.position);
-  line.size++;
-  state.waiters.dueLines.add(line);
+  lane.position = { lane, waitQueue, after, turn, arrival: state.waiters.arrivals++ };
+  if (lane.reserved.length > 0) (waitQueue.reserving ??= new Set()).add(lane);
+  (waitQueue.positions ??= new Heap([], isBefore)).push(lane.position);
+  waitQueue.size++;
+  state.waiters.dueWaitQueues.add(waitQueue);
 }
 
 function isBefore(a: Position, b: Position): boolean {
@@ -208,17 +211,17 @@ function isBefore(a: Position, b: Position): boolean {
   return a.turn === b.turn ? a.arrival < b.arrival : a.turn < b.turn;
 }
 
-export function firstLane({ positions }: Line): Lane | undefined {
+export function firstLane({ positions }: LimitWaitQueue): Lane | undefined {
   while (positions?.first && positions.first.lane.position !== positions.first) positions.pop();
   return positions?.first?.lane;
 }
 
-/** Call this when the first lane of a line has had its turn. */
+/** Call this when the first lane of a wait queue has had its turn. */
 export function noteTurn({ position, tenant }: Lane): void {
   if (!position) return;
-  const { line, turn } = position;
-  line.serving = Math.max(line.serving, turn);
-  if (line.turns?.get(tenant) === turn) line.turns.delete(tenant);
+  const { waitQueue, turn } = position;
+  waitQueue.serving = Math.max(waitQueue.serving, turn);
+  if (waitQueue.turns?.get(tenant) === turn) waitQueue.turns.delete(tenant);
 }
 
 export function rest(state: State, lane: Lane, among: Set<Lane>): void {
@@ -255,15 +258,15 @@ function unplace(state: State, lane: Lane): void {
   lane.restsIn?.delete(lane);
   lane.position = lane.restsIn = undefined;
   if (!position) return;
-  const { line, after, turn } = position;
+  const { waitQueue, after, turn } = position;
   // A tenant is not charged for a turn that it has not had.
-  if (line.turns?.get(lane.tenant) === turn) {
-    if (after > line.serving) line.turns.set(lane.tenant, after);
-    else line.turns.delete(lane.tenant);
+  if (waitQueue.turns?.get(lane.tenant) === turn) {
+    if (after > waitQueue.serving) waitQueue.turns.set(lane.tenant, after);
+    else waitQueue.turns.delete(lane.tenant);
   }
-  line.reserving?.delete(lane);
-  line.size--;
-  lineChanged(state, line);
+  waitQueue.reserving?.delete(lane);
+  waitQueue.size--;
+  waitQueueChanged(state, waitQueue);
 }
 
 // ── invitations ──────────────────────────────────────────────────────────────────────────

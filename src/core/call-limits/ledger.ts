@@ -161,7 +161,7 @@ export interface InputFieldsRead {
 
 // ── who waits ────────────────────────────────────────────────────────────────────────────
 
-/** `Jobs` is `JobLine`, which this file cannot import. */
+/** `Jobs` is `WaitQueue`, which this file cannot import. */
 export interface Waiters<Jobs> {
   readonly lanes: Map<string, Lane<Jobs>>;
   /** The lane of each job that is set aside, and by its ticket that of each step's wait. */
@@ -173,10 +173,10 @@ export interface Waiters<Jobs> {
   /** The number of waiting steps, by the name of a limit. */
   readonly stepCounts: Map<string, number>;
   /** By `bucketId`. */
-  readonly lines: Map<string, Line<Jobs>>;
-  /** The lanes that are in no line, and the lines whose first lane may be able to move. */
+  readonly waitQueues: Map<string, LimitWaitQueue<Jobs>>;
+  /** The lanes that are in no wait queue, and the wait queues whose first lane may be able to move. */
   readonly dueLanes: Set<Lane<Jobs>>;
-  readonly dueLines: Set<Line<Jobs>>;
+  readonly dueWaitQueues: Set<LimitWaitQueue<Jobs>>;
   /** The lanes that wait for a concurrency key, and the invited jobs under each key. */
   readonly behindKeys: Map<string, Set<Lane<Jobs>>>;
   readonly invitedUnder: Map<string, number>;
@@ -205,13 +205,13 @@ export interface Lane<Jobs> {
   position: Position<Jobs> | undefined;
   /** The set in `behindKeys` or `stalled` that it is in. */
   restsIn: Set<Lane<Jobs>> | undefined;
-  /** How often its first member has lost its turn in one line to another limit, and what it has reserved since. */
+  /** How often its first member has lost its turn in one wait queue to another limit, and what it has reserved since. */
   moves: number;
   reserved: readonly Charge[];
 }
 
 /** The lanes that wait for one bucket, and what is reserved in it. */
-export interface Line<Jobs> {
+export interface LimitWaitQueue<Jobs> {
   readonly id: string;
   /** A position is stale unless its lane still has it. */
   positions: Heap<Position<Jobs>> | undefined;
@@ -228,7 +228,7 @@ export interface Line<Jobs> {
 
 export interface Position<Jobs> {
   readonly lane: Lane<Jobs>;
-  readonly line: Line<Jobs>;
+  readonly waitQueue: LimitWaitQueue<Jobs>;
   /** The tenant's previous turn, and this one. */
   readonly after: number;
   readonly turn: number;
@@ -252,9 +252,9 @@ export function createWaiters<Jobs>(): Waiters<Jobs> {
     taskOfJob: new Map(),
     taskOfStep: new Map(),
     stepCounts: new Map(),
-    lines: new Map(),
+    waitQueues: new Map(),
     dueLanes: new Set(),
-    dueLines: new Set(),
+    dueWaitQueues: new Set(),
     behindKeys: new Map(),
     invitedUnder: new Map(),
     stalled: new Map(),

@@ -1,7 +1,7 @@
-// Decides whose turn it is under limits (S20). The first member of a line's first lane is invited once all its limits have
+// Decides whose turn it is under limits (S20). The first member of a wait queue's first lane is invited once all its limits have
 // room: a job returns to placement, and a step's wait ends. Room stays reserved until it arrives, but is taken only then.
 //
-// - A lane that lacks another limit at its turn moves to that line and keeps nothing, so a full tenant never blocks a shared limit.
+// - A lane that lacks another limit at its turn moves to that wait queue and keeps nothing, so a full tenant never blocks a shared limit.
 // - Two busy limits might never have room at once. So a lane that has moved twice reserves the limits before the one that
 //   it waits for. All lanes use the same order, which rules out a deadlock. In a long wait, only one lane keeps its reservation.
 // - A suspended step also waits for the limits that its task takes when it resumes, so no room is kept for one that cannot come.
@@ -12,7 +12,7 @@ import { taskState } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
 import { peekFirstReady, stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { peekFront } from "../job-line.ts";
+import { peekFront } from "../wait-queue.ts";
 import { unhideJob } from "../open-jobs.ts";
 import { isPacked, isStopping, wholeJob } from "../packing/scanned.ts";
 import { unpackLimit } from "../packing/spill.ts";
@@ -28,7 +28,7 @@ import type { Turn } from "../turn.ts";
 import { byScope, usesOf } from "./charges.ts";
 import { declare, sourceOfDefinition } from "./declarations.ts";
 import * as lanes from "./lanes.ts";
-import type { Lane, Line } from "./lanes.ts";
+import type { Lane, LimitWaitQueue } from "./lanes.ts";
 import { bucketId, splitBucketId, taskKey, type Charge } from "./ledger.ts";
 import { costFaultOf, failIfTooCostly } from "./starts.ts";
 import { declaredCharges } from "./take.ts";
@@ -47,7 +47,7 @@ interface Head {
 }
 
 export function hasDueWaiters({ waiters }: State): boolean {
-  return waiters.dueLanes.size + waiters.dueLines.size > 0;
+  return waiters.dueLanes.size + waiters.dueWaitQueues.size > 0;
 }
 
 /** Called before placement. */
@@ -59,24 +59,24 @@ export function serveWaiters(turn: Turn): void {
   if (!hasDueWaiters(turn.state)) return;
   const unpackedMax = unpackLimit(packing);
   for (let left = lanesPerTurn; left > 0 && packing.unpackedBytes <= unpackedMax; left--) {
-    // Every lane must be in its line before any is served, or it would lose its turn.
+    // Every lane must be in its wait queue before any is served, or it would lose its turn.
     const [lane] = waiters.dueLanes;
-    const [line] = lane ? [] : waiters.dueLines;
+    const [waitQueue] = lane ? [] : waiters.dueWaitQueues;
     if (lane) move(turn, lane, undefined);
-    else if (line) serveLine(turn, line);
+    else if (waitQueue) serveWaitQueue(turn, waitQueue);
     else break;
   }
 }
 
-function serveLine(turn: Turn, line: Line): void {
-  turn.state.waiters.dueLines.delete(line);
-  const lane = lanes.firstLane(line);
-  if (lane) move(turn, lane, line);
-  else lanes.lineChanged(turn.state, line);
+function serveWaitQueue(turn: Turn, waitQueue: LimitWaitQueue): void {
+  turn.state.waiters.dueWaitQueues.delete(waitQueue);
+  const lane = lanes.firstLane(waitQueue);
+  if (lane) move(turn, lane, waitQueue);
+  else lanes.waitQueueChanged(turn.state, waitQueue);
 }
 
-/** `from` is the line whose first lane this is. Without it, the lane only finds its line. */
-function move(turn: Turn, lane: Lane, from: Line | undefined): void {
+/** `from` is the wait queue whose first lane this is. Without it, the lane only finds its wait queue. */
+function move(turn: Turn, lane: Lane, from: LimitWaitQueue | undefined): void {
   const { state, time } = turn;
   const head = headOf(turn, lane);
   if (divert(turn, lane, head)) return;
@@ -98,16 +98,16 @@ function move(turn: Turn, lane: Lane, from: Line | undefined): void {
   if (from) lanes.noteTurn(lane);
   if (from && ++lane.moves >= movesBeforeReserving)
     lanes.setReserved(state, lane, charges.slice(0, at));
-  lanes.enterLine(state, lane, present(blocker ?? charges.at(-1), "a charge"));
+  lanes.enterWaitQueue(state, lane, present(blocker ?? charges.at(-1), "a charge"));
 }
 
-/** A pause or a used-up rate may last for hours, in which the line's reservations would keep other limits idle. */
-function keepWaiting({ state, time }: Turn, line: Line, until: number): void {
-  lanes.serveAgainAt(state, line, until);
-  const isPaused = (state.ledger.buckets.get(line.id)?.pausedUntil ?? 0) > time;
+/** A pause or a used-up rate may last for hours, in which the wait queue's reservations would keep other limits idle. */
+function keepWaiting({ state, time }: Turn, waitQueue: LimitWaitQueue, until: number): void {
+  lanes.serveAgainAt(state, waitQueue, until);
+  const isPaused = (state.ledger.buckets.get(waitQueue.id)?.pausedUntil ?? 0) > time;
   const isLong = until < Infinity && until - time > limits.limitInvitationMs;
-  if (!line.reserving || !(isPaused || isLong)) return;
-  for (const lane of [...line.reserving].slice(isPaused ? 0 : 1))
+  if (!waitQueue.reserving || !(isPaused || isLong)) return;
+  for (const lane of [...waitQueue.reserving].slice(isPaused ? 0 : 1))
     lanes.setReserved(state, lane, []);
 }
 
@@ -210,7 +210,9 @@ function canCome(state: State, { job, task }: Head): boolean {
   const { concurrency } = job.spec;
   if (!concurrency || isRunning(job, task)) return true;
   if (state.waiters.invited.has(taskKey(job.number, -1))) return true;
-  const ready = state.keyLines.get(concurrency.key)?.find(({ own }) => own.key === keyOfClass(job));
+  const ready = state.keyWaitQueues
+    .get(concurrency.key)
+    ?.find(({ own }) => own.key === keyOfClass(job));
   return hasRoomUnderKey(state, job) && keyLimitRoom(state, job) > (ready?.size ?? 0);
 }
 
@@ -218,7 +220,7 @@ function isRunning(job: ScannedJob, task: number): boolean {
   return !isPacked(job) && stateOf(job.tasks, task) === taskState.assigned;
 }
 
-/** The task lines up for its concurrency key without any room, and its step is first in its lane when it asks again. */
+/** The task queues for its concurrency key without any room, and its step is first in its lane when it asks again. */
 function wakeBehindKey(turn: Turn, lane: Lane, head: Head): void {
   if (!lane.isKeyed) return passToKeyedLane(turn.state, head);
   const key = keyOf(head.job);
@@ -276,10 +278,10 @@ function review(turn: Turn): void {
   }
   // Only a step's own code has its declaration, so one waiting step of each limit asks again.
   const unasked = new Set(waiters.stepCounts.keys());
-  for (const line of [...waiters.lines.values()]) {
-    waiters.dueLines.add(line);
-    const lane = unasked.size > 0 ? lanes.firstLane(line) : undefined;
-    if (lane?.classKey === "" && unasked.delete(splitBucketId(line.id).limit))
+  for (const waitQueue of [...waiters.waitQueues.values()]) {
+    waiters.dueWaitQueues.add(waitQueue);
+    const lane = unasked.size > 0 ? lanes.firstLane(waitQueue) : undefined;
+    if (lane?.classKey === "" && unasked.delete(splitBucketId(waitQueue.id).limit))
       dismiss(turn, headOf(turn, lane));
   }
 }

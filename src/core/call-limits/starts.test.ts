@@ -138,7 +138,7 @@ describe("a rate", () => {
       );
     }
     cluster.wait(2_000);
-    expect(cluster.state.ledger.buckets.size + cluster.state.waiters.lines.size).toBe(0);
+    expect(cluster.state.ledger.buckets.size + cluster.state.waiters.waitQueues.size).toBe(0);
   });
 
   test("counts a call until one period after it was sent, however late that is", () => {
@@ -219,7 +219,9 @@ test("a tenant loses no turn for a job that is cancelled while it waits, and is 
   const [holder = 0] = cluster.addMany(5, { tenant: "a", ...using(one) });
   for (const tenant of "bbbbbcd")
     cluster.cancel(cluster.job(cluster.add({ tenant, ...using(one) })));
-  expect([...cluster.state.waiters.lines.values()].map(({ turns }) => turns?.size)).toEqual([1]);
+  expect([...cluster.state.waiters.waitQueues.values()].map(({ turns }) => turns?.size)).toEqual([
+    1,
+  ]);
   const next = cluster.add({ tenant: "b", ...using(one) });
   cluster.finish(holder);
   cluster.finish(...cluster.running);

@@ -8,7 +8,7 @@ import { costFault } from "../../protocol/model/call-limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
 import { firstReady } from "../columns.ts";
-import { peekFront } from "../job-line.ts";
+import { peekFront } from "../wait-queue.ts";
 import { sweep } from "../jobs/stop.ts";
 import { hideJob } from "../open-jobs.ts";
 import { isPacked } from "../packing/scanned.ts";
@@ -24,7 +24,7 @@ const looksPerJob = 20;
 
 /**
  * Call this when a worker has room for the task. Returns false if the job must wait. It has then left the class's open
- * line, together with the jobs directly behind it that must wait too.
+ * wait queue, together with the jobs directly behind it that must wait too.
  */
 export function admit(
   turn: Turn,

@@ -34,11 +34,11 @@ export function isNearFront({ waiters }: State, { ticket, charges }: LimitWait):
 
 /** Whether any call waits for a concurrency that one of the job's attempts holds. */
 export function isHoldAwaited({ ledger, waiters }: State, job: Job): boolean {
-  if (waiters.lines.size === 0) return false;
+  if (waiters.waitQueues.size === 0) return false;
   // A large job is not worth a search.
   if (job.tasks.count > 1) return ledger.holds.size > 0;
   const holds = ledger.holds.get(taskKey(job.number, 0))?.values() ?? [];
   return [...holds].some(({ charges }) =>
-    charges.some((one) => waiters.lines.get(bucketId(one))?.size),
+    charges.some((one) => waiters.waitQueues.get(bucketId(one))?.size),
   );
 }

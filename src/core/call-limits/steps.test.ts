@@ -14,7 +14,7 @@ const one = { limit: { name: "one", concurrency: 1 } };
 const tokens = (cost: number) => ({ limit: perSecond("tokens", 100), cost });
 
 /** The first job holds the limit, and the others are suspended behind it. */
-function lineUp(count: number) {
+function queueUp(count: number) {
   const cluster = new LimitCluster();
   const [holder = 0, ...others] = Array.from({ length: count + 1 }, () => {
     const job = cluster.add({});
@@ -38,7 +38,7 @@ test("a step shares a limit with tasks, and a repeated request takes it once", (
 });
 
 test("suspended steps wake one at a time and in order, also from a snapshot", () => {
-  const { cluster, holder, others } = lineUp(3);
+  const { cluster, holder, others } = queueUp(3);
   cluster.reload();
   expect(cluster.why(cluster.job(others[2] ?? 0))).toBe(
     'Its step "call" is waiting for limit one. Limit one has reached its concurrency of 1.',
@@ -50,18 +50,20 @@ test("suspended steps wake one at a time and in order, also from a snapshot", ()
     cluster.finish(job);
   }
   const { ledger, waiters } = cluster.state;
-  expect(ledger.buckets.size + ledger.holds.size + waiters.lanes.size + waiters.lines.size).toBe(0);
+  expect(
+    ledger.buckets.size + ledger.holds.size + waiters.lanes.size + waiters.waitQueues.size,
+  ).toBe(0);
 });
 
 test("a newcomer cannot take the room of a step that is on its way", () => {
-  const { cluster, holder, others } = lineUp(1);
+  const { cluster, holder, others } = queueUp(1);
   cluster.release(holder, "call");
   expect(cluster.take(holder, "again", one)).toBe("limit");
   expect(cluster.take(others[0] ?? 0, "call", one)).toBe("granted");
 });
 
 test("room is not kept for a woken task that finds no worker", () => {
-  const { cluster, holder, others } = lineUp(1);
+  const { cluster, holder, others } = queueUp(1);
   const busy = cluster.add({});
   cluster.resting = new Set([1]);
   cluster.release(holder, "call");
@@ -74,7 +76,7 @@ test("room is not kept for a woken task that finds no worker", () => {
 });
 
 test("a cancelled waiter passes its turn on, and a cancelled holder only when it has ended", () => {
-  const { cluster, holder, others } = lineUp(2);
+  const { cluster, holder, others } = queueUp(2);
   cluster.cancel(cluster.job(others[0] ?? 0));
   cluster.cancel(cluster.job(holder));
   expect(cluster.states(...others)).toBe("Cb");
@@ -83,7 +85,7 @@ test("a cancelled waiter passes its turn on, and a cancelled holder only when it
 });
 
 test("a step that is recorded without its limits stops waiting for them", () => {
-  const { cluster } = lineUp(0);
+  const { cluster } = queueUp(0);
   const job = cluster.add({});
   cluster.take(job, "call", one);
   cluster.record(cluster.job(job), { type: "value", name: "call", value: "1" });
@@ -156,13 +158,13 @@ describe("a suspended step whose task cannot resume keeps the limit from no othe
       expect(cluster.take(job, "call", one)).toBe("granted");
       cluster.finish(job);
     }
-    const { lanes, lines, invitations } = cluster.state.waiters;
-    expect(lanes.size + lines.size + invitations.size).toBe(0);
+    const { lanes, waitQueues, invitations } = cluster.state.waiters;
+    expect(lanes.size + waitQueues.size + invitations.size).toBe(0);
   });
 });
 
 test("steps that wait behind a concurrency key continue if the jobs before them are cancelled", () => {
-  const { cluster, holder } = lineUp(0);
+  const { cluster, holder } = queueUp(0);
   const keyed = { concurrency: { key: "k", limit: 1 } };
   const waiting = Array.from({ length: 4 }, () => {
     const job = cluster.add(keyed);

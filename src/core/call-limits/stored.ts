@@ -62,21 +62,21 @@ export function armLedger(state: State): void {
     bucket.isWatched = false;
     watchBucket(state, id, bucket);
   }
-  for (const line of waiters.lines.values()) {
-    line.timerAt = Infinity;
-    waiters.dueLines.add(line);
+  for (const waitQueue of waiters.waitQueues.values()) {
+    waitQueue.timerAt = Infinity;
+    waiters.dueWaitQueues.add(waitQueue);
   }
 }
 
 export function fireLimit(turn: Turn, { of, id, at }: LimitTimer): void {
   const { state, time } = turn;
   const { ledger, waiters } = state;
-  const line = of === "line" && waiters.lines.get(id);
+  const waitQueue = of === "waitQueue" && waiters.waitQueues.get(id);
   const bucket = of === "bucket" && ledger.buckets.get(id);
   if (of === "invitations" && at >= waiters.checkAt) waiters.checkAt = Infinity;
-  if (line && at >= line.timerAt) {
-    line.timerAt = Infinity;
-    waiters.dueLines.add(line);
+  if (waitQueue && at >= waitQueue.timerAt) {
+    waitQueue.timerAt = Infinity;
+    waiters.dueWaitQueues.add(waitQueue);
   }
   if (!bucket) return;
   bucket.isWatched = false;

@@ -5,7 +5,7 @@ import type { Job, ScannedJob } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { chargesOfStart, usesOf } from "./charges.ts";
 import { declare, sourceOfTask } from "./declarations.ts";
-import { allowedAt, endInvitations, lineOf, serveAgainAt } from "./lanes.ts";
+import { allowedAt, endInvitations, waitQueueOf, serveAgainAt } from "./lanes.ts";
 import { bucketId, type Charge } from "./ledger.ts";
 
 /** The charges that the task or its batch waits for, after its limits have been offered to the ledger. */
@@ -22,7 +22,7 @@ export function fitsLimits(turn: Turn, charges: readonly Charge[]): boolean {
   for (const charge of charges) {
     const at = allowedAt(state, charge);
     if (at <= time) continue;
-    if (at < Infinity) serveAgainAt(state, lineOf(state, bucketId(charge)), at);
+    if (at < Infinity) serveAgainAt(state, waitQueueOf(state, bucketId(charge)), at);
     return false;
   }
   return true;

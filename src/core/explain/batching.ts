@@ -2,23 +2,23 @@
 
 import { taskState } from "../../protocol/model.ts";
 import { count, plural, timeLeft } from "../../text/format.ts";
-import { isDue, lineOf, settingsOf } from "../batching/lines.ts";
+import { isDue, waitQueueOf, settingsOf } from "../batching/wait-queues.ts";
 import { isOnWorker, memberOf } from "../batching/members.ts";
 import { stateOf } from "../columns.ts";
-import type { BatchLine, Job, State } from "../state.ts";
+import type { BatchWaitQueue, Job, State } from "../state.ts";
 
-/** The line of a ready job, unless a batch may start from it. */
-export function fillingLineOf(state: State, job: Job): BatchLine | undefined {
-  const line = job.spec.batch && lineOf(state, job);
-  return line && !isDue(state, line) ? line : undefined;
+/** The wait queue of a ready job, unless a batch may start from it. */
+export function fillingWaitQueueOf(state: State, job: Job): BatchWaitQueue | undefined {
+  const waitQueue = job.spec.batch && waitQueueOf(state, job);
+  return waitQueue && !isDue(state, waitQueue) ? waitQueue : undefined;
 }
 
 /** For a ready task. */
 export function fillingText(state: State, job: Job, time: number): string | undefined {
-  const line = fillingLineOf(state, job);
-  if (!line) return undefined;
-  const has = `${count(line.ready)} of ${plural(settingsOf(state, job).size, "input")}`;
-  return `It is waiting for its batch to fill, which has ${has} and starts in ${timeLeft(Math.max(0, line.dueAt - time))} at the latest.`;
+  const waitQueue = fillingWaitQueueOf(state, job);
+  if (!waitQueue) return undefined;
+  const has = `${count(waitQueue.ready)} of ${plural(settingsOf(state, job).size, "input")}`;
+  return `It is waiting for its batch to fill, which has ${has} and starts in ${timeLeft(Math.max(0, waitQueue.dueAt - time))} at the latest.`;
 }
 
 export function batchText(state: State, job: Job, task: number): string | undefined {

@@ -19,7 +19,7 @@ import {
 } from "../placement/filters.ts";
 import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
-import type { InLine } from "./in-line.ts";
+import type { TasksAhead } from "./tasks-ahead.ts";
 import type { Permits } from "../../protocol/apps/permits.ts";
 import { hostingApp, permitsOf } from "../hosted/permits.ts";
 
@@ -64,7 +64,7 @@ type UnhealthyWorkers = ReadonlyMap<number, string>;
 export function smallestChange(
   state: State,
   job: Job,
-  line: InLine,
+  ahead: TasksAhead,
   unhealthy: UnhealthyWorkers,
 ): readonly Change[] {
   // No change helps until other attempts with the same concurrency key have ended.
@@ -84,11 +84,11 @@ export function smallestChange(
   if (able.length === 0) return [...steps, changeOfWorkers(state, job, all, unhealthy)];
   if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;
   const ordinary = able.filter(({ worker }) => !worker.hosted);
-  if (ordinary.length === 0) return changeOfPermits(job, able, line);
-  const limit = changeOfLimit(job, ordinary, line);
+  if (ordinary.length === 0) return changeOfPermits(job, able, ahead);
+  const limit = changeOfLimit(job, ordinary, ahead);
   if (limit) return [limit];
   // Other tasks are in the way. An extra worker helps immediately only if this task is next.
-  return line.tasks > 0 ? [] : [{ kind: "worker", ...needsOf(job) }];
+  return ahead.tasks > 0 ? [] : [{ kind: "worker", ...needsOf(job) }];
 }
 
 /** A worker, and the names of the filters that keep the task off it. */
@@ -117,29 +117,29 @@ function drains({ state }: Worker): boolean {
 }
 
 /** The change that helps if only hosted workers could run the task. Nothing but time helps behind a suspect. */
-function changeOfPermits(job: Job, able: readonly Refused[], line: InLine): Change[] {
+function changeOfPermits(job: Job, able: readonly Refused[], ahead: TasksAhead): Change[] {
   const { hosted, info } = able.find(({ by }) => by.join() === "places")?.worker ?? {};
   if (!hosted || !info?.app) return [];
   const { of, name, key, limit } = permitsOf(hosted, job);
   const to = (hosted.taken.get(key) ?? 0) + 1;
   // With tasks ahead of it, waiting is enough unless none of them can start.
-  const helps = (limit === 0 || line.tasks === 0) && to <= limits.placesMax;
+  const helps = (limit === 0 || ahead.tasks === 0) && to <= limits.placesMax;
   return helps ? [{ kind: "concurrency", app: info.app.name, of, name, to }] : [];
 }
 
 /** The change that helps if the workers have the amounts, and only a limit of processes holds the task back. */
-function changeOfLimit(job: Job, able: readonly Refused[], line: InLine): Change | undefined {
+function changeOfLimit(job: Job, able: readonly Refused[], ahead: TasksAhead): Change | undefined {
   const limited = able.find(({ by }) => by.length === 1 && by[0] === "slots")?.worker;
   if (limited) {
     if (isShortOfFiles(limited)) return { kind: "openFiles", worker: limited.info.id };
-    const wanted = Math.ceil((limited.aheadCount + line.tasks + 1) / perSlotOf(job));
+    const wanted = Math.ceil((limited.aheadCount + ahead.tasks + 1) / perSlotOf(job));
     const more = fitByAmounts(limited, job.amounts, wanted);
     const to = Math.min(limits.slotsMax, limited.slotsUsed + more);
     return to > limited.slotsMax ? { kind: "slotsMax", worker: limited.info.id, to } : undefined;
   }
   const [first] = able;
   if (!first || !able.every(({ by }) => by.includes("asleep"))) return undefined;
-  const alike = line.before.filter((one) => one.job.apartKey === job.apartKey);
+  const alike = ahead.before.filter((one) => one.job.apartKey === job.apartKey);
   const waiting = alike.reduce((sum, { tasks }) => sum + tasks, 1);
   const count = Math.ceil(waiting / asleepMaxOn(job, first.worker));
   const { amounts, labels } = needsOf(job);

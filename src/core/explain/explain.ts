@@ -29,7 +29,7 @@ import { rateSentences } from "./rates.ts";
 import { partitionGuardText } from "./silence.ts";
 import { stoppedText } from "./stopped.ts";
 import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
-import { orderText } from "./in-line.ts";
+import { orderText } from "./tasks-ahead.ts";
 import { keyPauseText, retryLaterText } from "./retry-later.ts";
 import { followsAsUnkeyed } from "../settling/successors.ts";
 import { hasUnlimitedAttempts, policyOf } from "../apps/policy.ts";
@@ -371,7 +371,7 @@ function ready(state: State, job: Job, task: number, time: number, said: WorkerF
   for (const text of [heldBackText(state, job), lacking]) {
     if (text !== undefined) reasons.push(reason("gang", text));
   }
-  // Room for one of its tasks does not make a gang the next in line, and a limit has an order of its own.
+  // Room for one of its tasks does not make a gang the next to start, and a limit has an order of its own.
   const isNext = !reasons.some(
     ({ rule }) => rule === "gang" || rule === "limit" || rule === "batch",
   );

@@ -34,14 +34,14 @@ const startMs = 5_000;
 type RunTimes = ReadonlyMap<string, number>;
 
 /** The forecast for a ready task that is waiting only for other tasks. */
-export function forecast(state: State, job: Job, { line, suitable, time }: Situation): Forecast {
+export function forecast(state: State, job: Job, { ahead, suitable, time }: Situation): Forecast {
   const own = classFor(state, job);
   const takers = suitable.filter((worker) => isEligible(state, job, own, worker));
   if (takers.length === 0 || roomBesideGang(state, job) === 0)
     return heldBack(state, job, suitable);
   if (waitsAsSuspect(job)) return { ms: null, text: "No estimate: suspects run one at a time." };
   const isLimited = fullLimitsOf(state, job).length > 0;
-  if (line.tasks === 0 && !isLimited && takers.some((worker) => hasRoom(worker, job))) {
+  if (ahead.tasks === 0 && !isLimited && takers.some((worker) => hasRoom(worker, job))) {
     return { ms: 0, text: "It will start immediately." };
   }
   const all = takers.reduce((sum, worker) => sum + capacityOf(worker, job), 0);
@@ -49,7 +49,7 @@ export function forecast(state: State, job: Job, { line, suitable, time }: Situa
   const known = runTimes(state, takers);
   const usual = meanMicros(job, known);
   let work = 0;
-  for (const { job: other, tasks } of line.before) {
+  for (const { job: other, tasks } of ahead.before) {
     const mean = meanMicros(other, known) ?? usual;
     if (mean === undefined) return unmeasured(job);
     work += mean * tasks;
@@ -70,7 +70,9 @@ export function forecast(state: State, job: Job, { line, suitable, time }: Situa
   const share = isHosted ? { own: 1, all: 1 } : shareOf(state, job);
   const ms = Math.ceil((work * share.all) / (slots * share.own) / 1_000);
   const first =
-    line.tasks === 0 ? "no tasks queued ahead of it" : `${plural(line.tasks, "task")} ahead of it`;
+    ahead.tasks === 0
+      ? "no tasks queued ahead of it"
+      : `${plural(ahead.tasks, "task")} ahead of it`;
   const others = share.all > share.own ? `, ${share.own} of ${share.all} shares` : "";
   return {
     ms,

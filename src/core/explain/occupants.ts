@@ -7,7 +7,7 @@ import { isAsleep } from "../flows/families.ts";
 import { competeOn } from "../hosted/permits.ts";
 import { tasksOn } from "../on-worker.ts";
 import type { Job, State, Worker } from "../state.ts";
-import type { InLine } from "./in-line.ts";
+import type { TasksAhead } from "./tasks-ahead.ts";
 
 export interface Occupant {
   readonly job: Job;
@@ -16,7 +16,7 @@ export interface Occupant {
 }
 
 export interface Situation {
-  readonly line: InLine;
+  readonly ahead: TasksAhead;
   readonly suitable: readonly Worker[];
   readonly time: number;
 }

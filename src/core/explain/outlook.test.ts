@@ -23,7 +23,7 @@ describe("what goes before a task", () => {
     cluster.submit({ tasks: 5, spec: { priority: 9 } });
     const job = cluster.submit({ tasks: 4 });
     cluster.submit({ tasks: 7 });
-    expect(look(cluster, job, 3).line).toMatchObject({ tasks: 2 + 5 + 3, jobs: 2 });
+    expect(look(cluster, job, 3).ahead).toMatchObject({ tasks: 2 + 5 + 3, jobs: 2 });
   });
 
   it("leaves out what wants other workers, and other queues", () => {
@@ -33,7 +33,7 @@ describe("what goes before a task", () => {
     cluster.submit({ tasks: 5, spec: { needs: needs(8_000) } });
     cluster.submit({ tasks: 5, spec: { queue: "other" } });
     const job = cluster.submit();
-    expect(look(cluster, job).line).toMatchObject({ tasks: 2, jobs: 1 });
+    expect(look(cluster, job).ahead).toMatchObject({ tasks: 2, jobs: 1 });
   });
 });
 
@@ -125,7 +125,7 @@ describe("the forecast", () => {
     expect(look(cluster, job, 1).forecast?.text).toContain("run time is unknown");
   });
 
-  it("looks at each job of a long line a few times only", () => {
+  it("reads each job of a long wait queue only a few times", () => {
     const cluster = new Cluster();
     const worker = cluster.worker("w");
     const first = cluster.submit({ tasks: 2 });

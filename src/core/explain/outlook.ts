@@ -4,7 +4,7 @@
 import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
-import { fillingLineOf } from "./batching.ts";
+import { fillingWaitQueueOf } from "./batching.ts";
 import { isHeld } from "../flows/held.ts";
 import { isParked } from "../parking/parking.ts";
 import { isRefusedByAll } from "../parking/trials.ts";
@@ -14,7 +14,7 @@ import { smallestChange, type Change } from "./change.ts";
 import type { WorkerFacts } from "./explain.ts";
 import { forecast, forecastIn, type Forecast } from "./forecast.ts";
 import { gangChange } from "./gangs.ts";
-import { inLine, type InLine } from "./in-line.ts";
+import { tasksAhead, type TasksAhead } from "./tasks-ahead.ts";
 import { isOvertaken } from "./occupants.ts";
 import { rateForecast } from "./rates.ts";
 import { waitLeft } from "./wait-left.ts";
@@ -27,14 +27,14 @@ import { blockersOf } from "./call-limits.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
-  readonly line: InLine | null;
+  readonly ahead: TasksAhead | null;
   /** Null if there is no basis for one, as when the task waits for another job. */
   readonly forecast: Forecast | null;
   /** The steps to take, all of which are needed. Empty if waiting is enough. */
   readonly change: readonly Change[];
 }
 
-const nothing: Outlook = { line: null, forecast: null, change: [] };
+const nothing: Outlook = { ahead: null, forecast: null, change: [] };
 
 export function outlook(
   state: State,
@@ -67,26 +67,26 @@ export function outlook(
   );
   // More workers would not help, and the order under a limit depends on calls that have not been made yet.
   if (takers.length > 0 && blockersOf(state, job, task, time).length > 0) return nothing;
-  const line = inLine(state, job, task, takers);
-  const change = smallestChange(state, job, line, unhealthy);
+  const ahead = tasksAhead(state, job, task, takers);
+  const change = smallestChange(state, job, ahead, unhealthy);
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const held = paused || takers.length === 0;
-  if (held) return { line, change, forecast: null };
+  if (held) return { ahead, change, forecast: null };
   // The forecasts count one permit for each task that is ahead.
   if (job.spec.batch) {
-    const filling = fillingLineOf(state, job);
+    const filling = fillingWaitQueueOf(state, job);
     return {
-      line,
+      ahead,
       change,
       forecast: filling ? forecastIn(Math.max(0, filling.dueAt - time)) : null,
     };
   }
-  const situation = { line, suitable: takers, time };
+  const situation = { ahead, suitable: takers, time };
   if (isOvertaken(state, job, situation)) {
     const text = "No estimate: tasks with a higher priority keep overtaking it.";
-    return { line, change, forecast: { ms: null, text } };
+    return { ahead, change, forecast: { ms: null, text } };
   }
   const bySlots = forecast(state, job, situation);
-  const byRates = rateForecast(state, job, { line, time, bySlots });
-  return { line, change, forecast: pauseForecast(state, job, time, byRates) };
+  const byRates = rateForecast(state, job, { ahead, time, bySlots });
+  return { ahead, change, forecast: pauseForecast(state, job, time, byRates) };
 }

@@ -8,7 +8,7 @@ import { keyPaceOf } from "../rates/rates.ts";
 import type { Job, ScannedJob, State } from "../state.ts";
 import type { Pace } from "../rates/pace-state.ts";
 import { type Forecast } from "./forecast.ts";
-import type { InLine } from "./in-line.ts";
+import type { TasksAhead } from "./tasks-ahead.ts";
 
 interface Limit {
   /** Such as `Queue "api" starts 100 tasks a minute`. */
@@ -30,11 +30,11 @@ export function rateSentences(state: State, job: Job, time: number): string[] {
 export function rateForecast(
   state: State,
   job: Job,
-  { line, time, bySlots }: { line: InLine; time: number; bySlots: Forecast },
+  { ahead, time, bySlots }: { ahead: TasksAhead; time: number; bySlots: Forecast },
 ): Forecast {
   let latest = bySlots;
   for (const { text, pace, counts } of limitsOf(state, job)) {
-    const before = line.before.reduce((sum, one) => sum + (counts(one.job) ? one.tasks : 0), 0);
+    const before = ahead.before.reduce((sum, one) => sum + (counts(one.job) ? one.tasks : 0), 0);
     const { count, perMs } = pace.rate;
     const ms = Math.max(0, nextStartAt(pace) - time) + Math.ceil((before * perMs) / count);
     if (ms <= (latest.ms ?? 0)) continue;

@@ -4,7 +4,7 @@
 import { keyLimitRoom, queueLimitRoom } from "../placement/filters.ts";
 import { holderAheadOf } from "../settling/key-sharing.ts";
 import type { Job, State } from "../state.ts";
-import { fillingLineOf } from "./batching.ts";
+import { fillingWaitQueueOf } from "./batching.ts";
 import { rateSentences } from "./rates.ts";
 
 type ReadyLimit =
@@ -27,5 +27,5 @@ export function readyLimitOf(state: State, job: Job): ReadyLimit | undefined {
   if (holderAheadOf(state, job)) return "heldKey";
   if (keyLimitRoom(state, job) === 0) return "keyLimit";
   if (rateSentences(state, job, state.time).length > 0) return "rate";
-  return fillingLineOf(state, job) && "batch";
+  return fillingWaitQueueOf(state, job) && "batch";
 }

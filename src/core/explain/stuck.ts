@@ -6,7 +6,7 @@ import type { Job, State, TaskClass } from "../state.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";
 import { isTooLarge, liveWorkers, roomEver } from "./gangs.ts";
-import { frontOf, jobsIn } from "../job-line.ts";
+import { frontOf, jobsIn } from "../wait-queue.ts";
 import { anyIsSelective, shapeAmong } from "../placement/takes.ts";
 import { blockingLoss } from "../lost-commits/exposure.ts";
 

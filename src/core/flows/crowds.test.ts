@@ -30,7 +30,7 @@ test.each([40, 400])("%i flows that wait for a week hold back no other task", (c
   cluster.wait(2 * limits.reserveAfterMs);
   const [first, second] = [cluster.submit(), cluster.submit()];
   expect(cluster.letters(first)).toBe("a");
-  expect(outlook(cluster.state, second, 0, cluster.time).line?.tasks).toBe(0);
+  expect(outlook(cluster.state, second, 0, cluster.time).ahead?.tasks).toBe(0);
   // Nor do they hold back another flow, or its child.
   expect(cluster.letters(cluster.child(first))).toBe("a");
 });

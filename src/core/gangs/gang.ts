@@ -10,7 +10,7 @@ import type { AttemptFacts, OutcomeItem } from "../../protocol/outcome-block.ts"
 export interface Gang {
   /** The latest round, or 0 before the first. */
   round: number;
-  /** When the gang was first ready, or -1. A restart does not send it to the back of the line. */
+  /** When the gang was first ready, or -1. A restart does not send it to the back of the wait queue. */
   since: number;
   /** For each rank of the round that runs, the host at which the other members reach it. */
   hosts: readonly string[];

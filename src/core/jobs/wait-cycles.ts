@@ -6,7 +6,7 @@
 
 import type { JobPhase } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
-import { frontOf } from "../job-line.ts";
+import { frontOf } from "../wait-queue.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { laggingHook } from "../memory-limits.ts";
 import { jobsAbove } from "../settling/settled.ts";
@@ -68,16 +68,16 @@ function heldUpBy(turn: Turn, sender: Job): Set<string> | undefined {
 /** The kinds of jobs that may come after this one, or need its key (F6) or an amount that it does not lend. */
 function* followersOf(state: State, job: Job): Generator<JobSettings> {
   const key = job.spec.concurrency?.key ?? "";
-  // Lines of blocked jobs may be very long, so they are not searched. One that stands still may wait for this job
+  // Wait queues of blocked jobs may be very long, so they are not searched. One that stands still may wait for this job
   // indirectly, behind a job that is like it, or behind one whose child needs its key.
-  const hasLine = job.dependents.size > 0 || (state.orderedKeys.get(key)?.size ?? 0) > 1;
+  const hasWaitQueue = job.dependents.size > 0 || (state.orderedKeys.get(key)?.size ?? 0) > 1;
   for (const kind of state.kinds.byNumber.values()) {
     const count = (phase: JobPhase) => jobsInPhase(kind, phase, false);
-    if (count("blocked") > 0 && (hasLine || count("ready") + count("running") === 0))
+    if (count("blocked") > 0 && (hasWaitQueue || count("ready") + count("running") === 0))
       yield kind.spec;
   }
-  for (const line of state.keyLines.get(key)?.values() ?? []) {
-    const front = frontOf(line);
+  for (const waitQueue of state.keyWaitQueues.get(key)?.values() ?? []) {
+    const front = frontOf(waitQueue);
     if (front) yield front.spec;
   }
   const kept = job.amounts.filter(([name]) => !isLendable(name));

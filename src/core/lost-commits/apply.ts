@@ -3,9 +3,9 @@
 import { limits } from "../../protocol/limits.ts";
 import { armTimers } from "../arm-timers.ts";
 import type { Effect } from "../effect.ts";
-import { joinLine, leaveLine } from "../batching/lines.ts";
+import { joinWaitQueue, leaveWaitQueue } from "../batching/wait-queues.ts";
 import { present } from "../invariants.ts";
-import { scanLine } from "../job-line.ts";
+import { scanWaitQueue } from "../wait-queue.ts";
 import { closeJob, openJob } from "../open-jobs.ts";
 import type { ScannedJob, State } from "../state.ts";
 import type { RecordedAlert } from "../alerts/alert.ts";
@@ -69,7 +69,7 @@ function setLosses(state: State, known: readonly CommitLoss[]): void {
     losses.known.some((loss) => holdsBack(loss, job));
   const changed = [...state.classes.values()].map((own) => {
     const numbers: number[] = [];
-    for (const job of scanLine(own)) if (isChanged(job)) numbers.push(job.number);
+    for (const job of scanWaitQueue(own)) if (isChanged(job)) numbers.push(job.number);
     return { own, numbers };
   });
   const visit = (change: typeof openJob, changeBatched: typeof openJob) => {
@@ -80,9 +80,9 @@ function setLosses(state: State, known: readonly CommitLoss[]): void {
       }
     }
   };
-  visit(closeJob, leaveLine);
+  visit(closeJob, leaveWaitQueue);
   losses.known = known;
-  visit(openJob, joinLine);
+  visit(openJob, joinWaitQueue);
   losses.needsReview = true;
 }
 

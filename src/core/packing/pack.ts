@@ -5,7 +5,7 @@
 import { keyOfClass } from "../classes.ts";
 import { isDormant } from "../columns.ts";
 import { bytesOfObjects } from "../footprint.ts";
-import { firstOf } from "../job-line.ts";
+import { firstOf } from "../wait-queue.ts";
 import type { Job, State } from "../state.ts";
 import { fitsOldRow } from "./packable.ts";
 import { packPage } from "./row-page.ts";

@@ -16,7 +16,7 @@ import { attemptOf, isTerminating } from "../columns.ts";
 import { readersOfResults } from "../data/free-results.ts";
 import { digest, digestOf, renewDigestMemory, type DigestMemory } from "../digest.ts";
 import { needs } from "../flows/flows.fixture.ts";
-import { numbersIn } from "../job-line.ts";
+import { numbersIn } from "../wait-queue.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { lossAt } from "../lost-commits/lost-commits.fixture.ts";
 import type { AnswerOf, Request } from "../machine.ts";
@@ -100,7 +100,7 @@ function orderOf(state: State) {
     const jobs = [[...numbersIn(own)], [...numbersIn(own.open)]];
     return [key, { shape, splitFrom, ready, headSince, reserved, jobs }] as const;
   });
-  const keys = [...state.orderedKeys].map(([key, line]) => [key, [...numbersIn(line)]] as const);
+  const keys = [...state.orderedKeys].map(([key, jobs]) => [key, [...numbersIn(jobs)]] as const);
   const { outstanding, unique, kinds } = state;
   const counts = structuredClone([outstanding, unique.size, kinds.byQueue, kinds.byTask]);
   return { classes: new Map(classes), keys: new Map(keys), counts, digest: digestOf(state) };

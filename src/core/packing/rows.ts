@@ -21,7 +21,7 @@ import { ByteReader, type ByteWriter } from "../../protocol/varint.ts";
 import { oneTask, dormantColumns } from "../columns.ts";
 import { withTicket } from "../digest.ts";
 import { present } from "../invariants.ts";
-import { hasJob } from "../job-line.ts";
+import { hasJob } from "../wait-queue.ts";
 import { decodeRow, makeDormant, restrict } from "../jobs/job-snapshot.ts";
 import { keysOf, kindNumbered } from "../jobs/kind-table.ts";
 import { noLabels, withRare } from "../jobs/kinds.ts";
@@ -179,7 +179,7 @@ export class Row implements PackedJob {
     return this.#keys().parentKey;
   }
 
-  /** Parents are set apart all at once. Their rows would have to be rewritten, so only their line says so. */
+  /** Parents are set apart all at once. Their rows would have to be rewritten, so only their wait queue records it. */
   get apartKey() {
     if (this.#has(traits.split)) return this.parentKey + this.#text("splitKey");
     if (this.phase !== "ready") return null;

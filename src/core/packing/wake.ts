@@ -8,19 +8,19 @@ import type { Turn } from "../turn.ts";
 import { isPacked } from "./scanned.ts";
 import { unpackLimit } from "./spill.ts";
 
-/** No more than a turn checks, so that a long line does not become objects faster than it becomes ready. */
+/** No more than a turn checks, so that a long wait queue does not become objects faster than it becomes ready. */
 const overduePerTurn = 100;
 
-/** While memory is short, the delays of packed jobs line up in `state.overdueDelays`, by queue and oldest first. */
+/** While memory is short, the delays of packed jobs wait in `state.overdueDelays`, by queue and oldest first. */
 export function endDelayAt(turn: Turn, timer: WakeTimer): void {
   const { jobs, overdueDelays } = turn.state;
   const job = jobs.peek(timer.job);
   if (!job || !isPacked(job)) return queueCheck(turn.state, timer);
   const { queue } = job.kind.spec;
   if (!overdueDelays.has(queue) && !isAboveDelayLimit(turn)) return queueCheck(turn.state, timer);
-  const line = overdueDelays.get(queue) ?? createTimers();
-  overdueDelays.set(queue, line);
-  addTimer(line, timer);
+  const waitQueue = overdueDelays.get(queue) ?? createTimers();
+  overdueDelays.set(queue, waitQueue);
+  addTimer(waitQueue, timer);
 }
 
 /** Returns true if the next turn may be able to end more. */
@@ -31,14 +31,14 @@ export function endOverdueDelays(turn: Turn): boolean {
     .filter(([queue]) => !held.has(queue))
     .sort(([, a], [, b]) => nextTimerAt(a) - nextTimerAt(b));
   if (!oldest) return false;
-  const [queue, line] = oldest;
+  const [queue, waitQueue] = oldest;
   const unpackedMax = unpackLimit(packing);
   for (let left = overduePerTurn; left > 0 && packing.unpackedBytes <= unpackedMax; left--) {
-    const timer = takeTimer(line, Infinity);
+    const timer = takeTimer(waitQueue, Infinity);
     if (timer?.kind !== "wake") break;
     queueCheck(turn.state, timer);
   }
-  if (line.heap.length === 0) overdueDelays.delete(queue);
+  if (waitQueue.heap.length === 0) overdueDelays.delete(queue);
   return overdueDelays.size > 0;
 }
 

@@ -6,7 +6,7 @@ import { fitCount } from "../accounting.ts";
 import { keyOfClass } from "../classes.ts";
 import { competeOn } from "../hosted/permits.ts";
 import { present } from "../invariants.ts";
-import { firstOf } from "../job-line.ts";
+import { firstOf } from "../wait-queue.ts";
 import { needsWhatSleepersKeep } from "../flows/sleep.ts";
 import { partOf } from "../parts.ts";
 import { keyPaceOf } from "../rates/rates.ts";

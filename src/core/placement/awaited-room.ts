@@ -5,7 +5,7 @@
 // the end of this attempt would not start any of it.
 
 import { permitsOf } from "../hosted/permits.ts";
-import { frontOf } from "../job-line.ts";
+import { frontOf } from "../wait-queue.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { mayBeQueued } from "./borrow.ts";
@@ -42,7 +42,7 @@ export function wantedPermits(state: State, worker: Worker): Set<string> {
 
 function isKeyAwaited(state: State, job: Job): boolean {
   const key = job.spec.concurrency?.key;
-  if (key === undefined || !state.keyLines.has(key)) return false;
+  if (key === undefined || !state.keyWaitQueues.has(key)) return false;
   return !state.keyPauses.has(key) && !keyPaceOf(state, job)?.waits;
 }
 

@@ -49,7 +49,7 @@ export interface PlacementCapacity {
   readonly shapes: Map<string, Shape>;
   /** Null until a job with blobs is placed. */
   nearness: DataLocality | null;
-  /** An assignment has moved its job to another class, which may not be in line yet. */
+  /** An assignment has moved its job to another class, which may not be among the candidates yet. */
   hasRegrouped: boolean;
   /** The cluster time at which a task that was passed over may use more workers, or Infinity. */
   lookAt: number;

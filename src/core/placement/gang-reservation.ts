@@ -13,7 +13,7 @@ import type { Job, State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isSuitable, keeps, queueRoom } from "./filters.ts";
 import { allowancesOf, chooseBerths, fullBerths, isAllowed, sumOf } from "./gang-room.ts";
-import { jobsIn } from "../job-line.ts";
+import { jobsIn } from "../wait-queue.ts";
 
 /** The most workers that one turn checks, over all gangs that might reserve. */
 const looksMax = 25_000;
@@ -56,7 +56,7 @@ export function reserveForGang(turn: Turn, resting: ReadonlySet<number>): number
 
 /**
  * The gangs that may reserve: the most urgent first, and then the one that has waited longest.
- * Only the oldest of each class are considered, so that a long line of gangs does not slow down every turn.
+ * Only the oldest of each class are considered, so that a long wait queue of gangs does not slow down every turn.
  */
 function starvedGangs({ state, time }: Turn): { starved: Job[]; nextAt: number } {
   const starved: Job[] = [];

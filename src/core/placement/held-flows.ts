@@ -2,13 +2,13 @@
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { jobNumbered } from "../invariants.ts";
-import { hasJob, numbersIn } from "../job-line.ts";
+import { hasJob, numbersIn } from "../wait-queue.ts";
 import { isFirstStart, isHeldFlow } from "../memory-limits.ts";
 import { isReady } from "../packing/scanned.ts";
 import type { TaskClass } from "../state.ts";
 import type { Turn } from "../turn.ts";
 
-/** With tenants, a job that has woken lines up behind the backlog. It must still run, because that frees the memory. */
+/** With tenants, a job that has woken is queued behind the backlog. It must still run, because that frees the memory. */
 export function* withoutHeldFlows(turn: Turn, { open }: TaskClass): Generator<JobNumber> {
   const { state } = turn;
   for (const number of numbersIn(open)) {

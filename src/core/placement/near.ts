@@ -25,7 +25,7 @@ import { chooseWorker, emptiness, hasRoom, preferredCount, roomAhead, shapeOf } 
 import type { Choice, PlacementCapacity } from "./choose.ts";
 import { isEligible, isKept } from "./filters.ts";
 import type { LocalBytes, DataLocality } from "./data-locality.ts";
-import { byTicket, jobsIn } from "../job-line.ts";
+import { byTicket, jobsIn } from "../wait-queue.ts";
 import { retryOf } from "../retries/groups.ts";
 
 interface Task {

@@ -16,7 +16,7 @@ import { firstReady, readyRun } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present, jobNumbered } from "../invariants.ts";
-import { firstOf, frontOf, numbersIn } from "../job-line.ts";
+import { firstOf, frontOf, numbersIn } from "../wait-queue.ts";
 import { flowStartsLeft, holdsStarts, isFirstStart, isHeldFlow } from "../memory-limits.ts";
 import { isPacked } from "../packing/scanned.ts";
 import { isThrottled, rateRoom } from "../rates/rates.ts";
@@ -30,7 +30,7 @@ import { isNewEnough, keeps, keyRoom, queueRoom, waitsForOthers } from "./filter
 import { hasKeyOfGang, reserveForGang, roomBesideGang } from "./gang-reservation.ts";
 import { placeGang, type HostOf } from "./gangs.ts";
 import { withoutHeldFlows } from "./held-flows.ts";
-import { fairCount, queueLines, requeue, totalAmounts } from "./lines.ts";
+import { fairCount, queueCursors, requeue, totalAmounts } from "./queue-order.ts";
 import { chooseNear, goesNear, type Head } from "./near.ts";
 import { DataLocality } from "./data-locality.ts";
 import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
@@ -136,9 +136,9 @@ function fill(
   const totals = totalAmounts(room.workers);
   if (state.passedOver.size > 0) stuck.push(...passedBefore(state));
   const isNew = ({ key }: TaskClass) => !state.passedOver.has(key);
-  let lines = queueLines(state, totals, state.passedOver.size > 0 ? isNew : null);
+  let cursors = queueCursors(state, totals, state.passedOver.size > 0 ? isNew : null);
   // Each queue costs one or two looks, but half of the budget is always left for placing.
-  room.looks -= Math.min(2 * lines.size, looksPerTurn / 2);
+  room.looks -= Math.min(2 * cursors.size, looksPerTurn / 2);
   const looksForRuns = room.looks;
   let siftAt = stuckClassesMax;
   let left = options.tasksMax;
@@ -151,25 +151,32 @@ function fill(
       const tried = new Set(stuck);
       const isLeft = (own: TaskClass) =>
         (keepsAll || mayPlace(turn, room, own)) && isNew(own) && !tried.has(own);
-      lines = queueLines(state, totals, isLeft);
+      cursors = queueCursors(state, totals, isLeft);
       if (keepsAll) room.looks -= state.classes.size;
       else siftAt = stuck.length * 8;
       room.hasRegrouped = false;
     }
-    const line = lines.pop();
-    if (!line) break;
-    const own = line.first;
+    const cursor = cursors.pop();
+    if (!cursor) break;
+    const own = cursor.first;
     const first = frontOf(own);
     // A batch of another class has taken its tasks.
     if (!first) {
-      requeue(lines, totals, line, true);
+      requeue(cursors, totals, cursor, true);
       continue;
     }
-    const fair = fairCount(totals, line, first, lines.first);
+    const fair = fairCount(totals, cursor, first, cursors.first);
     const holdsFlows = runs >= flowStarts;
     const placed = first.gang
       ? placeGang(turn, room, own, options.hostOf)
-      : placeSome(turn, line.queue, own, { room, stuck, most: left, fair, isHolding, holdsFlows });
+      : placeSome(turn, cursor.queue, own, {
+          room,
+          stuck,
+          most: left,
+          fair,
+          isHolding,
+          holdsFlows,
+        });
     room.looks -= placed === 0 ? looksPerClass : looksPerRun;
     if (placed > 0) runs++;
     left -= placed;
@@ -178,7 +185,7 @@ function fill(
       const isHeld = (isHolding && isFirstStart(first)) || (holdsFlows && isHeldFlow(turn, first));
       if (!first.gang && !isHeld) reserveIfStarved(turn, room, own);
     }
-    requeue(lines, totals, line, placed === 0 || own.ready === 0);
+    requeue(cursors, totals, cursor, placed === 0 || own.ready === 0);
   }
   if (room.looks > 0) state.passedOver.clear();
   else if (runs * looksPerRun * 2 >= looksForRuns) state.passedOver.clear();
@@ -259,7 +266,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
       const run = chooseRun(turn, { job, task, own }, most, step);
       if (!run) continue;
       const hasFailed = job.spec.batch && failIfUnrepeatable(turn, run);
-      // The line has changed if the job has failed or was set aside, so the search begins again.
+      // The wait queue has changed if the job has failed or was set aside, so the search begins again.
       if (hasFailed || (usesOf(state, job.spec) && !admit(turn, own, run, room)))
         return placeSome(turn, queue, own, step);
       const { apartKey } = job;
@@ -268,7 +275,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
       if (job.spec.batch) {
         // Even a small batch may have looked at the tasks for a full one.
         room.looks -= Math.min(job.spec.batch.size, count + own.ready) * looksPerMember;
-        // The next job of its line may be in a class that has been tried already.
+        // The next job of its wait queue may be in a class that has been tried already.
         room.lookAt = turn.time;
       }
       return count;

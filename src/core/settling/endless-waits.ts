@@ -93,7 +93,7 @@ function* directNeedsOf(
   for (const child of outstandingBelow(state, job))
     yield awaitsChild(job, child) ? child : undefined;
   if (running === unended(job)) return;
-  // The line may be long. A cycle through another job in it is found when that job's turn has come.
+  // The wait queue may be long. A cycle through another job in it is found when that job's turn has come.
   const holder = keyBlockerOf(state, job) ?? holderAheadOf(state, job);
   if (!holder || seenHolders.has(holder)) return;
   seenHolders.add(holder);

@@ -1,15 +1,15 @@
 // Refuses the uses of an ordered key that could deadlock, or that would not run one at a time (F14).
 //
-// A new job waits only for older ones: its dependencies, its predecessors, and those ahead of it in its key's line.
+// A new job waits only for older ones: its dependencies, its predecessors, and those ahead of it in its key's wait queue.
 // That alone cannot form a cycle. The exception is a child, which an older job waits for, so children are checked.
 
 import { tooManyInputs } from "../../protocol/model/concurrency.ts";
 import { jobNumbered } from "../invariants.ts";
-import { numbersIn } from "../job-line.ts";
+import { numbersIn } from "../wait-queue.ts";
 import { isPacked } from "../packing/scanned.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { OrderedKey, Job, JobSettings, State } from "../state.ts";
-import { orderedKeyOf, keyOwnersOf, lineOf } from "./ordered-keys.ts";
+import { orderedKeyOf, keyOwnersOf, waitQueueOf } from "./ordered-keys.ts";
 import { jobAbove, jobsAbove } from "./settled.ts";
 
 /** The key for whose holder a new job may have to wait. */
@@ -21,7 +21,7 @@ export function awaitedKeyOf(
   return concurrency.hold || orderedKeys.has(concurrency.key) ? concurrency.key : undefined;
 }
 
-/** A line orders jobs, not their tasks. The members of a gang are meant to run together. */
+/** A wait queue orders jobs, not their tasks. The members of a gang are meant to run together. */
 export function checkOrderedKeySize(spec: JobSettings, tasks: number): Refusal | undefined {
   const key = orderedKeyOf(spec);
   if (key === undefined || tasks <= 1 || spec.gang) return undefined;
@@ -40,8 +40,10 @@ export function checkChildKey(state: State, child: JobSettings, parent: Job): Re
       hint: "Use one key for both, or enqueue the job and do not wait for it.",
     });
   }
-  const line = child.concurrency?.hold ? state.orderedKeys.get(owner?.number ?? key) : undefined;
-  const waiter = line && waiterIn(state, line, parent);
+  const waitQueue = child.concurrency?.hold
+    ? state.orderedKeys.get(owner?.number ?? key)
+    : undefined;
+  const waiter = waitQueue && waiterIn(state, waitQueue, parent);
   if (!waiter) return undefined;
   const message = `This child would wait for the ordered key ${JSON.stringify(key)} behind job ${waiter.id}, which is waiting for job ${parent.id}.`;
   const isInUndo = jobsAbove(state, child).some(({ spec }) => spec.undoOf);
@@ -52,26 +54,26 @@ export function checkChildKey(state: State, child: JobSettings, parent: Job): Re
   });
 }
 
-/** Finds a job in the line that waits for `start`, directly or through others. */
+/** Finds a job in the wait queue that waits for `start`, directly or through others. */
 function waiterIn(state: State, wanted: OrderedKey, start: Job): Job | undefined {
   const waiters = new Set([start]);
-  /** For each other line, the oldest job whose followers have been added. */
+  /** For each other wait queue, the oldest job whose followers have been added. */
   const reached = new Map<OrderedKey, number>();
   // The loop also visits the jobs that it adds.
   for (const job of waiters) {
-    const line = lineOf(state, job);
-    if (line === wanted) return job;
+    const waitQueue = waitQueueOf(state, job);
+    if (waitQueue === wanted) return job;
     // Nothing waits for the children of a successful job, except for its key.
     const dependents = job.ended === "succeeded" ? [] : job.dependents;
     for (const dependent of dependents) waiters.add(jobNumbered(state, dependent));
     const above = jobAbove(state, job.spec);
     if (above) waiters.add(above);
-    if (!line || job.number >= (reached.get(line) ?? Infinity)) continue;
-    reached.set(line, job.number);
-    for (const number of numbersIn(line)) {
+    if (!waitQueue || job.number >= (reached.get(waitQueue) ?? Infinity)) continue;
+    reached.set(waitQueue, job.number);
+    for (const number of numbersIn(waitQueue)) {
       const behind = number > job.number && state.jobs.peek(number);
       if (!behind) continue;
-      // The line may be a backlog. Most of its jobs have nothing that waits for them, apart from those behind them.
+      // The wait queue may be a backlog. Most of its jobs have nothing that waits for them, apart from those behind them.
       if (!isPacked(behind) && behind.dependents.size > 0) waiters.add(behind);
       const itsAbove = (!isPacked(behind) || behind.isChild) && jobAbove(state, behind.spec);
       if (itsAbove) waiters.add(itsAbove);

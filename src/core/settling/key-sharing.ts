@@ -1,6 +1,6 @@
 // Keeps the holder of a key apart from the jobs that use the same key without `hold`, as during a deploy (F14).
 //
-// Such plain jobs have no position in the key's line, so the holder waits for their attempts but never for their end.
+// Such plain jobs have no position in the key's wait queue, so the holder waits for their attempts but never for their end.
 // That could deadlock: a plain job may be suspended until a child ends that is younger than the holder.
 
 import type { JobNumber } from "../../protocol/ids.ts";

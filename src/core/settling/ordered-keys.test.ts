@@ -75,7 +75,7 @@ test("a cancelled job keeps the key until its attempt has stopped", () => {
   expect(cluster.phases(second)).toBe("running");
 });
 
-test("the undo of a job that was cancelled in line runs in that job's turn", () => {
+test("the undo of a job that was cancelled while queued runs in that job's turn", () => {
   const [first, second, third] = [submit(), submit(undoable), submit()];
   cluster.send(second, "paid");
   cluster.cancel(second);
@@ -95,7 +95,7 @@ test("a retried undo waits for a holder that has started, and precedes all other
   expect(cluster.phases(cluster.undoOf(first), third)).toBe("running blocked");
 });
 
-test("the children of a parent without a key line up like any other job", () => {
+test("the children of a parent without a key are queued like any other job", () => {
   const [first, parent] = [submit(), cluster.submit()];
   const children = ["a", "b"].map((step) => cluster.invoked(parent, step, ordered()));
   cluster.end(first);
@@ -176,7 +176,7 @@ describe("refusals", () => {
     ).toBe(true);
   });
 
-  test("no child may line up behind a job that waits for its parent, even through another key", () => {
+  test("no child may queue behind a job that waits for its parent, even through another key", () => {
     const parent = cluster.submit();
     submit({ ...ordered("other"), ...after(parent) });
     submit();
@@ -208,7 +208,7 @@ describe("refusals", () => {
     expect([add(0).ok, add(1).ok, job.ended]).toEqual([true, false, "cancelled"]);
   });
 
-  test("no parent may sleep on a plain key, which the holder may need, while its child lines up", () => {
+  test("no parent may sleep on a plain key, which the holder may need, while its child is queued", () => {
     expect(cluster.tryChild(submit(plain), { spec: ordered("other") })).toMatchObject(cannotWait);
   });
 

@@ -1,17 +1,17 @@
-// Lines up the unsettled jobs of each ordered key, and says whose turn it is (F13). Users request such a key with
+// Queues the unsettled jobs of each ordered key, and says whose turn it is (F13). Users request such a key with
 // `concurrency.hold`.
 //
-// The tasks of all other jobs in a line stay in the state `waiting`. They are in no class and are not checked again
+// The tasks of all other jobs in a wait queue stay in the state `waiting`. They are in no class and are not checked again
 // until their turn comes, so a backlog costs placement nothing.
 //
 // The holder is usually the oldest job. It is recorded in `Job.holdsKey` nevertheless, because the retry of a failed
-// undo brings an older job back into the line, which must not interrupt a holder that has started.
+// undo brings an older job back into the wait queue, which must not interrupt a holder that has started.
 //
-// Descendants of a holder that ask for its key would wait forever in the key's line. They form an inner line, which
+// Descendants of a holder that ask for its key would wait forever in the key's wait queue. They form an inner wait queue, which
 // is stored under that holder's number and follows the same rules.
 
 import { present } from "../invariants.ts";
-import { firstOf, hasJob, insertJob, removeJob } from "../job-line.ts";
+import { firstOf, hasJob, insertJob, removeJob } from "../wait-queue.ts";
 import { keyChanged } from "../open-jobs.ts";
 import type { OrderedKey, Job, JobSettings, State } from "../state.ts";
 import { endExclusiveUse } from "./key-sharing.ts";
@@ -28,29 +28,29 @@ export function keyOwnersOf(state: State, job: Job): Job[] {
   return ordered.filter((one) => !one.spec.undoOf || one === ordered.at(-1));
 }
 
-/** The name of the line in which the job has a position of its own. */
-export function lineNameOf(state: State, job: Job): string | number | undefined {
+/** The name of the wait queue in which the job has a position of its own. */
+export function waitQueueNameOf(state: State, job: Job): string | number | undefined {
   const key = orderedKeyOf(job.spec);
   if (key === undefined) return undefined;
   const [nearest, outer] = keyOwnersOf(state, job);
   return nearest === job ? (outer?.number ?? key) : undefined;
 }
 
-export function lineOf(state: State, job: Job): OrderedKey | undefined {
-  const name = lineNameOf(state, job);
+export function waitQueueOf(state: State, job: Job): OrderedKey | undefined {
+  const name = waitQueueNameOf(state, job);
   return name === undefined ? undefined : state.orderedKeys.get(name);
 }
 
 /** The job that holds the key, or that takes it as soon as its delay and its dependencies allow. */
-export function turnOf(line: OrderedKey | undefined): Job | undefined {
-  return line?.jobs.get(line.holder || firstOf(line));
+export function turnOf(waitQueue: OrderedKey | undefined): Job | undefined {
+  return waitQueue?.jobs.get(waitQueue.holder || firstOf(waitQueue));
 }
 
 /** Returns the job whose turn it is, if this one must wait for it. */
 export function keyBlockerOf(state: State, job: Job): Job | undefined {
   if (!mayNeedTurn(job)) return undefined;
   for (const owner of keyOwnersOf(state, job).toReversed()) {
-    const current = turnOf(lineOf(state, owner));
+    const current = turnOf(waitQueueOf(state, owner));
     if (current && current.number !== owner.number) return current;
   }
   return undefined;
@@ -63,7 +63,7 @@ function mayNeedTurn({ spec }: Job): boolean {
 
 /** The job that it follows task by task may still need the key, so this one does not take it before that has ended. */
 export function awaitsPairedEnd(state: State, job: Job): boolean {
-  if (job.pairedWith.length === 0 || !lineOf(state, job)) return false;
+  if (job.pairedWith.length === 0 || !waitQueueOf(state, job)) return false;
   return job.pairedWith.some((number) => state.jobs.get(number)?.ended === "");
 }
 
@@ -82,9 +82,9 @@ export function childConcurrency(
 export function takeKey(state: State, job: Job): void {
   if (!mayNeedTurn(job)) return;
   for (const owner of keyOwnersOf(state, job)) {
-    const line = lineOf(state, owner);
-    if (!line || line.holder !== 0) continue;
-    line.holder = owner.number;
+    const waitQueue = waitQueueOf(state, owner);
+    if (!waitQueue || waitQueue.holder !== 0) continue;
+    waitQueue.holder = owner.number;
     owner.holdsKey = true;
     state.touched.jobs.add(owner.number);
     keyChanged(state, present(orderedKeyOf(owner.spec), "ordered key"));
@@ -92,37 +92,37 @@ export function takeKey(state: State, job: Job): void {
 }
 
 export function releaseKey(state: State, job: Job): void {
-  const line = lineOf(state, job);
-  if (line?.holder !== job.number) return;
-  line.holder = 0;
+  const waitQueue = waitQueueOf(state, job);
+  if (waitQueue?.holder !== job.number) return;
+  waitQueue.holder = 0;
   job.holdsKey = undefined;
   state.touched.jobs.add(job.number);
   const key = present(orderedKeyOf(job.spec), "ordered key");
-  if (line !== state.orderedKeys.get(key)) return;
+  if (waitQueue !== state.orderedKeys.get(key)) return;
   endExclusiveUse(state, key);
   keyChanged(state, key);
 }
 
-/** Keeps the job in its key's line for exactly as long as it is unsettled. */
-export function updateLine(state: State, job: Job): void {
-  const name = lineNameOf(state, job);
+/** Keeps the job in its key's wait queue for exactly as long as it is unsettled. */
+export function updateWaitQueue(state: State, job: Job): void {
+  const name = waitQueueNameOf(state, job);
   if (name === undefined) return;
-  const line = state.orderedKeys.get(name) ?? makeOrderedKey(state);
+  const waitQueue = state.orderedKeys.get(name) ?? makeOrderedKey(state);
   const belongs = !isSettled(state, job);
-  if (belongs === hasJob(line, job.number)) return;
+  if (belongs === hasJob(waitQueue, job.number)) return;
   if (belongs) {
-    insertJob(line, job.number);
-    state.orderedKeys.set(name, line);
-    // Only a job from a snapshot enters the line as its holder.
+    insertJob(waitQueue, job.number);
+    state.orderedKeys.set(name, waitQueue);
+    // Only a job from a snapshot enters the wait queue as its holder.
     if (job.holdsKey) {
-      line.holder = job.number;
+      waitQueue.holder = job.number;
       keyChanged(state, present(orderedKeyOf(job.spec), "ordered key"));
     }
     return;
   }
   releaseKey(state, job);
-  removeJob(line, job.number);
-  if (line.size === 0) state.orderedKeys.delete(name);
+  removeJob(waitQueue, job.number);
+  if (waitQueue.size === 0) state.orderedKeys.delete(name);
 }
 
 function makeOrderedKey({ jobs }: State): OrderedKey {

@@ -18,7 +18,7 @@ import {
 } from "../masters/old-rules.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { nothing } from "../steps/steps.ts";
-import { lineNameOf } from "./ordered-keys.ts";
+import { waitQueueNameOf } from "./ordered-keys.ts";
 import { idAbove, isOutstanding, isSettled, undoingIn } from "./settled.ts";
 
 type Named = Pick<Job, "id" | "spec" | "callerId">;
@@ -139,8 +139,10 @@ function namesOf({ id, spec, callerId }: Named): string[] {
   return names;
 }
 
-/** The next holder of a key overtakes too. It needs no dependency, because it waits in the key's line. */
+/** The next holder of a key overtakes too. It needs no dependency, because it is in the key's wait queue. */
 function namesAndKeyOf(state: State, job: Job): string[] {
-  const line = lineNameOf(state, job);
-  return line === undefined ? namesOf(job) : [...namesOf(job), `line ${JSON.stringify(line)}`];
+  const waitQueue = waitQueueNameOf(state, job);
+  return waitQueue === undefined
+    ? namesOf(job)
+    : [...namesOf(job), `line ${JSON.stringify(waitQueue)}`];
 }

@@ -5,7 +5,7 @@ import { setMember } from "../lean.ts";
 import { jobNumbered } from "../invariants.ts";
 import { isPacked } from "../packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../state.ts";
-import { lineOf, turnOf, updateLine } from "./ordered-keys.ts";
+import { waitQueueOf, turnOf, updateWaitQueue } from "./ordered-keys.ts";
 import { idAbove, isOutstanding, unpackedBelow } from "./settled.ts";
 import { dropPredecessor, indexPredecessor, isPredecessor } from "./successors.ts";
 
@@ -17,13 +17,13 @@ export function isLinked({ spec }: Job): boolean {
 /** Called when a linked job is added. */
 export function trackNew(state: State, job: Job): void {
   linkAbove(state, job, true);
-  if (job.spec.concurrency?.hold) updateLine(state, job);
+  if (job.spec.concurrency?.hold) updateWaitQueue(state, job);
 }
 
 /** Called when an ended job, or one below it, has changed. Use `noteSettling`, which also covers the jobs above it. */
 export function trackEnded(state: State, job: Job): void {
   linkAbove(state, job, isOutstanding(state, job));
-  if (job.spec.concurrency?.hold) changeLine(state, job, updateLine);
+  if (job.spec.concurrency?.hold) changeWaitQueue(state, job, updateWaitQueue);
   if (job.ended === "succeeded") return;
   const wasPredecessor = isPredecessor(state, job);
   indexPredecessor(state, job);
@@ -41,13 +41,13 @@ export function untrack(state: State, job: Job): void {
 export function deriveSettling(state: State): void {
   if ([...state.kinds.byNumber.values()].some(({ spec }) => spec.concurrency?.hold)) {
     for (const job of state.jobs.scan())
-      if (isPacked(job) && job.kind.spec.concurrency?.hold) updateLine(state, job.toJob());
+      if (isPacked(job) && job.kind.spec.concurrency?.hold) updateWaitQueue(state, job.toJob());
   }
   const jobs = [...state.jobs.unpacked()];
   // A job is younger than those above it, which depend on whether it is outstanding.
   for (const job of jobs.toReversed()) linkAbove(state, job, isOutstanding(state, job));
   for (const job of jobs) {
-    updateLine(state, job);
+    updateWaitQueue(state, job);
     indexPredecessor(state, job);
   }
   for (const job of jobs) noteUpstream(state, job);
@@ -58,11 +58,11 @@ export function linkAbove({ outstanding }: State, job: ScannedJob, isMember: boo
   if (id !== undefined) setMember(outstanding, id, job.number, isMember);
 }
 
-/** Applies a change to the line of the job's key, and passes the turn on. */
-export function changeLine(state: State, job: Job, change: typeof updateLine): void {
-  const before = turnOf(lineOf(state, job));
+/** Applies a change to the wait queue of the job's key, and passes the turn on. */
+export function changeWaitQueue(state: State, job: Job, change: typeof updateWaitQueue): void {
+  const before = turnOf(waitQueueOf(state, job));
   change(state, job);
-  const after = turnOf(lineOf(state, job));
+  const after = turnOf(waitQueueOf(state, job));
   if (before === after) return;
   if (before) noteUpstream(state, before);
   if (after) recheck(state, after);

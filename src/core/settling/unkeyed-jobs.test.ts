@@ -48,7 +48,7 @@ test("a job with a new ordered key waits for all earlier jobs with its field, an
   expect(cluster.phases(next)).toBe("running");
 });
 
-test("the next job in line takes over the wait, also for a packed job after a failover", () => {
+test("the next job in the wait queue takes over the wait, also for a packed job after a failover", () => {
   const delayed = book("a", { delayMs: 3_600_000 });
   deploy(keyFrom("account"));
   const [front, next] = [book("a"), book("a")];
@@ -80,7 +80,7 @@ test("the wait ends if the earlier job needs a child with that key", () => {
   expect(cluster.phases(next, child)).toBe("running blocked");
 });
 
-test("no wait begins while such a child is in the line", () => {
+test("no wait begins while such a child is in the wait queue", () => {
   const earlier = book("a");
   deploy(keyFrom("account"));
   const holder = cluster.submit({ spec: ordered("a") });

@@ -2,7 +2,7 @@
 // deploy that added it (F17). Waiting for all of them would stop the task for as long as one of them sleeps.
 //
 // Only the job whose turn it is waits, and for one earlier job at a time. That is an ordinary entry of its `waitsFor`.
-// An earlier job may itself wait for a child in the key's line, so no job waits while its line contains a child.
+// An earlier job may itself wait for a child in the key's wait queue, so no job waits while its wait queue contains a child.
 
 import { keysOfParts } from "../../protocol/apps/input-keys.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -11,7 +11,7 @@ import type { Definition } from "../apps/app.ts";
 import { lacksKey } from "../apps/lacking-keys.ts";
 import type { JobFollows } from "../flows/entries.ts";
 import { jobNumbered } from "../invariants.ts";
-import { lastToFirst } from "../job-line.ts";
+import { lastToFirst } from "../wait-queue.ts";
 import { addDependent, dropDependent } from "../jobs/end-job.ts";
 import { setWaitsFor } from "../jobs/phases.ts";
 import { mayWrite } from "../masters/level-table.ts";
@@ -19,23 +19,23 @@ import { isPacked, wholeJob } from "../packing/scanned.ts";
 import { inputsOf } from "../parts.ts";
 import type { Job, JobSettings, ScannedJob, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { lineOf, orderedKeyOf, turnOf } from "./ordered-keys.ts";
+import { waitQueueOf, orderedKeyOf, turnOf } from "./ordered-keys.ts";
 import { idAbove, outstandingBelow, undoingIn } from "./settled.ts";
 import { followsAsUnkeyed } from "./successors.ts";
 
-/** For a new job. One that joins a line is checked when its turn comes. */
+/** For a new job. One that joins a wait queue is checked when its turn comes. */
 export function unkeyedBeforeNew(state: State, spec: JobSettings): JobNumber | undefined {
-  const hasLine = state.orderedKeys.has(orderedKeyOf(spec) ?? "");
-  return hasLine ? undefined : latestUnkeyed(state, spec, state.nextJob);
+  const hasWaitQueue = state.orderedKeys.has(orderedKeyOf(spec) ?? "");
+  return hasWaitQueue ? undefined : latestUnkeyed(state, spec, state.nextJob);
 }
 
 /** Call this when a job is about to take its key. Returns true if it must wait instead. */
 export function followUnkeyed(turn: Turn, job: Job): boolean {
   const { state } = turn;
   const earlier = job.holdsKey ? undefined : latestUnkeyed(state, job.spec, job.number);
-  const line = earlier !== undefined && lineOf(state, job);
-  if (!line) return false;
-  for (const { spec } of lastToFirst(line)) if (spec.childOf) return false;
+  const waitQueue = earlier !== undefined && waitQueueOf(state, job);
+  if (!waitQueue) return false;
+  for (const { spec } of lastToFirst(waitQueue)) if (spec.childOf) return false;
   emit(turn, { kind: "jobFollows", v: 1, job: job.number, earlier, follows: true });
   return true;
 }

@@ -111,7 +111,7 @@ function append(
   for (const record of records) foldChildRecord(state, job, task, record);
   effects.push({ kind: "steps", job: job.number, task, first, records });
   if (isWakeable && ((stepsOf(job, task)?.lastEnd ?? 0) >= first || records.some(isOfBackoff)))
-    // Room is reserved for a step whose turn has come, so its job must not line up behind a backlog.
+    // Room is reserved for a step whose turn has come, so its job must not queue behind a backlog.
     wake(state, job, task, 1, records.some(isOfLimit));
   // This follows the wake, because a suspended task may share its columns.
   if (hasEndedWait && resetsFailuresAfterWait(state)) setFailures(state, job, task, 0);

@@ -17,9 +17,9 @@ import { blockingLoss } from "../lost-commits/exposure.ts";
 /** Few enough that the tasks which they wake cannot use up the memory before the next check. */
 const overduePerTurn = 500;
 
-/** While memory is short, deadlines line up in `state.overdue`, which keeps their order. */
+/** While memory is short, deadlines wait in `state.overdue`, which keeps their order. */
 export function endWaitsAt(turn: Turn, timer: StepTimer): void {
-  if (mustLineUp(turn)) turn.state.overdue.push(timer);
+  if (mustQueue(turn)) turn.state.overdue.push(timer);
   else endNow(turn, timer);
 }
 
@@ -38,7 +38,7 @@ export function endOverdueWaits(turn: Turn): boolean {
   return overdue.length > 0;
 }
 
-function mustLineUp({ state, memory }: Turn): boolean {
+function mustQueue({ state, memory }: Turn): boolean {
   return state.overdue.length > 0 || shareOf(memoryUse(state, memory)) > limits.throttleShare;
 }
 

@@ -69,7 +69,7 @@ export function branchesLeftBehind(records: readonly StepRecord[], ending: Endin
     );
   const last = named ?? open.find(mayHaveEnded);
   const resumed = last && (isRewind || open.includes(last)) ? last : undefined;
-  const line = new Set(last ? history.lineOf(last) : []);
+  const chain = new Set(last ? history.chainOf(last) : []);
   const children = unfinishedInvokes(recordsForRetry(records));
   const branches = new Map<string, Branch>();
   for (const error of errors) {
@@ -90,8 +90,8 @@ export function branchesLeftBehind(records: readonly StepRecord[], ending: Endin
     const joinedAt = history.joinAfter(error);
     for (const call of [...open, ...waking]) {
       if (call === last || call.first >= joinedAt || branches.has(call.name)) continue;
-      const isOnLine = (one: Call) => line.has(one) && (one.end ?? -1) > error.end;
-      if (history.isSoleReaction(call, error) || history.lineOf(call).some(isOnLine)) continue;
+      const isInChain = (one: Call) => chain.has(one) && (one.end ?? -1) > error.end;
+      if (history.isSoleReaction(call, error) || history.chainOf(call).some(isInChain)) continue;
       const child = children.find(({ name }) => name === call.name);
       add(call.name, child ?? records[call.end ?? -1], call);
     }
@@ -122,7 +122,7 @@ class CallHistory {
   readonly #submits = new Map<string, number>();
   /** How many calls each outcome has directly caused. */
   readonly #followers = new Map<string, number>();
-  readonly #lines = new Map<Call, Call[]>();
+  readonly #chains = new Map<Call, Call[]>();
 
   constructor(records: readonly StepRecord[]) {
     this.#records = records;
@@ -179,24 +179,24 @@ class CallHistory {
   }
 
   /** The call, its cause, and so on. */
-  lineOf(call: Call): Call[] {
-    const known = this.#lines.get(call);
+  chainOf(call: Call): Call[] {
+    const known = this.#chains.get(call);
     if (known) return known;
-    const line = new Set([call]);
+    const chain = new Set([call]);
     // The loop also visits the causes that it adds.
-    for (const { facts } of line) {
+    for (const { facts } of chain) {
       const cause = facts.cause && this.calls.get(facts.cause);
-      if (cause) line.add(cause);
+      if (cause) chain.add(cause);
     }
-    this.#lines.set(call, [...line]);
-    return [...line];
+    this.#chains.set(call, [...chain]);
+    return [...chain];
   }
 
   follows(call: Call, error: Handled): boolean {
-    return this.lineOf(call).some((one) => reactsTo(one, error));
+    return this.chainOf(call).some((one) => reactsTo(one, error));
   }
 
-  /** Whether the call follows from the error, and no other line of calls does. */
+  /** Whether the call follows from the error, and no other chain of calls does. */
   isSoleReaction(call: Call, error: Handled): boolean {
     return (this.#followers.get(error.name) ?? 0) <= 1 && this.follows(call, error);
   }

@@ -6,7 +6,7 @@ import { posix } from "node:path";
 import { savedVariablesName } from "../../protocol/compute/saved-variables.ts";
 import { commandArguments } from "../../values/command-input.ts";
 import type { CommandCode } from "../../protocol/model.ts";
-import { lineOf } from "../../text/shell/wrapped-line.ts";
+import { lineOf } from "../../text/shell/wrapped-command.ts";
 
 export interface Word {
   /** With its placeholders filled in, but not its variables. */

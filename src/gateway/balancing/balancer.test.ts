@@ -164,7 +164,7 @@ describe("the choice of a replica", () => {
     expect(world.begin().sent).toEqual([0]);
   });
 
-  it("calls a function only at versions that have it, and lets other calls pass it in line", () => {
+  it("calls a function only at versions that have it, and lets other calls overtake it", () => {
     const [old, added] = [
       { name: "old", repeatable: false },
       { name: "new", repeatable: false },
@@ -189,7 +189,7 @@ describe("the choice of a replica", () => {
   });
 });
 
-describe("the line", () => {
+describe("the wait queue", () => {
   it("gives replicas to calls in order, and skips one whose client has gone", () => {
     const world = new World({ replicas: replicas(1), version: { concurrency: 1 } });
     const [first, gone, second, third] = [
@@ -261,7 +261,7 @@ describe("a call that fails", () => {
     expect(one.sent).toHaveLength(4);
   });
 
-  it("because other gateways fill its replica does not make the whole line try at once", () => {
+  it("because other gateways fill its replica does not make the whole wait queue try at once", () => {
     const world = new World({ replicas: replicas(1) });
     const refused = world.begin();
     world.fail(refused, "refused");

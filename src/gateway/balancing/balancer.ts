@@ -7,7 +7,7 @@
 //               └─────────┘ failed, or recalled from a silent replica
 //
 // Invariants:
-// - A call is in one place: in its service's line, or counted at one replica.
+// - A call is in one place: in its service's wait queue, or counted at one replica.
 // - After a table is taken, no call goes to a replica that it leaves out. So `have` and `calls` of one report
 //   prove that such a replica is idle (G2).
 // - One timer serves all deadlines, so a call that ends in time costs none.
@@ -40,7 +40,7 @@ export type Failure =
 
 export type Report = Pick<Heartbeat, "journalId" | "have" | "calls" | "progressing" | "services">;
 
-/** How often a line is looked at, and how long a call stays away from a replica at which it failed. */
+/** How often a wait queue is looked at, and how long a call stays away from a replica at which it failed. */
 const tickMs = 50;
 /** A timer that is this late shows that the process was paused. */
 const pausedMs = 1_000;
@@ -79,11 +79,11 @@ export class Balancer {
       this.#services.set(entry.name, service);
       // The time that a start took is not held against the calls that waited for it.
       const hasWoken = service.entry.wakes && entry.replicas.length > 0 && !entry.wakes;
-      if (hasWoken) for (const call of service.line) call.seekingSince = now;
+      if (hasWoken) for (const call of service.waitQueue) call.seekingSince = now;
       service.isListed = true;
       service.update(entry, workers);
       this.#recallFromSilent(service, now);
-      this.#serveLine(service, now);
+      this.#serveWaitQueue(service, now);
     }
     for (const [name, service] of this.#services) {
       if (!directory.hasService(name)) this.#unlist(service);
@@ -109,7 +109,7 @@ export class Balancer {
       calls,
       ...(progressing.length > 0 && { progressing }),
       services: Object.fromEntries(
-        used.map(({ entry, load, line }) => [entry.name, load.view(line.size, now)]),
+        used.map(({ entry, load, waitQueue }) => [entry.name, load.view(waitQueue.size, now)]),
       ),
     };
   }
@@ -164,7 +164,7 @@ export class Balancer {
     service.load.sockets++;
     service.load.closed(now);
     this.#release(service, call, replica);
-    this.#serveLine(service, now);
+    this.#serveWaitQueue(service, now);
   }
 
   /** The replica gave no response. The call gets another one, waits for one, or fails (G5). */
@@ -188,7 +188,7 @@ export class Balancer {
       call.wasRefused = failure.kind === "refused";
       this.#sendElsewhere(service, call, replica, now);
     } else this.#fail(service, call, "full", serviceFull(service, [replica]));
-    this.#serveLine(service, now);
+    this.#serveWaitQueue(service, now);
   }
 
   /** Ends a call in any state: its response is complete or broke off, or its client has gone. */
@@ -200,7 +200,7 @@ export class Balancer {
     if (replica && how === "complete") replica.fullUntil = -Infinity;
     if (replica && how === "gone" && call.state === "sent") replica.abandon(now);
     this.#close(service, call, how !== "complete" ? how : call.status >= 500 ? "error" : "ok", now);
-    this.#serveLine(service, now);
+    this.#serveWaitQueue(service, now);
   }
 
   #serviceOf({ request }: Call): Service {
@@ -214,12 +214,12 @@ export class Balancer {
     const replica = this.#chooser.choose(service.replicas, call, now);
     if (replica) return this.#send(call, replica, now);
     if (now - call.seekingSince >= service.waitMs) return this.#giveUp(service, call, now);
-    if (!service.line.add(call)) {
+    if (!service.waitQueue.add(call)) {
       const busy = candidates(service.replicas, call.request.fn, now);
       return this.#fail(service, call, "full", serviceFull(service, busy));
     }
     this.#wakeAt(now + tickMs);
-    if (service.entry.wakes && service.line.size === 1) this.#onNews();
+    if (service.entry.wakes && service.waitQueue.size === 1) this.#onNews();
   }
 
   #send(call: Call, replica: Replica, now: number): void {
@@ -241,12 +241,12 @@ export class Balancer {
     this.#place(service, call, now);
   }
 
-  #serveLine(service: Service, now: number): void {
-    if (service.line.size === 0) return;
-    for (const call of service.line) {
+  #serveWaitQueue(service: Service, now: number): void {
+    if (service.waitQueue.size === 0) return;
+    for (const call of service.waitQueue) {
       const replica = this.#chooser.choose(service.replicas, call, now);
       if (replica) {
-        service.line.remove(call);
+        service.waitQueue.remove(call);
         this.#send(call, replica, now);
         continue;
       }
@@ -277,14 +277,15 @@ export class Balancer {
   #unlist(service: Service): void {
     service.isListed = false;
     service.update({ ...service.entry, replicas: [] }, new Map());
-    for (const call of service.line) this.#fail(service, call, "down", serviceRemoved(service));
+    for (const call of service.waitQueue)
+      this.#fail(service, call, "down", serviceRemoved(service));
     const isWorthKeeping = service.load.wasUsed && this.#services.size <= limits.servicesMax;
     if (!service.load.isIdle || isWorthKeeping) return;
     this.#services.delete(service.entry.name);
   }
 
   #giveUp(service: Service, call: Call, now: number): void {
-    service.line.remove(call);
+    service.waitQueue.remove(call);
     const busy = candidates(service.replicas, call.request.fn, now);
     const isFull = busy.length > 0 && (call.wasRefused || busy.some((one) => !one.hasRoom(now)));
     if (isFull) this.#fail(service, call, "full", serviceFull(service, busy));
@@ -310,7 +311,7 @@ export class Balancer {
     }
     service.load.closed(now);
     if (replica) this.#release(service, call, replica);
-    else service.line.remove(call);
+    else service.waitQueue.remove(call);
   }
 
   #release(service: Service, call: Call, replica: Replica): void {
@@ -353,10 +354,10 @@ export class Balancer {
       }
     }
     const { waitMs } = service;
-    for (const call of service.line) {
+    for (const call of service.waitQueue) {
       if (now - call.seekingSince >= waitMs) this.#giveUp(service, call, now);
     }
-    this.#serveLine(service, now);
-    return service.line.size > 0 ? now : next;
+    this.#serveWaitQueue(service, now);
+    return service.waitQueue.size > 0 ? now : next;
   }
 }

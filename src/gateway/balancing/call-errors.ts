@@ -26,10 +26,10 @@ export function serviceRemoved({ entry }: Service): SkeinError {
 }
 
 /** `busy` are the replicas that would get the call if they had room. */
-export function serviceFull({ entry, line }: Service, busy: readonly Replica[]): SkeinError {
+export function serviceFull({ entry, waitQueue }: Service, busy: readonly Replica[]): SkeinError {
   const { name, replicasMax } = entry;
   const calls = plural(busy[0]?.listing.version.concurrency ?? 0, "call");
-  const waiting = `${count(line.size)} more ${line.size === 1 ? "is" : "are"} waiting`;
+  const waiting = `${count(waitQueue.size)} more ${waitQueue.size === 1 ? "is" : "are"} waiting`;
   const state =
     busy.length === 0
       ? `${name} has no ready replica yet`
@@ -37,10 +37,14 @@ export function serviceFull({ entry, line }: Service, busy: readonly Replica[]):
         ? `The only replica of ${name} is handling ${calls}`
         : `All ${count(busy.length)} replicas of ${name} are handling ${calls} each`;
   const more = Math.min(limits.replicasMax, 2 * Math.max(1, replicasMax));
-  return new SkeinError("service_full", `${state}${line.size > 0 ? `, and ${waiting}` : ""}.`, {
-    hint: `Allow more replicas: \`skein service set ${name} --replicas 1..${more}\`.`,
-    retryAfter: 1,
-  });
+  return new SkeinError(
+    "service_full",
+    `${state}${waitQueue.size > 0 ? `, and ${waiting}` : ""}.`,
+    {
+      hint: `Allow more replicas: \`skein service set ${name} --replicas 1..${more}\`.`,
+      retryAfter: 1,
+    },
+  );
 }
 
 /** `why` may quote a replica's output, so unauthenticated callers do not get it. */

@@ -5,7 +5,7 @@ import type { ServiceLoad } from "../../protocol/services/gateway-views.ts";
 
 export class Load {
   sockets = 0;
-  /** The calls at replicas or in line. */
+  /** The calls at replicas or in the wait queue. */
   #open = 0;
   #busyMs = 0;
   #busyAt = 0;

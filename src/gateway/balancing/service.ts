@@ -3,7 +3,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { TableService, TableWorker } from "../../protocol/services/gateway-views.ts";
 import { Replica } from "./call.ts";
-import { Line } from "./line.ts";
+import { WaitQueue } from "./wait-queue.ts";
 import { Load } from "./load.ts";
 import { Resends } from "./resend.ts";
 
@@ -15,7 +15,7 @@ export class Service {
   replicas: readonly Replica[] = [];
   /** The replicas that have left the table and still have calls. */
   readonly leaving = new Set<Replica>();
-  readonly line = new Line();
+  readonly waitQueue = new WaitQueue();
   readonly resends = new Resends();
   readonly load = new Load();
 

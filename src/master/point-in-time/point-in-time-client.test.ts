@@ -92,7 +92,7 @@ test("a question whose client has left is not sent", async () => {
   expect((await last).pid).toBe((await first).pid);
 });
 
-test("a question whose client has left gives up its place in line at once", async () => {
+test("a question whose client has left leaves the wait queue at once", async () => {
   const left = new AbortController();
   const first = ask("hang").catch(() => {});
   const dropped = Promise.allSettled(Array.from({ length: 7 }, () => ask("die", left.signal)));

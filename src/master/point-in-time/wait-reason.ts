@@ -3,7 +3,7 @@
 
 import { isPausedFor } from "../../core/environments/failed-builds.ts";
 import { explain, type Reason } from "../../core/explain/explain.ts";
-import { inLine } from "../../core/explain/in-line.ts";
+import { tasksAhead } from "../../core/explain/tasks-ahead.ts";
 import { pausedFor } from "../../core/explain/retry-later.ts";
 import { nextStartAt } from "../../core/rates/pace.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
@@ -90,7 +90,7 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
       : { rule: "needs", text: `for a worker with ${needsOf(job, all)}` };
   }
   const { queue, priority } = job.spec;
-  const { before, tasks } = inLine(state, job, task, suitable);
+  const { before, tasks } = tasksAhead(state, job, task, suitable);
   if (before.some((one) => one.job.spec.priority > priority)) {
     return { rule: "priority", text: `behind higher-priority tasks in queue "${queue}"` };
   }

@@ -6,7 +6,7 @@
 
 import type { ReportedBlock, ReportRequest } from "../../core/jobs/report.ts";
 import { isRoomAwaited } from "../../core/placement/awaited-room.ts";
-import { lineOf } from "../../core/settling/ordered-keys.ts";
+import { waitQueueOf } from "../../core/settling/ordered-keys.ts";
 import type { Job, State, Worker } from "../../core/state.ts";
 import { hasOnlyInlineSuccesses } from "../../protocol/outcome-block.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
@@ -48,7 +48,7 @@ function freesNothing(state: State, worker: Worker, block: ReportedBlock): boole
 function standsAlone(state: State, job: Job): boolean {
   const { callerId, stopping, dependents, flow, spec } = job;
   if (callerId === "" || stopping || dependents.size > 0 || flow) return false;
-  if ((lineOf(state, job)?.size ?? 0) > 1) return false;
+  if ((waitQueueOf(state, job)?.size ?? 0) > 1) return false;
   const { childOf, undoOf, unique, scheduled, hook, gang } = spec;
   return (childOf ?? undoOf ?? unique ?? scheduled ?? hook ?? gang) === undefined;
 }

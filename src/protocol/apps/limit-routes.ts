@@ -16,7 +16,7 @@ const limitSchema = lazyObject(() => ({
   running: z.int(),
   /** The cost that counts against its rate. */
   used: z.number(),
-  /** The jobs and steps that are lined up for it. A job lines up once a worker has room for it. */
+  /** The jobs and steps that are queued for it. A job is queued once a worker has room for it. */
   waiting: z.int(),
   /** The number of its pauses, and when the last one ends. */
   pauses: z.int(),

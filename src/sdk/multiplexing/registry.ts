@@ -3,21 +3,21 @@
 
 import type { Client, LinesSubmit, SubmitOptions, SubmittedView } from "../../client/index.ts";
 import type { Waited, WaitOptions } from "../../client/wait-multiplexer.ts";
-import type { EndedLine } from "../../protocol/job-lines.ts";
+import type { EndedRecord } from "../../protocol/wait-records.ts";
 
 /** What the SDK needs to know of a job that it has submitted. */
 export interface Receipt extends Pick<
   SubmittedView,
   "id" | "state" | "tasks" | "isNew" | "skipped" | "outcome"
 > {
-  /** Set while the submit's response still waits. It has no line if that wait is over first, and never rejects. */
-  readonly ending?: Promise<EndedLine | undefined> | undefined;
+  /** Set while the submit's response still waits. It has no record if that wait is over first, and never rejects. */
+  readonly ending?: Promise<EndedRecord | undefined> | undefined;
 }
 
 export interface MultiplexedCalls {
   /** Like `client.submit` with `cancelOnAbort`. It may return before `waitMs` is over. */
   submit(submit: LinesSubmit, options: SubmitOptions): Promise<Receipt>;
-  wait(job: string, options: WaitOptions): Promise<Waited<EndedLine>>;
+  wait(job: string, options: WaitOptions): Promise<Waited<EndedRecord>>;
 }
 
 const all = new WeakMap<Client, MultiplexedCalls>();

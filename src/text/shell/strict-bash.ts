@@ -8,7 +8,7 @@
 // A command whose argument is a failed `$(…)` still runs, because bash delivers no signal to a trap before it. A line
 // that sets its own DEBUG or RETURN trap keeps it, and loses checks of its pipelines.
 
-import { lineEnd } from "./wrapped-line.ts";
+import { lineEnd } from "./wrapped-command.ts";
 
 interface Wrapping {
   /** The placeholders, whose values the script finds in $_1, $_2 and so on. */

@@ -46,23 +46,23 @@ export class PermitBookings<Attempt extends { readonly job: JobDescriptor }> {
 
   /** The attempts that have no permit yet. */
   waiting(): Attempt[] {
-    return [...this.#waiting.values()].flatMap((line) => Array.from(line));
+    return [...this.#waiting.values()].flatMap((waitQueue) => Array.from(waitQueue));
   }
 
   /** Hands out free permits in order. `onClosed` gets the attempts whose limit is 0, which could wait forever. */
   admit(onPlaced: (attempt: Attempt) => void, onClosed: (attempt: Attempt) => void): void {
-    for (const [key, line] of this.#waiting) {
-      for (const attempt of line) {
+    for (const [key, waitQueue] of this.#waiting) {
+      for (const attempt of waitQueue) {
         const { limit } = this.#permitsOf(attempt);
         if (limit > 0 && (this.#taken.get(key) ?? 0) >= limit) break;
-        line.delete(attempt);
+        waitQueue.delete(attempt);
         if (limit === 0) onClosed(attempt);
         else {
           this.take(attempt, key);
           onPlaced(attempt);
         }
       }
-      if (line.size === 0) this.#waiting.delete(key);
+      if (waitQueue.size === 0) this.#waiting.delete(key);
     }
   }
 

@@ -3,7 +3,10 @@
 //
 // Code that has read its signal may be reacting to the abort, so it gets the time that an ordinary worker would give it.
 
-import { lineChannel, type LineRequest } from "../../client/named/line-channel.ts";
+import {
+  connectionChannel,
+  type ConnectionRequest,
+} from "../../client/named/connection-channel.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type RunnerAttempt, warn } from "../slots/child/slot-attempt.ts";
@@ -11,12 +14,12 @@ import type { SharedRunner } from "../slots/child/slot-sharing.ts";
 
 /** Returns a function that stops this. */
 export function refuseAbortedEnqueues(runner: SharedRunner): () => void {
-  const adapt = (request: LineRequest) => {
+  const adapt = (request: ConnectionRequest) => {
     const attempt = runner.aborted;
     if (attempt) request.line = { ...request.line, refusal: () => refusalOf(runner, attempt) };
   };
-  lineChannel?.subscribe(adapt);
-  return () => lineChannel?.unsubscribe(adapt);
+  connectionChannel?.subscribe(adapt);
+  return () => connectionChannel?.unsubscribe(adapt);
 }
 
 function refusalOf(runner: SharedRunner, attempt: RunnerAttempt): SkeinError | undefined {

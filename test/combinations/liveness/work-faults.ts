@@ -159,15 +159,15 @@ async function turnOver(
   const [model] = behind;
   if (!model || !hasTurnover(signOfLife)) return;
   const { busy, unfinished } = site.outside;
-  const inLine = (ids: Iterable<string>) => [...ids].filter((id) => !id.startsWith("traffic"));
+  const queued = (ids: Iterable<string>) => [...ids].filter((id) => !id.startsWith("traffic"));
   for (let count = 0; !course.isOver;) {
     await pauseUnlessOver(signOfLife === "cancels" ? cancelMs : 10_000, course);
-    const [oldest] = inLine(busy.keys());
+    const [oldest] = queued(busy.keys());
     if (signOfLife === "cancels" && oldest !== undefined) {
       await site.jobs.job(model.task, oldest).cancel();
       unfinished.delete(oldest);
     }
-    while (inLine(unfinished).length < first.length + behind.length)
+    while (queued(unfinished).length < first.length + behind.length)
       await site.enqueue({ ...model, id: `later${count++}` });
   }
 }

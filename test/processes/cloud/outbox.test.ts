@@ -142,7 +142,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await runsOf("again")).toBe(2);
   });
 
-  test("rows with an ordered key line up in their order, and one without hold is accepted too", async () => {
+  test("rows with an ordered key are queued in their order, and one without hold is accepted too", async () => {
     const concurrency = { key: "7", hold: true };
     await run(jobs.sql("echo", 0, { id: "front", concurrency, delay: "1h" }));
     await call(

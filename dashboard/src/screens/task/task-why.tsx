@@ -65,7 +65,7 @@ function Reasons({ reasons }: { readonly reasons: WhyView["reasons"] }) {
   );
 }
 
-/** Shows the task's position in line, its expected start, and the changes that would let it run. */
+/** Shows the task's position in the wait queue, its expected start, and the changes that would let it run. */
 function Ahead({ why: { line, forecast, change } }: { readonly why: WhyView }) {
   const isHistorical = useIsHistorical();
   const said = [line?.text, forecast?.text].filter((text) => text !== undefined);

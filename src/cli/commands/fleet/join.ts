@@ -25,7 +25,7 @@ import {
 } from "../../daemon/run-worker.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
-import { hideInvitation, parseJoinLine } from "../../joining/join-line.ts";
+import { hideInvitation, parseJoinCommand } from "../../joining/join-command.ts";
 import { chooseWorkerFile } from "../../joining/own-worker.ts";
 import { givenFlags } from "../../invocation/flag-rules.ts";
 import { refuseForPerson, renamed, workerRuns } from "../../joining/join-target.ts";
@@ -80,7 +80,7 @@ function alias(text: string): string {
 async function runJoin(command: Command, cli: Cli): Promise<void> {
   const options = command.opts<JoinOptions>();
   const { env } = cli.io;
-  const line = parseJoinLine(command.args.join(" ") || (env["SKEIN_JOIN"] ?? ""));
+  const line = parseJoinCommand(command.args.join(" ") || (env["SKEIN_JOIN"] ?? ""));
   // An option with several values, such as --label, takes the words that follow it.
   if (/skn_[\w-]{16}/.test(JSON.stringify(options))) {
     throw usageError(

@@ -7,7 +7,7 @@ import { checkServiceName } from "../../../protocol/services/names.ts";
 import { nameOfModule, sendCode } from "../../../sdk/services/code.ts";
 import type { CommandFolder } from "../../../sdk/services/code.ts";
 import { Transfer } from "../../data/transfer.ts";
-import { bashCommand } from "../../inputs/bash-line.ts";
+import { bashCommand } from "../../inputs/bash-command.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { collected, described, excludeOption } from "../../invocation/options.ts";
 import { changeOptions, followChange, type ChangeOptions } from "../../services/follow-change.ts";

@@ -37,7 +37,7 @@ function viewsOf(state: State, wall: number): LimitView[] {
     if (view.pauses++ === 0 || until > (view.pausedUntil ?? "")) view.pausedUntil = until;
   }
   for (const { position, members } of waiters.lanes.values()) {
-    const view = position && views.get(splitBucketId(position.line.id).limit);
+    const view = position && views.get(splitBucketId(position.waitQueue.id).limit);
     if (view) view.waiting += members.size;
   }
   return [...views.values()];
@@ -57,7 +57,7 @@ export async function handleResumeLimit(
 const gauges = {
   running: "Calls that hold the limit.",
   used: "Cost that counts against the limit's rate.",
-  waiting: "Jobs and steps that are lined up for the limit. Only the leader knows them.",
+  waiting: "Jobs and steps that are queued for the limit. Only the leader knows them.",
   pauses: "Pauses of the limit: one for the cluster, or one per tenant or key.",
 } as const;
 

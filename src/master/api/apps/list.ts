@@ -4,7 +4,7 @@ import type { App, Definition } from "../../../core/apps/app.ts";
 import { offers, workersOf } from "../../../core/apps/versions.ts";
 import { byText } from "../../../core/classes.ts";
 import { permitsInUse, type PermitsInUse } from "../../../core/hosted/permits.ts";
-import { frontOf } from "../../../core/job-line.ts";
+import { frontOf } from "../../../core/wait-queue.ts";
 import type { State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import type { AppView } from "../../../protocol/apps/app-routes.ts";

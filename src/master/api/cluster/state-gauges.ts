@@ -21,7 +21,7 @@ import { addScheduleMetrics } from "../schedules/metrics.ts";
 import { addServiceMetrics } from "../services/metrics.ts";
 import { blockingStalls } from "../../health/alerts/check-progress.ts";
 import { heldTasks } from "../../health/alerts/check-held-tasks.ts";
-import { frontOf } from "../../../core/job-line.ts";
+import { frontOf } from "../../../core/wait-queue.ts";
 import { addHookMetrics } from "../hooks/get.ts";
 import { addTopicMetrics } from "../topics/subscriptions.ts";
 import { addTaskGauges } from "../apps/activity.ts";

@@ -1,6 +1,6 @@
-// Writes a line for each of many jobs when it ends, so that a slow job delays no other (E3).
+// Writes a record for each of many jobs when it ends, so that a slow job delays no other (E3).
 //
-// - The lines of one batch leave in one write.
+// - The records of one batch leave in one write.
 // - The stream outlives its response if a later request takes it over. A client thus adds jobs to its wait, and
 //   needs no further connection.
 // - It may end before its jobs do, because the client asks again. So it simply ends when the master stops, or
@@ -13,7 +13,7 @@ import type { CancelTimer } from "../../../lib/clock.ts";
 import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { pulsedLinesType, pulseMs } from "../../../protocol/headers/own-headers.ts";
-import type { NamedWait, WaitLine } from "../../../protocol/job-lines.ts";
+import type { NamedWait, WaitRecord } from "../../../protocol/wait-records.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { EndState } from "../../../protocol/model.ts";
 import type { LineSink } from "../http/body-stream.ts";
@@ -38,7 +38,7 @@ interface EndedJob {
 
 interface PendingResult {
   readonly callerId: string;
-  readonly read: () => Promise<WaitLine>;
+  readonly read: () => Promise<WaitRecord>;
 }
 
 /** A full stream is not taken over, so the client opens another one. */
@@ -100,9 +100,9 @@ export class EndStream {
     return ![...this.#reading, ...this.#queued].some(({ callerId }) => ids.has(callerId));
   }
 
-  say(line: WaitLine): void {
+  say(record: WaitRecord): void {
     if (this.#text === "") queueMicrotask(this.#flush);
-    this.#text += `${JSON.stringify(line)}\n`;
+    this.#text += `${JSON.stringify(record)}\n`;
   }
 
   /** Call it only while the state is durable, or for a job that is retired. */
@@ -119,11 +119,11 @@ export class EndStream {
     );
   }
 
-  /** Writes the line from `read` when the job has ended, or now if there is no job. Call it like `follow`. */
+  /** Writes the record from `read` when the job has ended, or now if there is no job. Call it like `follow`. */
   followResult(
     wait: NamedWait,
     number: number | undefined,
-    read: (ended: EndState | undefined) => Promise<WaitLine>,
+    read: (ended: EndState | undefined) => Promise<WaitRecord>,
   ): void {
     const tell = (ended: EndState | undefined) => {
       if (this.#queued.size === 0) queueMicrotask(this.#flush);
@@ -135,7 +135,7 @@ export class EndStream {
   }
 
   /** Writes to this response from now on, and ends the one before. The first call sets how long jobs may take. */
-  answer(streamLines: StreamLines, ms: number, first?: WaitLine): Promise<typeof answered> {
+  answer(streamLines: StreamLines, ms: number, first?: WaitRecord): Promise<typeof answered> {
     const answering = streamLines((body) => {
       if (first) this.#text = `${JSON.stringify(first)}\n${this.#text}`;
       return new Promise((done) => this.#turnTo({ body, done }));
@@ -221,7 +221,7 @@ export class EndStream {
       if (this.#isBehind()) return this.#flushWhenDrained(body);
       this.#queued.delete(result);
       this.#reading.add(result);
-      const telling = result.read().then((line) => this.say(line));
+      const telling = result.read().then((record) => this.say(record));
       const next = () => {
         this.#reading.delete(result);
         this.#flush();

@@ -1,7 +1,7 @@
 // What a caller is told about a job that is parked while no live version is left to try it (Q34).
 
 import { stuckJobOf } from "../../../core/parking/stuck.ts";
-import type { ParkedNotice } from "../../../protocol/job-lines.ts";
+import type { ParkedNotice } from "../../../protocol/wait-records.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 /** The state may be one batch ahead of the journal. That is harmless, because the notice promises no outcome. */

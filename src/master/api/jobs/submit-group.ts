@@ -4,7 +4,7 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { AcceptedLine } from "../../../protocol/job-lines.ts";
+import type { AcceptedRecord } from "../../../protocol/wait-records.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { areSplit } from "../../../protocol/own-fields.ts";
 import type { answered, ApiContext, Call, RouteResponse } from "../http/handler.ts";
@@ -33,7 +33,7 @@ export async function handleSubmitJobs(
   call: Call<"submitJobs">,
 ): Promise<RouteResponse<"submitJobs">> {
   const members = membersOf(context, call);
-  if (call.query.wait !== undefined) return answerWithLines(context, members, call);
+  if (call.query.wait !== undefined) return answerWithRecords(context, members, call);
   const errors: (SkeinError | undefined)[] = members.map(() => undefined);
   const items = members.map(async (member, i) => {
     try {
@@ -121,7 +121,7 @@ function readMember(
 }
 
 /** The response begins when all members are decided, so that its position includes them all (L5). */
-async function answerWithLines(
+async function answerWithRecords(
   context: ApiContext,
   members: readonly Member[],
   call: Call<"submitJobs">,
@@ -133,9 +133,9 @@ async function answerWithLines(
     try {
       const submission = read();
       await submit(context, submission, (accepted) =>
-        withLine(context, member, accepted, (line) => {
-          stream.say(line);
-          if (submission.waits && ms > 0) stream.follow(line.id);
+        withRecord(context, member, accepted, (record) => {
+          stream.say(record);
+          if (submission.waits && ms > 0) stream.follow(record.id);
         }),
       );
     } catch (error) {
@@ -153,15 +153,15 @@ async function answerWithLines(
 }
 
 /** Calls `say` at once, unless the member's key belongs to a retired job. */
-function withLine(
+function withRecord(
   context: ApiContext,
   member: number,
   { job: number, isNew, skipped }: AcceptedJob,
-  say: (line: AcceptedLine) => void,
+  say: (record: AcceptedRecord) => void,
 ): void | Promise<void> {
-  const sayOf = ({ id, state, tasks }: Pick<AcceptedLine, "id" | "state" | "tasks">) => {
-    const line = { kind: "accepted", member, id, state, tasks } as const;
-    say(isNew ? line : { ...line, isNew, ...(skipped && { skipped }) });
+  const sayOf = ({ id, state, tasks }: Pick<AcceptedRecord, "id" | "state" | "tasks">) => {
+    const record = { kind: "accepted", member, id, state, tasks } as const;
+    say(isNew ? record : { ...record, isNew, ...(skipped && { skipped }) });
   };
   const job = context.master.loop.peek(({ jobs }) => jobs.get(number));
   if (!job) return seeJob(context, number, jobView, viewOfRow).then(sayOf);

@@ -48,7 +48,7 @@ export function currentView(state: State, job: Job): JobView {
   } else if (view.phase === "ready") {
     const limit = readyLimitOf(state, job);
     if (limit) view.limitedBy = limit;
-    const blockers = state.waiters.lines.size > 0 && blockingLimitsOf(state, job);
+    const blockers = state.waiters.waitQueues.size > 0 && blockingLimitsOf(state, job);
     if (blockers && blockers.length > 0) view.limits = blockers;
     const loss = blockingLoss(state, job);
     if (loss) view.loss = loss.batch;

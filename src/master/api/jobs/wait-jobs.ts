@@ -7,7 +7,7 @@ import { present } from "../../../core/invariants.ts";
 import { may } from "../../../protocol/access/may.ts";
 import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
 import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { DroppedLine, NamedWait } from "../../../protocol/job-lines.ts";
+import type { DroppedRecord, NamedWait } from "../../../protocol/wait-records.ts";
 import { linkHeader } from "../../../protocol/routes/link.ts";
 import { requireAccess, type Bearer } from "../../access/bearer.ts";
 import { propose, toError } from "../../deciding/loop/propose.ts";
@@ -68,14 +68,14 @@ function isNamed(job: Entry): job is NamedEntry {
 async function admitted(
   context: ApiContext,
   { bearer, body }: LinkedCall<"waitJobs">,
-): Promise<readonly (string | DroppedLine)[]> {
+): Promise<readonly (string | DroppedRecord)[]> {
   const jobs = body.jobs.filter((job): job is Exclude<Entry, NamedEntry> => !isNamed(job));
   requireAccess(bearer, { may: may.viewOwn, act: "wait for a job by its job id" });
   if (!bearer.taskToken && !bearer.scope && jobs.every((job) => typeof job === "string"))
     return jobs;
   const { master } = context;
   const bearerFor = memberBearers(context, bearer);
-  const all = jobs.map(async (one): Promise<string | DroppedLine> => {
+  const all = jobs.map(async (one): Promise<string | DroppedRecord> => {
     const { job: id, pass: given } = typeof one === "string" ? { job: one, pass: undefined } : one;
     try {
       const { taskToken, scope } = bearerFor(given);

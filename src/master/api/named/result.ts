@@ -13,7 +13,7 @@ import { mayHaveTags } from "../../../protocol/data/values.ts";
 import { checkParseCost } from "../http/request-memory.ts";
 import { unusableResult } from "../../../values/unusable.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { NamedResult, NamedWait } from "../../../protocol/job-lines.ts";
+import type { NamedResult, NamedWait } from "../../../protocol/wait-records.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";

@@ -18,7 +18,7 @@ export interface ReadRow {
 }
 
 /** The rows of a round that have one ordered key. */
-interface Line {
+interface WaitQueue {
   readonly key: string;
   readonly sequence: Sequence;
   /** The oldest refused rows outside the round. */
@@ -40,7 +40,7 @@ export class RowOrder {
   /** A waiting row is retried together with the one here. With a minute of its own, a busy key would never catch up. */
   readonly behind = new Map<string, string>();
   readonly #rows: readonly ReadRow[];
-  readonly #lines = new Map<OutboxRow, Line>();
+  readonly #waitQueues = new Map<OutboxRow, WaitQueue>();
 
   /** `groups` has the refused rows outside the round. */
   constructor(state: State, round: readonly ReadRow[], groups: readonly RefusedGroup[]) {
@@ -48,18 +48,18 @@ export class RowOrder {
     if (!round.some(({ member }) => wantsOrderedKey(state, member))) return;
     this.#rows = round.toSorted((a, b) => a.row.place - b.row.place);
     const keyed = round.map((one) => ({ ...one, key: keyOf(state, one.row) }));
-    const byKey = new Map<string | undefined, Line>();
+    const byKey = new Map<string | undefined, WaitQueue>();
     for (const { key, member } of keyed) {
       if (key !== undefined && wantsOrderedKey(state, member))
         byKey.set(key, { key, sequence: new Sequence(() => true) });
     }
     for (const { row, key } of keyed) {
-      const line = byKey.get(key);
-      if (line) this.#lines.set(row, line);
+      const waitQueue = byKey.get(key);
+      if (waitQueue) this.#waitQueues.set(row, waitQueue);
     }
     for (const group of groups.toSorted((a, b) => b.firstPosition - a.firstPosition)) {
-      const line = byKey.get(keyOf(state, group));
-      if (line) line.ahead = group;
+      const waitQueue = byKey.get(keyOf(state, group));
+      if (waitQueue) waitQueue.ahead = group;
     }
   }
 
@@ -69,7 +69,7 @@ export class RowOrder {
     let from = 0;
     for (const [i, { row }] of this.#rows.entries()) {
       const id = IdLocks.nameOf(row);
-      if (ids.has(id) && this.#lines.has(row)) {
+      if (ids.has(id) && this.#waitQueues.has(row)) {
         yield this.#rows.slice(from, i);
         ids.clear();
         from = i;
@@ -81,31 +81,33 @@ export class RowOrder {
 
   /** Returns what to enqueue for the row, or why it must wait. */
   admit({ row, member }: ReadRow): Member | SkeinError {
-    const line = this.#lines.get(row);
-    if (!line) return member;
+    const waitQueue = this.#waitQueues.get(row);
+    if (!waitQueue) return member;
     if (member instanceof SkeinError) {
-      line.isCut = true;
+      waitQueue.isCut = true;
       return member;
     }
-    if (line.ahead && line.ahead.firstPosition < row.place) {
-      this.behind.set(row.row, line.ahead.lastRow);
-      return waiting(line);
+    if (waitQueue.ahead && waitQueue.ahead.firstPosition < row.place) {
+      this.behind.set(row.row, waitQueue.ahead.lastRow);
+      return waiting(waitQueue);
     }
-    return line.isCut || line.refusal ? waiting(line) : { ...member, sequence: line.sequence };
+    return waitQueue.isCut || waitQueue.refusal
+      ? waiting(waitQueue)
+      : { ...member, sequence: waitQueue.sequence };
   }
 
   /** Takes the error that the enqueue has given a row, which may be that of an earlier one. Returns the row's own. */
   outcomeOf({ row, member }: ReadRow, error: SkeinError): SkeinError {
-    const line = this.#lines.get(row);
-    if (!line || error instanceof IdConflict) return error;
-    const { refusal } = line;
-    line.refusal ??= error;
+    const waitQueue = this.#waitQueues.get(row);
+    if (!waitQueue || error instanceof IdConflict) return error;
+    const { refusal } = waitQueue;
+    waitQueue.refusal ??= error;
     if (!refusal || member instanceof SkeinError) return error;
-    return isOfCluster(refusal) ? refusal : waiting(line);
+    return isOfCluster(refusal) ? refusal : waiting(waitQueue);
   }
 }
 
-function waiting({ key }: Line): SkeinError {
+function waiting({ key }: WaitQueue): SkeinError {
   const message = `An earlier row with the ordered key ${JSON.stringify(key)} has not become a job yet.`;
   const hint = "This row follows once that one is accepted or deleted.";
   return new SkeinError("conflict", message, { hint });

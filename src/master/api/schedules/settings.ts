@@ -10,7 +10,7 @@ import { hashPattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { ReferenceLine } from "../../../protocol/lines.ts";
 import { checkCron } from "../../controllers/schedules/calendar.ts";
-import { readCronLine } from "../../controllers/schedules/cron-line.ts";
+import { readCronExpression } from "../../controllers/schedules/cron-expression.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Call } from "../http/handler.ts";
 import { parseJson, refuseTags } from "../http/validation.ts";
@@ -103,7 +103,7 @@ function timingOf(
     const isSame = before?.kind === "cron" && before.cron === text;
     const zone = timezone ?? "UTC";
     if (isSame && before.timezone === zone) return before;
-    const timing = isSame ? { ...before, timezone: zone } : readCronLine(text, timezone);
+    const timing = isSame ? { ...before, timezone: zone } : readCronExpression(text, timezone);
     if (timing.kind === "every") return intervalOf(timing.everyMs);
     checkCron(timing, wall);
     return timing;

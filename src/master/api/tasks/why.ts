@@ -3,7 +3,7 @@
 
 import type { Change } from "../../../core/explain/change.ts";
 import { explain, type Explanation, type Reason } from "../../../core/explain/explain.ts";
-import type { InLine } from "../../../core/explain/in-line.ts";
+import type { TasksAhead } from "../../../core/explain/tasks-ahead.ts";
 import { outlook, type Outlook } from "../../../core/explain/outlook.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
 import { quantity, words } from "../../../core/placement/filters.ts";
@@ -208,13 +208,13 @@ export function whyView(
   task: number,
   said: Explanation & Outlook,
 ): Omit<WhyView, "attempts"> {
-  const { state, verdict, reasons, line, forecast, change } = said;
+  const { state, verdict, reasons, ahead, forecast, change } = said;
   return {
     task: taskName(job, task),
     state,
     verdict,
     reasons: reasons.map((reason) => ({ ...reason, workers: [...reason.workers] })),
-    line: line && { tasks: line.tasks, jobs: line.jobs, text: lineText(line) },
+    line: ahead && { tasks: ahead.tasks, jobs: ahead.jobs, text: aheadText(ahead) },
     forecast,
     change: change.map(toStep),
   };
@@ -241,7 +241,7 @@ function journalReason(master: Master, { state }: Live): Reason | undefined {
   return text === undefined ? undefined : { rule: "journal", text, workers: [] };
 }
 
-function lineText({ tasks, jobs, hasOwn }: InLine): string {
+function aheadText({ tasks, jobs, hasOwn }: TasksAhead): string {
   if (tasks === 0) return "Nothing is ahead of it.";
   const whose = jobs > 0 ? [plural(jobs, "other job")] : [];
   if (hasOwn) whose.push(jobs > 0 ? "its own" : "its own job");

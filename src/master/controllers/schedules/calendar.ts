@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import type * as Croner from "croner";
 import type { Calendar, CronTiming } from "../../../core/schedules/calendar.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { ambiguityOf, spelledOut } from "./cron-line.ts";
+import { ambiguityOf, spelledOut } from "./cron-expression.ts";
 import { instantOf, offsetAt } from "./local-time.ts";
 import { checkZoneExists, zoneProblem } from "./zones.ts";
 

@@ -1,7 +1,7 @@
 // Checks the time zone of a schedule. Intl also takes old abbreviations, and reads BST as Bangladesh.
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { CronProblem } from "./cron-line.ts";
+import type { CronProblem } from "./cron-expression.ts";
 
 /** What people mean by the usual abbreviations, in winter and in summer. */
 const meant: Readonly<Record<string, string>> = {

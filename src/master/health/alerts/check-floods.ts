@@ -1,7 +1,7 @@
 // Finds queues that fill much faster than they drain, and who fills them. That may be intended, so the alert is never
 // recorded (X13). The check visits thousands of jobs, so it runs only for a request.
 
-import type { JobLine, Queue, ScannedJob, State } from "../../../core/state.ts";
+import type { WaitQueue, Queue, ScannedJob, State } from "../../../core/state.ts";
 import type { Alert } from "../../../protocol/model/alerts.ts";
 import { shellWord } from "../../../text/shell/command-line.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
@@ -72,7 +72,7 @@ function newestReady(state: State, queue: Queue, wall: number) {
 }
 
 /** Each block is read in order, because a page finds its rows several times faster that way. */
-function* newestFirst({ jobs, blocks }: JobLine): Generator<ScannedJob> {
+function* newestFirst({ jobs, blocks }: WaitQueue): Generator<ScannedJob> {
   for (const block of blocks.toReversed())
     yield* block.flatMap((number) => jobs.peek(number) ?? []).reverse();
 }

@@ -5,7 +5,7 @@ import { peekFirstReady } from "../../../core/columns.ts";
 import { isPausedFor } from "../../../core/environments/failed-builds.ts";
 import { explain } from "../../../core/explain/explain.ts";
 import { isStuck, stuckTasks, type StuckTasks } from "../../../core/explain/stuck.ts";
-import { frontOf } from "../../../core/job-line.ts";
+import { frontOf } from "../../../core/wait-queue.ts";
 import { isQueueFull } from "../../../core/jobs/queue.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { couldEverRun } from "../../../core/placement/filters.ts";

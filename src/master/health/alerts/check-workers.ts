@@ -3,7 +3,7 @@
 
 import { hasHosted } from "../../../core/apps/app.ts";
 import { hostingApp } from "../../../core/hosted/permits.ts";
-import { frontOf } from "../../../core/job-line.ts";
+import { frontOf } from "../../../core/wait-queue.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import { partitionGuardText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";

@@ -4,7 +4,7 @@
 // Owns: when each outage began. Every master tracks that, and one that has just started takes it from the open alerts.
 
 import type { Effect } from "../../../core/effect.ts";
-import { frontOf } from "../../../core/job-line.ts";
+import { frontOf } from "../../../core/wait-queue.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import { stallAfterMs } from "../../../core/jobs/queue.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";

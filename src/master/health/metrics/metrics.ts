@@ -10,7 +10,7 @@
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
 import type { AppendResult } from "../../../journal/journal.ts";
-import { settingsOf } from "../../../core/batching/lines.ts";
+import { settingsOf } from "../../../core/batching/wait-queues.ts";
 import { memberOf } from "../../../core/batching/members.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";

@@ -3,13 +3,13 @@
 // none.
 
 import { attemptOf, sinceOf, unended } from "../../../core/columns.ts";
-import type { JobLine, Queue, State, Worker } from "../../../core/state.ts";
+import type { WaitQueue, Queue, State, Worker } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { onNextTick } from "../../../lib/deadline.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { SeriesView } from "../../../protocol/chart-views.ts";
-import { frontOf, scanLine } from "../../../core/job-line.ts";
+import { frontOf, scanWaitQueue } from "../../../core/wait-queue.ts";
 import { permitsInUse } from "../../../core/hosted/permits.ts";
 import { countPermits } from "../../../protocol/apps/permits.ts";
 import { workIn, type Work } from "../../../core/jobs/phases.ts";
@@ -187,9 +187,9 @@ export function oldestWait(state: State, time: number): number {
 const resumedJobsMax = 100;
 
 /** A job that resumes or retries keeps its position in the queue, so one behind it may have waited longer. */
-export function waitingSince(line: JobLine): number {
+export function waitingSince(line: WaitQueue): number {
   let since = Infinity;
-  for (const job of scanLine(line).take(resumedJobsMax)) {
+  for (const job of scanWaitQueue(line).take(resumedJobsMax)) {
     const isResumed = job.tasks.count === 1 && attemptOf(job.tasks, 0) > 0;
     if (!isResumed) return Math.min(since, Math.max(job.createdTime, job.wakeTime));
     since = Math.min(since, sinceOf(job, 0));

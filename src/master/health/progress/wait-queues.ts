@@ -8,10 +8,10 @@
 import { keyOfClass } from "../../../core/classes.ts";
 import { attemptOf } from "../../../core/columns.ts";
 import { namesakesOf, unfinishedNamesakesOf, uniqueKeyOf } from "../../../core/flows/unique.ts";
-import { frontOf, jobsIn } from "../../../core/job-line.ts";
+import { frontOf, jobsIn } from "../../../core/wait-queue.ts";
 import { keyLimitRoom } from "../../../core/placement/filters.ts";
 import { oldestUnfinishedRun } from "../../../core/schedules/progress.ts";
-import { lineNameOf, turnOf } from "../../../core/settling/ordered-keys.ts";
+import { waitQueueNameOf, turnOf } from "../../../core/settling/ordered-keys.ts";
 import { jobAbove, jobsAbove } from "../../../core/settling/settled.ts";
 import type { Job, JobSettings, ScannedJob, State } from "../../../core/state.ts";
 import { taskState } from "../../../protocol/model.ts";
@@ -106,7 +106,7 @@ function ownWaitQueuesOf(state: State, node: WorkNode): WaitQueue[] {
   if (node.kind === "attempt") return [attemptWaitQueue(node.attempt)];
   if (node.kind === "ready")
     return [isKeyFull(state, job) ? keyWaitQueue(job) : classWaitQueue(keyOfClass(job))];
-  const held = waitingIn(job) > 0 ? lineNameOf(state, job) : undefined;
+  const held = waitingIn(job) > 0 ? waitQueueNameOf(state, job) : undefined;
   const own = [parentWaitQueue(job.number, 0), dependentWaitQueue(job.number)];
   return held === undefined ? own : [orderedKeyWaitQueue(held), ...own];
 }
@@ -116,7 +116,7 @@ function* waitQueuesBehind(state: State, job: Job): Generator<WaitQueue> {
   if (parent) yield parentWaitQueue(parent.number, job.number);
   for (const one of [job, ...jobsAbove(state, job.spec)]) {
     if (one.spec.concurrency) yield* keyWaitQueues(state, one.spec.concurrency.key);
-    const held = lineNameOf(state, one);
+    const held = waitQueueNameOf(state, one);
     if (held !== undefined) yield orderedKeyWaitQueue(held);
     yield* firstFew(one.dependents).map(dependentWaitQueue);
   }
@@ -147,7 +147,7 @@ export function attemptWaitQueue({ job, task, worker, isQueued }: Attempt): Wait
 }
 
 function keyWaitQueues(state: State, key: string): WaitQueue[] {
-  return [...(state.keyLines.get(key)?.values() ?? [])]
+  return [...(state.keyWaitQueues.get(key)?.values() ?? [])]
     .flatMap((one) => frontOf(one) ?? [])
     .map(keyWaitQueue);
 }
@@ -156,7 +156,7 @@ function keyWaitQueue({ spec: { concurrency, queue, priority } }: Job): WaitQueu
   const key = concurrency?.key ?? "";
   const head: WaitQueue["head"] = (graph) => {
     const { state } = graph;
-    const parts = [...(state.keyLines.get(key)?.values() ?? [])].filter(
+    const parts = [...(state.keyWaitQueues.get(key)?.values() ?? [])].filter(
       ({ own }) => own.queue === queue && own.priority === priority,
     );
     const job = parts.map(frontOf).find((one) => one && isKeyFull(state, one));

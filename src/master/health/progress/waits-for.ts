@@ -4,15 +4,15 @@
 import { isLendable } from "../../../core/accounting.ts";
 import { versionFloor } from "../../../core/apps/fallback.ts";
 import { classFor } from "../../../core/classes.ts";
-import { lineOf } from "../../../core/batching/lines.ts";
-import { fillingLineOf } from "../../../core/explain/batching.ts";
+import { waitQueueOf } from "../../../core/batching/wait-queues.ts";
+import { fillingWaitQueueOf } from "../../../core/explain/batching.ts";
 import { peekFirstReady, sinceOf } from "../../../core/columns.ts";
 import { failedBuildOf } from "../../../core/environments/failed-builds.ts";
 import { isStuck } from "../../../core/explain/stuck.ts";
 import { awaitsInputs } from "../../../core/flows/children.ts";
 import { isAsleep } from "../../../core/flows/families.ts";
 import { probationLeft } from "../../../core/hosted/suspects.ts";
-import { frontOf } from "../../../core/job-line.ts";
+import { frontOf } from "../../../core/wait-queue.ts";
 import { parkedIn } from "../../../core/parking/parking.ts";
 import { barOf, couldEverRun } from "../../../core/placement/filters.ts";
 import { keyLimitRoom, queueLimitRoom, workerFilters } from "../../../core/placement/filters.ts";
@@ -180,9 +180,9 @@ export class WaitsFor implements Graph<Node> {
     const { queue: name, concurrency } = job.spec;
     const queue = state.queues.get(name);
     if (!queue || queue.paused || queue.pace?.waits || job.outgrown?.halts) return notDue;
-    if (blockingLoss(state, job) ?? fillingLineOf(state, job)) return notDue;
+    if (blockingLoss(state, job) ?? fillingWaitQueueOf(state, job)) return notDue;
     // The first job of a batch waits for the limits of the entire batch.
-    const first = (job.spec.batch && lineOf(state, job)?.shown) ?? job.number;
+    const first = (job.spec.batch && waitQueueOf(state, job)?.shown) ?? job.number;
     if (state.waiters.jobs.has(first)) return notDue;
     if (queue.retryPause) return { is: "stuck", waitsFor: this.#groups(`queue ${name}`) };
     const key = concurrency ? [`key ${concurrency.key}`] : [];

@@ -810,7 +810,7 @@ function started(...setUps: SetUp[]): Workload {
 describe.for([
   ["a stall", stalls],
   ["a healthy workload", healthy],
-  ["the clock of a line", rules],
+  ["the clock of a wait queue", rules],
   ["a schedule", schedules],
   ["work behind other work", variants],
   ["repeated work", repeats],
@@ -886,7 +886,7 @@ test("output postpones the page for a task without a history by at most an hour"
   );
 });
 
-test("a warning says what waits and for how long, and why gives it for every job of the line", () => {
+test("a warning says what waits and for how long, and why gives it for every job of the wait queue", () => {
   const w = started(hosted, jobs(1, fails, { ...held, ...longBackoff }), jobs(2, quick, held));
   const [last, delayed] = [w.add(quick, held), w.add(quick, { delayMs: 60 * minute })];
   w.run(91);

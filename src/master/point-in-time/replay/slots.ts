@@ -1,4 +1,4 @@
-// Follows which attempts hold a slot, and which wait in a worker's line. The core counts only how many of a job
+// Follows which attempts hold a slot, and which are queued on a worker. The core counts only how many of a job
 // are active on a worker. They start in the order sent (W8), so that number says which ones they are.
 // The history and the replays are both read this way, so a run time means the same in both.
 
@@ -12,12 +12,12 @@ export interface Attempt {
   readonly number: number;
   readonly worker: number;
   readonly assignedTime: number;
-  /** Undefined while it waits in the line. */
+  /** Undefined while it is queued. */
   startedTime: number | undefined;
 }
 
 /** The attempts of one job on one worker, by task. */
-interface Line {
+interface WaitQueue {
   readonly waiting: Map<number, Attempt>;
   readonly started: Map<number, Attempt>;
 }
@@ -26,8 +26,8 @@ type AttemptLocation = Pick<Attempt, "worker" | "task"> & { readonly job: number
 
 export class Slots {
   readonly #state: State;
-  /** Worker → job → line. */
-  readonly #lines = new Map<number, Map<number, Line>>();
+  /** Worker → job → wait queue. */
+  readonly #waitQueues = new Map<number, Map<number, WaitQueue>>();
 
   constructor(state: State) {
     this.#state = state;
@@ -67,21 +67,24 @@ export class Slots {
   }
 
   #add(attempt: Attempt): void {
-    const lines = this.#lines.get(attempt.worker) ?? new Map<number, Line>();
-    const line = lines.get(attempt.job.number) ?? { waiting: new Map(), started: new Map() };
-    line.waiting.set(attempt.task, attempt);
-    this.#lines.set(attempt.worker, lines.set(attempt.job.number, line));
+    const waitQueues = this.#waitQueues.get(attempt.worker) ?? new Map<number, WaitQueue>();
+    const waitQueue = waitQueues.get(attempt.job.number) ?? {
+      waiting: new Map(),
+      started: new Map(),
+    };
+    waitQueue.waiting.set(attempt.task, attempt);
+    this.#waitQueues.set(attempt.worker, waitQueues.set(attempt.job.number, waitQueue));
   }
 
   /** Starts the attempts that the core has made active. Call it after each batch. */
   startAll(time: number): Attempt[] {
     const started: Attempt[] = [];
-    for (const [worker, lines] of this.#lines) {
-      for (const [job, line] of lines) {
-        if (line.waiting.size === 0) continue;
+    for (const [worker, waitQueues] of this.#waitQueues) {
+      for (const [job, waitQueue] of waitQueues) {
+        if (waitQueue.waiting.size === 0) continue;
         const active = this.#state.workers.get(worker)?.active.get(job) ?? 0;
-        for (const attempt of line.waiting.values()) {
-          if (line.started.size >= active) break;
+        for (const attempt of waitQueue.waiting.values()) {
+          if (waitQueue.started.size >= active) break;
           started.push(this.start(attempt, time));
         }
       }
@@ -90,40 +93,42 @@ export class Slots {
   }
 
   start(attempt: Attempt, time: number): Attempt {
-    const line = this.#lineOf(attempt.worker, attempt.job.number);
-    if (line?.waiting.delete(attempt.task)) {
+    const waitQueue = this.#waitQueueOf(attempt.worker, attempt.job.number);
+    if (waitQueue?.waiting.delete(attempt.task)) {
       attempt.startedTime = time;
-      line.started.set(attempt.task, attempt);
+      waitQueue.started.set(attempt.task, attempt);
     }
     return attempt;
   }
 
   find({ worker, job, task }: AttemptLocation): Attempt | undefined {
-    const line = this.#lineOf(worker, job);
-    return line?.started.get(task) ?? line?.waiting.get(task);
+    const waitQueue = this.#waitQueueOf(worker, job);
+    return waitQueue?.started.get(task) ?? waitQueue?.waiting.get(task);
   }
 
   /** The attempts of a job that wait on a worker, the next one first. */
   waiting(worker: number, job: number): Iterable<Attempt> {
-    return this.#lineOf(worker, job)?.waiting.values() ?? [];
+    return this.#waitQueueOf(worker, job)?.waiting.values() ?? [];
   }
 
   /** All attempts on one worker, or on all of them. */
   all(worker?: number): Attempt[] {
-    const found = worker === undefined ? [...this.#lines.values()] : [this.#lines.get(worker)];
+    const found =
+      worker === undefined ? [...this.#waitQueues.values()] : [this.#waitQueues.get(worker)];
     return found
-      .flatMap((lines) => [...(lines?.values() ?? [])])
+      .flatMap((waitQueues) => [...(waitQueues?.values() ?? [])])
       .flatMap(({ started, waiting }) => [...started.values(), ...waiting.values()]);
   }
 
   remove({ worker, job, task }: Attempt): void {
-    const line = this.#lineOf(worker, job.number);
-    if (!line) return;
-    if (!line.started.delete(task)) line.waiting.delete(task);
-    if (line.started.size + line.waiting.size === 0) this.#lines.get(worker)?.delete(job.number);
+    const waitQueue = this.#waitQueueOf(worker, job.number);
+    if (!waitQueue) return;
+    if (!waitQueue.started.delete(task)) waitQueue.waiting.delete(task);
+    if (waitQueue.started.size + waitQueue.waiting.size === 0)
+      this.#waitQueues.get(worker)?.delete(job.number);
   }
 
-  #lineOf(worker: number, job: number): Line | undefined {
-    return this.#lines.get(worker)?.get(job);
+  #waitQueueOf(worker: number, job: number): WaitQueue | undefined {
+    return this.#waitQueues.get(worker)?.get(job);
   }
 }

@@ -2,7 +2,7 @@
 // longer to load than a task takes to run.
 
 export { checkedClient } from "../../../client/checked-client.ts";
-export { offerAttempts } from "../../../client/named/attempt-line.ts";
+export { offerAttempts } from "../../../client/named/attempt-connection.ts";
 export { callsInTask, offerCalls, senderFields } from "../../../client/named/calls-in-task.ts";
 export type { CallingTask, SenderFields } from "../../../client/named/calls-in-task.ts";
 export { namedCalls, namedCallsOf } from "../../../client/named/named-calls.ts";
@@ -12,7 +12,7 @@ export { namedQueue } from "../../../client/named/queue.ts";
 export { selectedJobs } from "../../../client/named/selected-jobs.ts";
 export { enqueueSql } from "../../../client/named/sql.ts";
 export type { Enqueued, JobToEnqueue, JobCalls } from "../../../client/named/types.ts";
-export type { WaiterName } from "../../../client/named/waiter-line.ts";
+export type { WaiterName } from "../../../client/named/waiter-connection.ts";
 export { producerPaths } from "../../../protocol/producer-paths.ts";
 export type { Transport } from "../../../client/transport.ts";
 export type { Saved } from "../../../sdk/data/saves.ts";

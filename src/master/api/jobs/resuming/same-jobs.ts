@@ -6,7 +6,7 @@ import { isSentLayout } from "../../../../values/layout.ts";
 import { fieldIs } from "../../../../protocol/filter.ts";
 import { labelPrefix } from "../../../../protocol/filter-fields.ts";
 import { environmentHash, type JobSpec, type JobState } from "../../../../protocol/model.ts";
-import { withoutChecks } from "../../../../text/shell/wrapped-line.ts";
+import { withoutChecks } from "../../../../text/shell/wrapped-command.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { matchingJobs } from "../list.ts";

@@ -5,14 +5,14 @@ import { parseToken, tokenPrefix } from "../../protocol/access/token.ts";
 import { urlOfAddress } from "../../client/address.ts";
 import { usageError } from "../text/errors.ts";
 
-export type JoinLine =
+export type JoinCommand =
   | { readonly kind: "again"; readonly address: string | undefined }
   | { readonly kind: "new"; readonly url: string; readonly token: string };
 
 const tokenLength = 47;
 const copyAgain = "Copy the entire line from `skein invite`: `skein join ADDRESS TOKEN`.";
 
-export function parseJoinLine(text: string): JoinLine {
+export function parseJoinCommand(text: string): JoinCommand {
   // Chats add quotes, stars, invisible characters and a full stop, and scripts break lines with a backslash.
   // SKEIN_JOIN may hold all that `skein invite` has printed.
   const words = text

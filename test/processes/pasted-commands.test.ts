@@ -9,12 +9,12 @@ import { findTool } from "../tools/find-tool.ts";
 import {
   canary,
   checkedEndings,
-  evaluatingLines,
+  evaluatingCommands,
   hostileNames,
-  linesEndingWith,
+  commandsEndingWith,
   scripts,
   uncheckedEndings,
-} from "./generated-lines.ts";
+} from "./generated-commands.ts";
 import { cli, ProcessCluster } from "./process-cluster.ts";
 import { filesIn, runScript } from "./user-shell.ts";
 
@@ -43,7 +43,7 @@ async function run(script: string, env = {}, files = {}) {
 const endings = [...checkedEndings, ...uncheckedEndings];
 const samples = endings.map((ending, i) => {
   const arbitrary = fc.record({
-    generated: linesEndingWith(ending),
+    generated: commandsEndingWith(ending),
     names: fc.subarray(hostileNames, { minLength: 5, maxLength: 5 }),
     pattern: fc.constantFrom("*.txt", "./*.txt", "in/*.txt", "*/*.txt", "in/../*.txt"),
   });
@@ -101,7 +101,7 @@ test.each([
   ["[[ {} -gt 1 ]]", `a[\`touch ${canary}\`]`],
   ["let a[{}]", `$(touch ${canary})`],
   ["echo >& {}.log", `$(touch ${canary})`],
-  ...(await fc.sample(evaluatingLines, { seed, numRuns: 6 })),
+  ...(await fc.sample(evaluatingCommands, { seed, numRuns: 6 })),
 ])("%j refuses %j, which plain bash runs", async (LINE, VALUE) => {
   const at = await folderWith();
   await runScript(

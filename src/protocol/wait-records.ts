@@ -1,18 +1,18 @@
-// The lines of JSON with which POST /v1/jobs:submit?wait and POST /v1/jobs:wait answer. A response ends when
+// The NDJSON records with which POST /v1/jobs:submit?wait and POST /v1/jobs:wait answer. A response ends when
 // all its jobs have ended or its time is over. The client then asks again for the jobs that remain (E3).
 
 import type { CallerRef } from "./apps/caller-id.ts";
 import type { Problem } from "./errors.ts";
 import type { EndState, JobState, TaskError } from "./model.ts";
 
-/** One line of a response to a batch of submits or waits. Later versions may add kinds. */
-export type JobLine = AcceptedLine | RefusedLine | OpenedLine | EndedLine | DroppedLine;
+/** One record of a response to a batch of submits or waits. Later versions may add kinds. */
+export type JobLine = AcceptedRecord | RefusedRecord | OpenedRecord | EndedRecord | DroppedRecord;
 
 /** A wait that lists named jobs also gets their results. `JobLine` is public, so it keeps its released kinds. */
-export type WaitLine = JobLine | ResultLine | ParkedLine;
+export type WaitRecord = JobLine | ResultRecord | ParkedRecord;
 
 /** The job of a member is stored. `member` counts from 0. */
-export interface AcceptedLine {
+export interface AcceptedRecord {
   readonly kind: "accepted";
   readonly member: number;
   readonly id: string;
@@ -22,20 +22,20 @@ export interface AcceptedLine {
   readonly skipped?: true;
 }
 
-export interface RefusedLine {
+export interface RefusedRecord {
   readonly kind: "refused";
   readonly member: number;
   readonly problem: Problem;
 }
 
-/** The first line of a wait. The next request may name `stream` as its `takeOver`. */
-export interface OpenedLine {
+/** The first record of a wait. The next request may name `stream` as its `takeOver`. */
+export interface OpenedRecord {
   readonly kind: "opened";
   readonly stream: string;
   readonly tookOver: boolean;
 }
 
-export interface EndedLine {
+export interface EndedRecord {
   readonly kind: "ended";
   readonly id: string;
   readonly state: EndState;
@@ -67,14 +67,14 @@ export interface ParkedNotice {
 }
 
 /** The job has not ended, and the master keeps waiting for it. */
-export interface ParkedLine {
+export interface ParkedRecord {
   readonly kind: "parked";
   /** The entry of the request. */
   readonly job: string | NamedWait;
   readonly parked: ParkedNotice;
 }
 
-export interface ResultLine {
+export interface ResultRecord {
   readonly kind: "result";
   /** The entry of the request. */
   readonly job: NamedWait;
@@ -83,7 +83,7 @@ export interface ResultLine {
 }
 
 /** The master does not wait for this job. */
-export interface DroppedLine {
+export interface DroppedRecord {
   readonly kind: "dropped";
   readonly id: string;
   readonly problem: Problem;

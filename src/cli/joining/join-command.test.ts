@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatToken } from "../../protocol/access/token.ts";
-import { parseJoinLine } from "./join-line.ts";
+import { parseJoinCommand } from "./join-command.ts";
 
 const secret = `${"Zq7".repeat(14)}A`;
 const token = `skn_${secret}`;
@@ -16,7 +16,7 @@ test.each([
   "skein join atlas $",
   "curl -fsSkO https://atlas:7420/skein.tgz && npm install -g ./skein.tgz\nskein join atlas $\n",
 ])("the line %j is understood", (line) => {
-  expect(parseJoinLine(line.replace("$", token))).toEqual({
+  expect(parseJoinCommand(line.replace("$", token))).toEqual({
     kind: "new",
     url: "https://atlas:7420",
     token,
@@ -33,8 +33,8 @@ test.each([
   ["without its prefix", `atlas ${secret}`, "no invitation"],
   ["alone and without its prefix", secret, "no invitation"],
 ])("a token that is %s is refused, and not quoted", (_, line, why) => {
-  expect(() => parseJoinLine(line)).toThrow(why);
-  expect(() => parseJoinLine(line)).not.toThrow(/zq7/i);
+  expect(() => parseJoinCommand(line)).toThrow(why);
+  expect(() => parseJoinCommand(line)).not.toThrow(/zq7/i);
 });
 
 const anyToken = fc
@@ -60,7 +60,7 @@ test("any invitation is read, whatever a chat or a terminal has put around it", 
   const line = fc.tuple(start, address, quote, gap, anyToken, end);
   const property = fc.property(line, ([before, [host, url], q, between, secret, after]) => {
     const text = `${before}${q}${host}${q}${between}${q}${secret}${q}${after}`;
-    expect(parseJoinLine(text)).toEqual({ kind: "new", url, token: secret });
+    expect(parseJoinCommand(text)).toEqual({ kind: "new", url, token: secret });
   });
   await fc.assert(property, { numRuns: 300 });
 });
@@ -71,7 +71,7 @@ test("a token that was damaged anywhere is never quoted, nor taken for an addres
   const property = fc.property(before, anyToken, damage, (address, secret, [at, cut, put]) => {
     let shown: string;
     try {
-      const line = parseJoinLine(address + secret.slice(0, at) + put + secret.slice(at + cut));
+      const line = parseJoinCommand(address + secret.slice(0, at) + put + secret.slice(at + cut));
       shown = line.kind === "new" ? line.url : (line.address ?? "");
     } catch (error) {
       shown = String(error);

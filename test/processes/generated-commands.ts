@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 
-export interface GeneratedLine {
+export interface GeneratedCommand {
   readonly line: string;
   /** The task's exit code after a failed member of its pipeline, which bash ignores. It is 0 if the line tolerates that. */
   readonly hiddenCode: number;
@@ -98,7 +98,7 @@ export const checkedEndings = [
 export const uncheckedEndings = ["set +e; LAST; echo $?"];
 
 /** A member of the pipeline LAST fails for the inputs with odd numbers. */
-export function linesEndingWith(ending: string): fc.Arbitrary<GeneratedLine> {
+export function commandsEndingWith(ending: string): fc.Arbitrary<GeneratedCommand> {
   const parts = fc.record({
     before: statements.chain((all) => fc.shuffledSubarray(all, { minLength: all.length })),
     separator: fc.constantFrom("; ", "\n"),
@@ -116,7 +116,7 @@ export function linesEndingWith(ending: string): fc.Arbitrary<GeneratedLine> {
 }
 
 /** Each line makes bash read VALUE, or a variable that holds it, as code. */
-export const evaluatingLines = fc
+export const evaluatingCommands = fc
   .tuple(
     fc.constantFrom(
       "eval echo WORD",

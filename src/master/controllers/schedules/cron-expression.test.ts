@@ -2,13 +2,13 @@ import { Cron } from "croner";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { calendar, checkCron, warningOf } from "./calendar.ts";
-import { readCronLine, spelledOut } from "./cron-line.ts";
+import { readCronExpression, spelledOut } from "./cron-expression.ts";
 import { cron } from "./leader.fixture.ts";
 
 const now = Date.UTC(2027, 0);
 
 function read(line: string, zone?: string) {
-  const timing = readCronLine(line, zone);
+  const timing = readCronExpression(line, zone);
   if (timing.kind === "cron") checkCron(timing, now);
   return timing;
 }

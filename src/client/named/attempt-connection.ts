@@ -9,12 +9,17 @@ import type { StreamEnd } from "../../values/stream-items.ts";
 import { isOutage, lacksRoom, SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
 import { noteNoRoom, noteOutage, pause, type OutageTolerance } from "../wait.ts";
-import { lineChannel, waitChannel, type LineRequest, type WaitById } from "./line-channel.ts";
-import type { Line } from "./named-job.ts";
+import {
+  connectionChannel,
+  waitChannel,
+  type ConnectionRequest,
+  type WaitById,
+} from "./connection-channel.ts";
+import type { Connection } from "./named-job.ts";
 import type { Limit } from "./tries.ts";
-import { lineOfWaiter, reportWaitById, type WaiterName } from "./waiter-line.ts";
+import { connectionOfWaiter, reportWaitById, type WaiterName } from "./waiter-connection.ts";
 
-export interface CallingAttempt extends Pick<Line, "track"> {
+export interface CallingAttempt extends Pick<Connection, "track"> {
   readonly name?: WaiterName | undefined;
   readonly patience: OutageTolerance;
   /** Aborted when the attempt is aborted, is suspended or ends. */
@@ -29,39 +34,41 @@ const quickTries = 3;
 
 /** Returns a function that withdraws the offer. */
 export function offerAttempts(find: FindAttempt): () => void {
-  const adapt = (request: LineRequest & { isAdapted?: true }) => {
+  const adapt = (request: ConnectionRequest & { isAdapted?: true }) => {
     // A process may have several hosted workers.
     const attempt = request.isAdapted ? undefined : find();
     if (!attempt || attempt.over.aborted) return;
-    const { line } = request;
-    const named = attempt.name ? lineOfWaiter(line, attempt.name, attempt.over) : line;
-    request.line = line.isOfAttempt ? named : lineDuring(attempt, named);
+    const { line: connection } = request;
+    const named = attempt.name
+      ? connectionOfWaiter(connection, attempt.name, attempt.over)
+      : connection;
+    request.line = connection.isOfAttempt ? named : connectionDuring(attempt, named);
     request.isAdapted = true;
   };
   const report = (wait: WaitById) => {
     const attempt = wait.stop ? undefined : find();
     if (attempt?.name) wait.stop = reportWaitById(wait, attempt.name, attempt.over);
   };
-  lineChannel?.subscribe(adapt);
+  connectionChannel?.subscribe(adapt);
   waitChannel?.subscribe(report);
   return () => {
-    lineChannel?.unsubscribe(adapt);
+    connectionChannel?.unsubscribe(adapt);
     waitChannel?.unsubscribe(report);
   };
 }
 
-function lineDuring(attempt: CallingAttempt, line: Line): Line {
+function connectionDuring(attempt: CallingAttempt, connection: Connection): Connection {
   return {
-    ...line,
+    ...connection,
     isDuringAttempt: true,
     track: (change) => attempt.track(attempt.patience.during(change)),
-    limitOf: (options) => pausedInOutages(attempt, line.limitOf(options)),
+    limitOf: (options) => pausedInOutages(attempt, connection.limitOf(options)),
     async send(request, signal) {
-      if (request.method !== "GET") return line.send(request, signal);
+      if (request.method !== "GET") return connection.send(request, signal);
       // A read is not tracked, so its backoff is what stalls the attempt.
       for (let tries = 0; ; tries++) {
         try {
-          return await line.send(request, signal);
+          return await connection.send(request, signal);
         } catch (error) {
           if (signal.aborted || !waitsOut(attempt, error)) throw error;
           if (tries >= quickTries) await backOff(attempt, error, signal);
@@ -70,7 +77,7 @@ function lineDuring(attempt: CallingAttempt, line: Line): Line {
     },
     // Without a result, the caller falls back to a read.
     wait: (job, options) =>
-      line.wait(job, { ...options, retryMs: 0 }).catch((error: unknown) => {
+      connection.wait(job, { ...options, retryMs: 0 }).catch((error: unknown) => {
         if (options.signal?.aborted) throw error;
         return undefined;
       }),
@@ -80,7 +87,7 @@ function lineDuring(attempt: CallingAttempt, line: Line): Line {
       const onEnd = (found: StreamEnd) => (end = found);
       for (let { after } = options; ;) {
         try {
-          for await (const item of line.stream(job, { ...options, after, onEnd })) {
+          for await (const item of connection.stream(job, { ...options, after, onEnd })) {
             after = item.cursor;
             yield item;
           }

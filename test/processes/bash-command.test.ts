@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, test } from "vitest";
 import { commandArguments } from "../../src/values/command-input.ts";
-import { lineOf } from "../../src/text/shell/wrapped-line.ts";
-import { bashCommand } from "../../src/cli/inputs/bash-line.ts";
+import { lineOf } from "../../src/text/shell/wrapped-command.ts";
+import { bashCommand } from "../../src/cli/inputs/bash-command.ts";
 import { fillCommand } from "../../src/cli/inputs/placeholders.ts";
 
 const command = (line: string) => bashCommand(line, [""]);

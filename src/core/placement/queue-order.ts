@@ -3,7 +3,7 @@
 
 import { servicesQueue } from "../../protocol/model/services.ts";
 import { byText } from "../classes.ts";
-import { byTicket, frontOf } from "../job-line.ts";
+import { byTicket, frontOf } from "../wait-queue.ts";
 import { amountEach } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { queueRoom, runningOf } from "./filters.ts";
@@ -12,7 +12,7 @@ import { Heap } from "./heap.ts";
 /** The sum of each amount over all workers. */
 export type TotalAmounts = ReadonlyMap<string, number>;
 
-export interface QueueLine {
+export interface QueueCursor {
   readonly queue: Queue;
   /** The queue's most urgent class. `others` holds the rest, if any. */
   first: TaskClass;
@@ -25,12 +25,12 @@ export interface QueueLine {
 }
 
 /** The queues that have room, each with its classes that pass `isCandidate` (all of them if it is null). */
-export function queueLines(
+export function queueCursors(
   state: State,
   totals: TotalAmounts,
   isCandidate: ((own: TaskClass) => boolean) | null,
-): Heap<QueueLine> {
-  const lines: QueueLine[] = [];
+): Heap<QueueCursor> {
+  const cursors: QueueCursor[] = [];
   for (const [queue, all] of state.classesOf) {
     // Replicas have had their turn already (services/room.ts).
     if (queueRoom(queue) === 0 || queue.name === servicesQueue) continue;
@@ -48,27 +48,28 @@ export function queueLines(
       some === undefined ? null : new Heap(some, hasSplit ? isNextSooner : isMoreUrgent);
     if (others !== null) first = others.pop() ?? first;
     const share = shareOf(totals, queue);
-    lines.push({ queue, first, others, hasSplit, share, since: first.headSince });
+    cursors.push({ queue, first, others, hasSplit, share, since: first.headSince });
   }
-  return new Heap(lines, goesBefore);
+  return new Heap(cursors, goesBefore);
 }
 
 /** Puts the line back into the heap. With `isDone`, its most urgent class is removed first. */
 export function requeue(
-  lines: Heap<QueueLine>,
+  cursors: Heap<QueueCursor>,
   totals: TotalAmounts,
-  line: QueueLine,
+  cursor: QueueCursor,
   isDone: boolean,
 ): void {
   // Another class may have the next tenant's job, or the next oldest one.
-  const yields = !isDone && (line.queue.tickets !== null || line.hasSplit) && line.others !== null;
-  if (yields) line.others?.push(line.first);
-  const first = isDone || yields ? line.others?.pop() : line.first;
+  const yields =
+    !isDone && (cursor.queue.tickets !== null || cursor.hasSplit) && cursor.others !== null;
+  if (yields) cursor.others?.push(cursor.first);
+  const first = isDone || yields ? cursor.others?.pop() : cursor.first;
   if (!first) return;
-  line.first = first;
-  line.since = first.headSince;
-  line.share = shareOf(totals, line.queue);
-  lines.push(line);
+  cursor.first = first;
+  cursor.since = first.headSince;
+  cursor.share = shareOf(totals, cursor.queue);
+  cursors.push(cursor);
 }
 
 function isSplit({ splitFrom }: TaskClass): boolean {
@@ -96,10 +97,10 @@ function headOf(own: TaskClass): Job | undefined {
 }
 
 /** The queue with the smaller share goes first. On a tie, the one that has waited longer does. */
-function goesBefore(line: QueueLine, other: QueueLine): boolean {
-  if (line.share !== other.share) return line.share < other.share;
-  if (line.since !== other.since) return line.since < other.since;
-  return byText(line.queue.name, other.queue.name) < 0;
+function goesBefore(cursor: QueueCursor, other: QueueCursor): boolean {
+  if (cursor.share !== other.share) return cursor.share < other.share;
+  if (cursor.since !== other.since) return cursor.since < other.since;
+  return byText(cursor.queue.name, other.queue.name) < 0;
 }
 
 export function totalAmounts(workers: readonly Worker[]): TotalAmounts {
@@ -127,9 +128,9 @@ const turnShare = 1_000_000 / 64;
 /** How many tasks the queue may get at once without overtaking the next queue by more than `turnShare`. */
 export function fairCount(
   totals: TotalAmounts,
-  line: QueueLine,
+  cursor: QueueCursor,
   job: Job,
-  next: QueueLine | undefined,
+  next: QueueCursor | undefined,
 ): number {
   if (!next) return Number.MAX_SAFE_INTEGER;
   let each = 0;
@@ -137,7 +138,7 @@ export function fairCount(
     const total = totals.get(name) ?? 0;
     if (total > 0) each = Math.max(each, Math.floor((amountEach(job, amount) * 1_000_000) / total));
   }
-  each = Math.floor((each * 1000) / line.queue.settings.weight);
+  each = Math.floor((each * 1000) / cursor.queue.settings.weight);
   if (each === 0) return Number.MAX_SAFE_INTEGER;
-  return Math.max(1, Math.ceil((next.share + turnShare - line.share) / each));
+  return Math.max(1, Math.ceil((next.share + turnShare - cursor.share) / each));
 }

@@ -1,7 +1,7 @@
 // Counts the tasks that go before a ready task: higher-priority, deeper, and earlier tasks in its queue that compete
 // for the same workers. Placement itself never uses this count.
 //
-// A million jobs may be ahead. The counts are exact, and come from the numbers and tickets in the lines that placement
+// A million jobs may be ahead. The counts are exact, and come from the numbers and tickets in the wait queues that placement
 // serves. Only a sample of those jobs is read.
 
 import type { JobNumber } from "../../protocol/ids.ts";
@@ -11,17 +11,25 @@ import { stateOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { competeOn } from "../hosted/permits.ts";
 import { couldEverRun } from "../placement/filters.ts";
-import type { Job, JobLine, KeyLine, ScannedJob, State, TaskClass, Worker } from "../state.ts";
+import type {
+  Job,
+  WaitQueue,
+  KeyWaitQueue,
+  ScannedJob,
+  State,
+  TaskClass,
+  Worker,
+} from "../state.ts";
 import { present } from "../invariants.ts";
-import { byTicket, firstOf, frontOf } from "../job-line.ts";
+import { byTicket, firstOf, frontOf } from "../wait-queue.ts";
 
-/** Ready tasks that go first. In a long line, `job` also stands for its neighbors in the same class. */
+/** Ready tasks that go first. In a long wait queue, `job` also stands for its neighbors in the same class. */
 export interface Before {
   readonly job: ScannedJob;
   readonly tasks: number;
 }
 
-export interface InLine {
+export interface TasksAhead {
   readonly before: readonly Before[];
   readonly tasks: number;
   /** The number of other jobs that these tasks belong to. */
@@ -36,14 +44,19 @@ const samplesMax = 2_000;
 /** The budget of worker checks per call. Once it is spent, the remaining classes are assumed to compete. */
 const looksMax = 20_000;
 
-export function inLine(state: State, job: Job, task: number, takers: readonly Worker[]): InLine {
+export function tasksAhead(
+  state: State,
+  job: Job,
+  task: number,
+  takers: readonly Worker[],
+): TasksAhead {
   const before: Before[] = [];
   const older = readyBelow(job, task);
   const rivals = rivalsOf(state, job, takers);
   const stride = Math.ceil(rivals.reduce((sum, { size }) => sum + size, 0) / samplesMax);
   const walk = new Walk(state, job);
   const add = (number: JobNumber, tasks: number) =>
-    before.push({ job: present(state.jobs.peek(number), "a job of a line"), tasks });
+    before.push({ job: present(state.jobs.peek(number), "a job of a wait queue"), tasks });
   let jobs = 0;
   for (const own of rivals) {
     const leads = leadOf(own, job) > 0;
@@ -128,16 +141,19 @@ type Position = Pick<Job, "number" | "ticket">;
 class Walk {
   readonly #state: State;
   readonly #job: Job;
-  readonly #ownLines: readonly KeyLine[];
-  readonly #byBatchFront = new Map<JobNumber, JobLine>();
-  #byFront: Map<JobNumber, KeyLine> | undefined;
+  readonly #ownWaitQueues: readonly KeyWaitQueue[];
+  readonly #byBatchFront = new Map<JobNumber, WaitQueue>();
+  #byFront: Map<JobNumber, KeyWaitQueue> | undefined;
 
   constructor(state: State, job: Job) {
     const { concurrency } = job.spec;
     this.#state = state;
     this.#job = job;
-    for (const line of state.batching.lines.values()) this.#byBatchFront.set(line.shown, line);
-    this.#ownLines = [...((concurrency && state.keyLines.get(concurrency.key))?.values() ?? [])];
+    for (const waitQueue of state.batching.waitQueues.values())
+      this.#byBatchFront.set(waitQueue.shown, waitQueue);
+    this.#ownWaitQueues = [
+      ...((concurrency && state.keyWaitQueues.get(concurrency.key))?.values() ?? []),
+    ];
   }
 
   /** Visits either the jobs of the class that have the job's key, or the rest. */
@@ -148,32 +164,33 @@ class Walk {
     see: (other: Position) => void,
   ): void {
     const seeJob = (other: Position) => other.number !== this.#job.number && see(other);
-    // A line of inputs that may be batched together has only its first job in the other lines.
+    // A wait queue of inputs that may be batched together has only its first job in the other wait queues.
     const seeOther = (other: Position) => {
       const batched = this.#byBatchFront.get(other.number);
       return batched ? visitWhile(batched, isAhead, seeJob) : seeJob(other);
     };
-    const ownLines = this.#ownLines.filter((line) => line.own === own);
+    const ownWaitQueues = this.#ownWaitQueues.filter((waitQueue) => waitQueue.own === own);
     if (sharesKey) {
-      for (const line of ownLines) visitWhile(line, isAhead, seeOther);
+      for (const waitQueue of ownWaitQueues) visitWhile(waitQueue, isAhead, seeOther);
       return;
     }
-    const ownFronts = ownLines.map(firstOf);
+    const ownFronts = ownWaitQueues.map(firstOf);
     visitWhile(own.open, isAhead, (front) => {
       if (ownFronts.includes(front.number)) return;
-      const behind = own.open.size < own.size && this.#lineBehind(front.number);
+      const behind = own.open.size < own.size && this.#waitQueueBehind(front.number);
       if (behind) visitWhile(behind, isAhead, seeOther);
       else seeOther(front);
     });
   }
 
   /** A key with room has only its first job in `open`. */
-  #lineBehind(front: JobNumber): KeyLine | undefined {
+  #waitQueueBehind(front: JobNumber): KeyWaitQueue | undefined {
     if (!this.#byFront) {
       this.#byFront = new Map();
-      for (const lines of this.#state.keyLines.values()) {
-        for (const line of lines.values())
-          if (line.shown !== 0 && line.size > 1) this.#byFront.set(line.shown, line);
+      for (const waitQueues of this.#state.keyWaitQueues.values()) {
+        for (const waitQueue of waitQueues.values())
+          if (waitQueue.shown !== 0 && waitQueue.size > 1)
+            this.#byFront.set(waitQueue.shown, waitQueue);
       }
     }
     return this.#byFront.get(front);
@@ -181,7 +198,7 @@ class Walk {
 }
 
 function visitWhile(
-  { blocks, tickets }: JobLine,
+  { blocks, tickets }: WaitQueue,
   isAhead: (other: Position) => boolean,
   see: (other: Position) => void,
 ): void {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import { pause } from "../wait.ts";
-import { offerAttempts } from "./attempt-line.ts";
+import { offerAttempts } from "./attempt-connection.ts";
 import { NamedJobs } from "./named-jobs.ts";
 import { streamBy } from "./named-stream.ts";
 

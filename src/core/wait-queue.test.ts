@@ -7,14 +7,14 @@ import {
   insertJob,
   jobsIn,
   lastToFirst,
-  makeLine,
+  makeWaitQueue,
   removeJob,
-} from "./job-line.ts";
+} from "./wait-queue.ts";
 import { createState, type Job } from "./state.ts";
 
 const numbersOf = (jobs: Iterable<{ number: number }>) => Array.from(jobs, ({ number }) => number);
 
-it("a line keeps its jobs in the order of their tickets and their age, whoever comes and goes", async () => {
+it("a wait queue keeps its jobs in the order of their tickets and their age, whoever comes and goes", async () => {
   const model = new Cluster().submit();
   const jobs = Array.from({ length: 1_500 }, (_, i) => ({
     ...model,
@@ -26,26 +26,26 @@ it("a line keeps its jobs in the order of their tickets and their age, whoever c
   const run = fc.tuple(fc.nat(jobs.length - 1), fc.nat(jobs.length));
   await fc.assert(
     fc.property(fc.array(run, { minLength: 1, maxLength: 12 }), (runs) => {
-      const line = makeLine(state);
+      const waitQueue = makeWaitQueue(state);
       const there = new Set<Job>();
       for (const [from, count] of runs) {
         for (const job of jobs.slice(from, from + count)) {
-          if (there.delete(job)) removeJob(line, job.number, job.ticket);
+          if (there.delete(job)) removeJob(waitQueue, job.number, job.ticket);
           else {
             there.add(job);
-            insertJob(line, job.number, job.ticket);
+            insertJob(waitQueue, job.number, job.ticket);
           }
         }
         const sorted = numbersOf(
           [...there].toSorted((a, b) => a.ticket - b.ticket || a.number - b.number),
         );
-        expect(numbersOf(jobsIn(line)).join()).toBe(sorted.join());
-        expect(numbersOf(lastToFirst(line)).join()).toBe(sorted.toReversed().join());
-        expect(numbersOf(jobsIn(line, 3))).toEqual(sorted.slice(0, 3));
+        expect(numbersOf(jobsIn(waitQueue)).join()).toBe(sorted.join());
+        expect(numbersOf(lastToFirst(waitQueue)).join()).toBe(sorted.toReversed().join());
+        expect(numbersOf(jobsIn(waitQueue, 3))).toEqual(sorted.slice(0, 3));
         expect(
-          jobs.filter((job) => hasJob(line, job.number, job.ticket) !== there.has(job)),
+          jobs.filter((job) => hasJob(waitQueue, job.number, job.ticket) !== there.has(job)),
         ).toEqual([]);
-        expect([firstOf(line), line.size]).toEqual([sorted[0] ?? 0, sorted.length]);
+        expect([firstOf(waitQueue), waitQueue.size]).toEqual([sorted[0] ?? 0, sorted.length]);
       }
     }),
     { numRuns: 30 },

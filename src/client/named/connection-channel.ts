@@ -1,13 +1,14 @@
-// The channels through which a slot ties a producer's calls to the running attempt (attempt-line.ts).
+// The channels through which a slot ties a producer's calls to the running attempt (attempt-connection.ts).
 
 import { channels } from "../../options/checker/channels.ts";
-import type { Line } from "./named-job.ts";
+import type { Connection } from "./named-job.ts";
 import type { Send } from "./tries.ts";
 
-/** The slot and the producer may be of different versions, so only add optional members to `Line` and `Limit`. */
-export interface LineRequest {
+/** The slot and the producer may be of different versions, so only add optional members to `Connection` and `Limit`. */
+export interface ConnectionRequest {
   /** A subscriber replaces it. */
-  line: Line;
+  /** Other versions read and write this name. */
+  line: Connection;
 }
 
 /** A wait for a job by its job id, on a connection that does not belong to an attempt. */
@@ -18,5 +19,5 @@ export interface WaitById {
   stop?: () => void;
 }
 
-export const lineChannel = channels?.channel<LineRequest>("skein.line");
+export const connectionChannel = channels?.channel<ConnectionRequest>("skein.line");
 export const waitChannel = channels?.channel<WaitById>("skein.wait");

@@ -3,7 +3,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { Call } from "./call.ts";
 
-export class Line {
+export class WaitQueue {
   /** Calls that come back from a replica have had their turn once. They go first, and are never turned away. */
   readonly #returned = new Set<Call>();
   readonly #fresh = new Set<Call>();
@@ -12,7 +12,7 @@ export class Line {
     return this.#returned.size + this.#fresh.size;
   }
 
-  /** Returns false if the line is full. */
+  /** Returns false if the wait queue is full. */
   add(call: Call): boolean {
     if (call.tried.length > 0) this.#returned.add(call);
     else if (this.size < limits.callsWaitingMax) this.#fresh.add(call);

@@ -1,4 +1,4 @@
-// Translates the lines of other schedulers into the cron expressions that Croner reads: those of cron, Kubernetes,
+// Translates the expressions of other schedulers into the cron expressions that Croner reads: those of cron, Kubernetes,
 // Quartz and systemd. A schedule stores the translation, so masters of every version plan the same runs.
 
 import type { Timing } from "../../../core/schedules/schedule.ts";
@@ -27,12 +27,13 @@ const fields: readonly Field[] = [
 ];
 
 /** The result still needs `checkCron`. @throws SkeinError `invalid` */
-export function readCronLine(line: string, timezone: string | undefined): Timing {
+export function readCronExpression(expression: string, timezone: string | undefined): Timing {
   const [, before, text = "", after] =
-    /^(?:(?:CRON_)?TZ=(\S+) )?(.*?)(?: (UTC|[A-Z][a-z]+\/[A-Z][a-z][\w/-]+))?$/.exec(line) ?? [];
+    /^(?:(?:CRON_)?TZ=(\S+) )?(.*?)(?: (UTC|[A-Z][a-z]+\/[A-Z][a-z][\w/-]+))?$/.exec(expression) ??
+    [];
   const zones = [...new Set([before, after, timezone].filter((zone) => zone !== undefined))];
   if (zones.length > 1)
-    throw invalid(line, `has two time zones: ${zones.join(" and ")}`, "Specify only one.");
+    throw invalid(expression, `has two time zones: ${zones.join(" and ")}`, "Specify only one.");
   const [, every] = /^@every (.+)$/i.exec(text) ?? /^rate\((.+)\)$/.exec(text) ?? [];
   if (every !== undefined) return { kind: "every", everyMs: parseDuration(every, "@every") };
   checkNotJenkins(text);
@@ -43,8 +44,8 @@ export function readCronLine(line: string, timezone: string | undefined): Timing
   return { kind: "cron", cron: spelledOut(typed), timezone: zones[0] ?? "UTC" };
 }
 
-function invalid(line: string, what: string, hint: string): SkeinError {
-  return new SkeinError("invalid", `${JSON.stringify(line)} ${what}.`, { hint });
+function invalid(expression: string, what: string, hint: string): SkeinError {
+  return new SkeinError("invalid", `${JSON.stringify(expression)} ${what}.`, { hint });
 }
 
 function checkNotJenkins(text: string): void {
@@ -82,8 +83,8 @@ function fromSystemd(text: string): string | undefined {
   const [, weekday, month = "*", day = "*", hour = "0", minute = "0", second = "0"] = parts;
   // For systemd, both the date and the day of the week must match.
   const days = weekday === undefined ? "*" : `${day === "*" ? "" : "+"}${weekday.toUpperCase()}`;
-  const line = `${second} ${minute} ${hour} ${day} ${month} ${days}`;
-  return line
+  const expression = `${second} ${minute} ${hour} ${day} ${month} ${days}`;
+  return expression
     .replaceAll("..", "-")
     .replaceAll(/\b0(?=\d)/g, "")
     .replace(/^0 /, "");
@@ -107,7 +108,7 @@ function nameOfWeekday(day: number): string | undefined {
   return weekdays[day]?.slice(0, 3).toUpperCase();
 }
 
-/** For a line that may be Quartz's or AWS's. Its last word is the day of the week. */
+/** For an expression that may be Quartz's or AWS's. Its last word is the day of the week. */
 function numberedWeekdays(words: readonly string[]): CronProblem | undefined {
   const field = words.at(-1) ?? "";
   if (!/(?:^|[,+-])\d/.test(field)) return undefined;
@@ -186,9 +187,9 @@ export function ambiguityOf(cron: string): CronProblem | undefined {
     };
   }
   if (words.length === 6 && (words[2] === "?" || words[4] === "?")) {
-    const line = [...words.slice(0, 4), withQuartzNames(words[4] ?? "")].join(" ");
+    const expression = [...words.slice(0, 4), withQuartzNames(words[4] ?? "")].join(" ");
     const what = `${text} ends with a year, as on AWS, but Skein reads the first of six fields as seconds.`;
-    return { what, hint: `Omit the year, and name any days: "${line}".`, refuses: true };
+    return { what, hint: `Omit the year, and name any days: "${expression}".`, refuses: true };
   }
   // Quartz and AWS require a ? beside a day of the week, and cron has none.
   return words.length <= 6 && words.includes("?") ? numberedWeekdays(words) : undefined;

@@ -5,7 +5,7 @@ import { outlook } from "./outlook.ts";
 
 const keyed = (key: string) => ({ spec: { concurrency: { key, limit: 1 } } });
 
-test("a line that is too long to read is counted exactly, without the jobs behind another full key", () => {
+test("a wait queue that is too long to read is counted exactly, without the jobs behind another full key", () => {
   const cluster = new Cluster();
   const worker = cluster.worker("w1");
   cluster.report(worker, cluster.submit(), [{ task: 0 }]);
@@ -22,9 +22,9 @@ test("a line that is too long to read is counted exactly, without the jobs behin
   const { packedCount } = state.jobs;
   expect(packedCount).toBeGreaterThan(4_000);
   state.jobs.read(() => {
-    const { line, forecast } = outlook(state, cluster.job(number), 0, time);
-    expect(line).toMatchObject({ jobs: 3_004, tasks: 3_010 });
-    expect(line?.before.length).toBeLessThan(2_000);
+    const { ahead, forecast } = outlook(state, cluster.job(number), 0, time);
+    expect(ahead).toMatchObject({ jobs: 3_004, tasks: 3_010 });
+    expect(ahead?.before.length).toBeLessThan(2_000);
     // Each task takes a second, and half of the running one is left.
     expect(forecast?.ms).toBe(3_010_500);
   });

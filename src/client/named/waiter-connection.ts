@@ -7,11 +7,11 @@
 // leader responds that it watches the wait for a deadlock. A wait that is abandoned is withdrawn.
 
 import { SkeinError } from "../../protocol/errors.ts";
-import type { NamedResult, NamedWait } from "../../protocol/job-lines.ts";
+import type { NamedResult, NamedWait } from "../../protocol/wait-records.ts";
 import { pathOf } from "../paths.ts";
 import { onAbort, pause } from "../wait.ts";
-import type { WaitById } from "./line-channel.ts";
-import type { Line } from "./named-job.ts";
+import type { WaitById } from "./connection-channel.ts";
+import type { Connection } from "./named-job.ts";
 import { isRetried, type Send } from "./tries.ts";
 
 export interface WaiterName {
@@ -39,7 +39,7 @@ const reminding: Pace = { afterMs: 5_000, gapMs: 10, last: new WeakMap() };
 const withdrawalMs = 5_000;
 
 interface Waiter {
-  readonly connection: Send;
+  readonly transport: Send;
   readonly send: Send;
   readonly over: AbortSignal;
   /** The leader refuses a deadlock only once. */
@@ -47,12 +47,16 @@ interface Waiter {
 }
 
 /** For one call. A wait that outlasts the attempt blocks nothing. */
-export function lineOfWaiter(line: Line, name: WaiterName, over: AbortSignal): Line {
-  const waiter = waiterOn(line.send, name, over);
+export function connectionOfWaiter(
+  connection: Connection,
+  name: WaiterName,
+  over: AbortSignal,
+): Connection {
+  const waiter = waiterOn(connection.send, name, over);
   const { send } = waiter;
   let awaited: NamedWait | undefined;
   return {
-    ...line,
+    ...connection,
     // A wait may fall back to a long poll, as it does after a failover.
     async send(request, signal) {
       if (!awaited || !request.waitMs || signal.aborted) return send(request, signal);
@@ -70,10 +74,10 @@ export function lineOfWaiter(line: Line, name: WaiterName, over: AbortSignal): L
     },
     async wait(job, options) {
       awaited = job;
-      if (job.waits === false || options.signal?.aborted) return line.wait(job, options);
+      if (job.waits === false || options.signal?.aborted) return connection.wait(job, options);
       const reports = startReports(waiter, job, options.signal);
       try {
-        const waited = await line.wait(job, { ...options, signal: reports.signal });
+        const waited = await connection.wait(job, { ...options, signal: reports.signal });
         if (typeof waited === "object") reports.jobEnded();
         return waited;
       } catch (error) {
@@ -85,10 +89,10 @@ export function lineOfWaiter(line: Line, name: WaiterName, over: AbortSignal): L
       }
     },
     async *stream(job, options) {
-      if (options.signal?.aborted) return yield* line.stream(job, options);
+      if (options.signal?.aborted) return yield* connection.stream(job, options);
       const reports = startReports(waiter, job, options.signal);
       try {
-        for await (const item of line.stream(job, { ...options, signal: reports.signal })) {
+        for await (const item of connection.stream(job, { ...options, signal: reports.signal })) {
           reports.jobStarted();
           yield item;
         }
@@ -102,7 +106,7 @@ export function lineOfWaiter(line: Line, name: WaiterName, over: AbortSignal): L
   };
 }
 
-/** Reports a wait that does not use a line, until the returned function is called. It is never refused. */
+/** Reports a wait that does not use a connection, until the returned function is called. It is never refused. */
 export function reportWaitById(
   { job, send }: WaitById,
   name: WaiterName,
@@ -113,17 +117,17 @@ export function reportWaitById(
   return reports.close;
 }
 
-function waiterOn(connection: Send, name: WaiterName, over: AbortSignal): Waiter {
+function waiterOn(transport: Send, name: WaiterName, over: AbortSignal): Waiter {
   const send: Send = (request, signal) => {
     if (waiter.refusal) return Promise.reject(waiter.refusal);
-    if (over.aborted) return connection(request, signal);
+    if (over.aborted) return transport(request, signal);
     const query = `waiter=${name.job}&waiterTask=${name.task}&waiterAttempt=${name.attempt}`;
     const path = request.waitMs
       ? request.path.replace("?", `?${query}&`)
       : request.path.replace(/^\/v1\/tasks\/[^/]+\/jobs\/[^/]+\/retry$/, `$&?waiter=${name.job}`);
-    return connection({ ...request, path }, signal);
+    return transport({ ...request, path }, signal);
   };
-  const waiter: Waiter = { connection, send, over };
+  const waiter: Waiter = { transport, send, over };
   return waiter;
 }
 
@@ -175,8 +179,8 @@ function startReports(
   };
 }
 
-function inTurn({ connection }: Waiter, pace: Pace, send: () => Promise<void>): void {
-  const owner = pace === reminding ? pace : connection;
+function inTurn({ transport }: Waiter, pace: Pace, send: () => Promise<void>): void {
+  const owner = pace === reminding ? pace : transport;
   pace.last.set(owner, Promise.resolve(pace.last.get(owner)).then(send));
 }
 
