@@ -119,7 +119,7 @@ test.for(pages)("no master or tunnel takes %s for a master", async ([, status, h
   expect(first).toMatchObject({ how: "failed" });
   const { dialer } = access;
   const watch = new LeaderWatch(url, { given: [], dialer, listMasters: async () => [], say() {} });
-  expect(await watch.look(new AbortController().signal)).toBe(false);
+  expect(await watch.poll(new AbortController().signal)).toBe(false);
 });
 
 test("the tunnel leaves a page for the leader", async () => {
@@ -127,7 +127,7 @@ test("the tunnel leaves a page for the leader", async () => {
   const leader = `http://127.0.0.1:${world.port}`;
   const options = { given: [leader], dialer: new Dialer(), listMasters: async () => [], say() {} };
   const watch = new LeaderWatch(page, options);
-  await watch.look(new AbortController().signal);
+  await watch.poll(new AbortController().signal);
   expect(watch.address).toBe(leader);
 });
 

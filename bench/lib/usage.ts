@@ -63,13 +63,13 @@ function bytesWrittenBy(pid: number): number {
  */
 export async function idleShareOf(pids: readonly number[], ms: number): Promise<number> {
   const nanosOf = (thread: string) => Number(readProc(`${thread}/schedstat`).split(" ")[0]);
-  const look = () => {
+  const observe = () => {
     const threads = pids.flatMap(descendantsOf).flatMap(threadsOf);
     return new Map(threads.map((thread) => [thread, nanosOf(thread)]));
   };
-  const [began, before] = [performance.now(), look()];
+  const [began, before] = [performance.now(), observe()];
   await sleep(ms);
-  const spent = [...look()].map(([thread, nanos]) =>
+  const spent = [...observe()].map(([thread, nanos]) =>
     Math.max(0, nanos - (before.get(thread) ?? 0)),
   );
   return total(spent) / 1e6 / (performance.now() - began);

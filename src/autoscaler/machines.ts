@@ -25,7 +25,7 @@ export interface Demand {
   readonly work: number;
   /** The part of the waiting work for which no worker is going to have room. */
   readonly blocked: number;
-  /** Something has run in the pool since the last look, however briefly. */
+  /** Something has run in the pool since the last poll, however briefly. */
   readonly isUsed: boolean;
 }
 
@@ -65,7 +65,7 @@ export class MachinePolicy {
     this.#since = now;
   }
 
-  look(now: number, facts: PoolFacts): PoolDecision {
+  evaluate(now: number, facts: PoolFacts): PoolDecision {
     const { min, max, members, coming } = facts;
     const { poolWaitMs, poolGrowMs } = this.#times;
     const up = members.filter(({ state }) => state === "up");

@@ -15,11 +15,11 @@ export interface ReplicaFacts {
   /** The calls that one replica has at a time, and the cores that it may use. */
   readonly concurrency: number;
   readonly coresEach: number;
-  /** The calls at replicas or queued, on average since the last look. */
+  /** The calls at replicas or queued, on average since the last poll. */
   readonly calls: number;
   /** The cores that the ready replicas use together. */
   readonly cores: number;
-  /** There has been a call or a WebSocket since the last look. */
+  /** There has been a call or a WebSocket since the last poll. */
   readonly isUsed: boolean;
   /** Some of the load may be unknown, so the numbers are a lower bound. */
   readonly isPartial: boolean;
@@ -48,7 +48,7 @@ export class ReplicaPolicy {
   readonly #peaks: Peaks;
   #lastNeed: number | undefined;
   #usedAt: number;
-  /** The time of the last change, or of the last look that may have missed load. */
+  /** The time of the last change, or of the last poll that may have missed load. */
   #calmSince: number;
   #shrankAt = -Infinity;
   #waitMs: number;
@@ -62,7 +62,7 @@ export class ReplicaPolicy {
   }
 
   /** Returns the new number of replicas, if it should change. */
-  look(now: number, facts: ReplicaFacts): Scaled | undefined {
+  evaluate(now: number, facts: ReplicaFacts): Scaled | undefined {
     const current = needOf(facts);
     const need = (current + (this.#lastNeed ?? current)) / 2;
     this.#lastNeed = current;

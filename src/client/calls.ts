@@ -106,7 +106,7 @@ const heldMsMin = 500;
 const hopsMax = 3;
 /** For this long, a standby may still name a leader that this client has found silent. */
 const noticeMs = 1_000;
-const noticeLookMs = 100;
+const noticePollMs = 100;
 /** Errors that show that an address is not a master of this cluster. */
 const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 
@@ -446,7 +446,7 @@ export class Caller {
     }
     const { leader } = error.details;
     if (leader === this.#silent.master && performance.now() - this.#silent.at < noticeMs) {
-      return { ok: false, error, waitMs: noticeLookMs };
+      return { ok: false, error, waitMs: noticePollMs };
     }
     if (leader !== undefined && this.#masters.follow(master, leader)) {
       return { ok: false, error, followed: true };

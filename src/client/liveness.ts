@@ -57,14 +57,14 @@ export class LivenessMonitor {
     // Wrap the callback, because two callers may pass the same function.
     const tell = () => lost();
     waiting.add(tell);
-    this.#timer ??= setInterval(() => this.#look(), tickMs);
+    this.#timer ??= setInterval(() => this.#poll(), tickMs);
     return {
       heard: () => void (found.heardAt = performance.now()),
       end: () => void waiting.delete(tell),
     };
   }
 
-  #look(): void {
+  #poll(): void {
     const now = performance.now();
     for (const [master, watched] of this.#masters) {
       if (watched.waiting.size === 0) {

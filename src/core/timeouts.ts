@@ -52,11 +52,11 @@ const timersPerTurn = 5_000;
 
 /** Emits entries for everything that is due. Returns true if work is left for the next turn. */
 export function expire(turn: Turn): boolean {
-  let looked = 0;
-  const slice: Slice = { looks: 10 * limits.sliceTasksMax, ends: limits.sliceTasksMax };
+  let scanned = 0;
+  const slice: Slice = { checks: 10 * limits.sliceTasksMax, ends: limits.sliceTasksMax };
   const { packing } = turn.state;
   const unpackedMax = unpackLimit(packing);
-  for (; looked < timersPerTurn && slice.looks > 0 && slice.ends > 0; looked++) {
+  for (; scanned < timersPerTurn && slice.checks > 0 && slice.ends > 0; scanned++) {
     if (packing.unpackedBytes > unpackedMax) break;
     const timer = takeTimer(turn.state.timers, turn.time);
     if (!timer) break;
@@ -98,7 +98,7 @@ export function expire(turn: Turn): boolean {
 
 /** This turn's remaining budget for queue timeouts: how many tasks may be checked, and how many may end. */
 interface Slice {
-  looks: number;
+  checks: number;
   ends: number;
 }
 
@@ -202,7 +202,7 @@ function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
   const part = job && partOf(job, timer.first);
   if (!job || !part || job.ended !== "" || job.stopping !== null) return;
   const over = timer.first + timer.count;
-  const stop = Math.min(over, timer.first + slice.looks);
+  const stop = Math.min(over, timer.first + slice.checks);
   let next = never;
   let from = timer.first;
   while (from < stop && slice.ends > 0) {
@@ -217,7 +217,7 @@ function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
     }
     from = to;
   }
-  slice.looks -= from - timer.first;
+  slice.checks -= from - timer.first;
   if (next < never) addTimer(timers, { ...timer, at: next, count: from - timer.first });
   if (from < over && job.ended === "") {
     addTimer(timers, { ...timer, first: from, count: over - from });

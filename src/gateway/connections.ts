@@ -48,11 +48,11 @@ export class Connections {
   ): Promise<Connection | undefined> {
     const limitMs = limits.replicaConnectMs * Math.min(failures + 1, timeoutFactorMax);
     let isLate = false;
-    let lastLook: NodeJS.Immediate | undefined;
+    let finalCheck: NodeJS.Immediate | undefined;
     const cancel = this.#clock.after(limitMs, () => {
       isLate = true;
       // If this process was paused, the reply may be waiting. It is read before the immediate runs.
-      lastLook = setImmediate(() => opening.abort());
+      finalCheck = setImmediate(() => opening.abort());
     });
     try {
       const socket = await this.#dialer.dial(replica.listing, opening.signal);
@@ -64,7 +64,7 @@ export class Connections {
       return undefined;
     } finally {
       cancel();
-      clearImmediate(lastLook);
+      clearImmediate(finalCheck);
     }
   }
 

@@ -104,13 +104,13 @@ export async function withEtcd<T>(
 async function findOrCreate(client: EtcdClient, wanted: string | undefined): Promise<string> {
   const keys = new JournalKeys(client.config.prefix);
   const [from, end] = keys.all;
-  const look = [
+  const probe = [
     opRange({ key: keys.journal }),
     opRange({ key: from, end, keysOnly: true, limit: 1 }),
   ];
   // Read first. Over its quota, etcd refuses every transaction that might write, but a master must still be
   // able to start, because its trims free space.
-  const before = await client.call(methods.txn, txn({ success: look }), { linear: "read" });
+  const before = await client.call(methods.txn, txn({ success: probe }), { linear: "read" });
   const found = journalIn(before, keys);
   if (found !== undefined) return found;
   const create = txn({
@@ -120,7 +120,7 @@ async function findOrCreate(client: EtcdClient, wanted: string | undefined): Pro
       opPut(keys.head, firstHead),
       opRange({ key: keys.journal }),
     ],
-    failure: look,
+    failure: probe,
   });
   const made = journalIn(await client.call(methods.txn, create, { linear: "write" }), keys);
   if (made !== undefined) return made;
@@ -254,7 +254,7 @@ export class EtcdJournal implements Journal {
     if (corrupt !== undefined) throw corruptCluster(corrupt);
     const inUse = status.leader === hiddenLeader ? await this.#usedBytes() : status.bytesInUse;
     const quota = status.quota || this.settings.quotaBytes;
-    await this.#files.look(status, quota);
+    await this.#files.poll(status, quota);
     const bytesMax = Math.min(quota, this.#parts.bytesMax);
     // While the alarm is raised, etcd refuses writes even if space was freed, so it counts as full.
     const isFull = status.errors.some((one) => one.includes("NOSPACE"));

@@ -147,9 +147,9 @@ export class SqliteJournal implements Journal {
 
   async usage(): Promise<JournalUsage> {
     const { path, bytesMax } = this.#parts;
-    await this.#threads.look();
+    await this.#threads.poll();
     const { bytes } = await this.#threads.call("usage");
-    this.#wal.look();
+    this.#wal.poll();
     const { bavail, bsize } = await statfs(dirname(path));
     return { bytes, bytesMax: bytesMax ?? Number.MAX_SAFE_INTEGER, diskFree: bavail * bsize };
   }

@@ -165,7 +165,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
 
 /** A master that is alone leads within one lease. */
 const electionMs = 60_000;
-const lookMs = 20;
+const pollMs = 20;
 
 /** Lends `work` a leader that opens no port, so that no job starts. The caller keeps other masters from starting. */
 export async function leadUnserved<T>(
@@ -183,7 +183,7 @@ export async function leadUnserved<T>(
   startParts(master);
   opening.defer(() => handOver(master));
   const hint = "Stop any other master of this cluster, and run the command again.";
-  for (const endAt = performance.now() + electionMs; !master.loop.leads; await delay(lookMs)) {
+  for (const endAt = performance.now() + electionMs; !master.loop.leads; await delay(pollMs)) {
     if (master.loop.halted) throw new SkeinError("data_unusable", await stopped.reason);
     if (performance.now() > endAt)
       throw new SkeinError("conflict", "This master was not elected.", { hint });
@@ -200,10 +200,10 @@ async function load(options: MasterOptions, opening: AsyncDisposableStack) {
   for (const note of libpqWarnings(url, process.env))
     options.log.warn("journal engine warning", { note });
   const beforeRenewal = async (oldPin: string) => {
-    await using looking = new AsyncDisposableStack();
+    await using resources = new AsyncDisposableStack();
     // Load the state, because only it lists the other masters. Do so without the new token, which must not be sent to
     // a master that still has the old key.
-    await checkAllStopped(await loadFolder({ ...options, token: undefined }, looking), oldPin);
+    await checkAllStopped(await loadFolder({ ...options, token: undefined }, resources), oldPin);
   };
   await onceEngineAnswers(() => installSecrets({ ...options, beforeRenewal }), options);
   return loadFolder(options, opening);
@@ -322,7 +322,7 @@ function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) =
   const warnings = new EngineWarnings(stores.journal, log);
   return new UsageWatch(stores.journal, stores.archive, {
     onError: (error) => halt(error as Error),
-    onLook: () => warnings.logChanges(),
+    onPoll: () => warnings.logChanges(),
   });
 }
 
@@ -331,7 +331,7 @@ function elsewhere(options: MasterOptions, dir: DataDir, master: Master): Duplic
   const { journal, loop, tail, token, dialer, identity } = master;
   const others = [...othersNamed(options, dir), ...formerMasters(dir, master)];
   const own = { token, dialer, journalId: journal.journalId, identity };
-  return { ...own, journal, loop, look: () => tail.look(), others };
+  return { ...own, journal, loop, poll: () => tail.poll(), others };
 }
 
 function formerMasters(dir: DataDir, { journal }: Master): readonly string[] {
@@ -392,7 +392,7 @@ function watchFormer(
   });
 }
 
-const readyLookMs = 10;
+const readyPollMs = 10;
 
 /** Waits until /readyz passes, because a supervisor may stop the previous master as soon as this one reports ready. */
 async function untilReady({ master, stopped }: Loaded, signal?: AbortSignal): Promise<void> {
@@ -405,7 +405,7 @@ async function untilReady({ master, stopped }: Loaded, signal?: AbortSignal): Pr
   const cancelWarning = clock.after(limits.readyLagMs, warn);
   try {
     while (whyUnready(master) !== undefined) {
-      await delay(readyLookMs, halt.signal);
+      await delay(readyPollMs, halt.signal);
       signal?.throwIfAborted();
     }
   } catch (error) {

@@ -37,11 +37,11 @@ export function layoutsIn(json: string, names: readonly string[] = []): LaidOut[
   let next = 0;
   const renamed = (file: FileRef) => fileTag({ ...file, name: names[next++] ?? file.name });
   const found: LaidOut[] = [];
-  const look = (value: unknown): void => {
+  const visit = (value: unknown): void => {
     if (!isFields(value)) return;
     const { exitCode, outputs, layout } = value;
     if (exitCode !== 0 || !isFields(outputs) || !Array.isArray(layout))
-      return Object.values(value).forEach(look);
+      return Object.values(value).forEach(visit);
     const files = Object.entries(outputs).flatMap(([name, tag]) => {
       const file = isFields(tag) ? fileOf(tag) : undefined;
       return file ? [[name, file] as const] : [];
@@ -49,7 +49,7 @@ export function layoutsIn(json: string, names: readonly string[] = []): LaidOut[
     found.push({ outputs: Object.fromEntries(files), layout: layout.filter(isLayoutEntry) });
   };
   try {
-    look(parseTags(names.length > 0 ? toPlain(json, renamed) : json));
+    visit(parseTags(names.length > 0 ? toPlain(json, renamed) : json));
   } catch {
     // The input of a command need not be JSON.
   }

@@ -12,7 +12,7 @@ import type { Amounts } from "../protocol/model.ts";
 const mib = 1024 * 1024;
 /** The rest is for the system and for this worker itself. */
 const memoryShare = 0.8;
-const lookMs = 5_000;
+const pollMs = 5_000;
 
 /** Offers all usable processors and 80% of the memory, unless the operator overrides them. */
 export function detectAmounts(said: Amounts = {}, capacity?: Capacity): Amounts {
@@ -50,7 +50,7 @@ export class MachineMonitor {
     } catch {
       // The value is only informational, so keep the last one.
     }
-    if (!this.#stopped) this.#timer = onNextTick(this.#clock, lookMs, () => void this.start());
+    if (!this.#stopped) this.#timer = onNextTick(this.#clock, pollMs, () => void this.start());
   }
 
   stop(): void {

@@ -3,13 +3,13 @@
 import type { Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { openShop, suspendedOrder } from "./apps.fixture.ts";
-import { chromiumFound, Dashboard, violations, type Look } from "./dashboard.fixture.ts";
+import { chromiumFound, Dashboard, violations, type Appearance } from "./dashboard.fixture.ts";
 import { serveSite } from "./services.fixture.ts";
 
 let dashboard: Dashboard;
 
-async function pageAt(path: string, look?: Look): Promise<Page> {
-  const page = await dashboard.page({ width: 1280, ...look });
+async function pageAt(path: string, appearance?: Appearance): Promise<Page> {
+  const page = await dashboard.page({ width: 1280, ...appearance });
   await page.goto(dashboard.cluster.url + path);
   return page;
 }

@@ -11,7 +11,7 @@ import {
   Dashboard,
   scrollsSideways,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 import { skein } from "../faults/tools.ts";
 import { until } from "../processes/process-cluster.ts";
@@ -74,10 +74,10 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
   });
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  test.each<Look>([{ dark: true, width: 390 }, {}])(
+  test.each<Appearance>([{ dark: true, width: 390 }, {}])(
     "the screens show versions, steps, waits and an error's fields, and axe finds no fault: %o",
-    async (look) => {
-      const page = await dashboard.page(look);
+    async (appearance) => {
+      const page = await dashboard.page(appearance);
       for (const [path, ...shown] of [
         ["/apps", "v7", "shop-1", "5 attempts"],
         [`/jobs/${jobs.order}`, "suspended", "Waiting for event", "Tenant", "So far it has"],

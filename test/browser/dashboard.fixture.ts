@@ -19,7 +19,7 @@ const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.mi
 /** The default timeout of 30 s is too short on a busy machine. */
 const boundMs = 60_000;
 
-export interface Look {
+export interface Appearance {
   readonly dark?: boolean;
   readonly width?: number;
   readonly timezone?: string;
@@ -45,7 +45,7 @@ export class Dashboard implements AsyncDisposable {
   }
 
   /** Opens a page in a new browser context that is not logged in. */
-  async anonymousPage({ dark = false, width = 1440, timezone }: Look = {}): Promise<Page> {
+  async anonymousPage({ dark = false, width = 1440, timezone }: Appearance = {}): Promise<Page> {
     const context = await this.#browser.newContext({
       viewport: { width, height: 900 },
       colorScheme: dark ? "dark" : "light",
@@ -86,8 +86,8 @@ export class Dashboard implements AsyncDisposable {
   }
 
   /** A page that is logged in, on the Overview. */
-  async page(look: Look = {}): Promise<Page> {
-    const page = await this.anonymousPage(look);
+  async page(appearance: Appearance = {}): Promise<Page> {
+    const page = await this.anonymousPage(appearance);
     const { url } = await this.client.loginCode();
     await page.goto(url);
     await page.waitForURL((at) => at.pathname === "/");
@@ -96,8 +96,8 @@ export class Dashboard implements AsyncDisposable {
   }
 
   /** A page that is logged in with a named token. */
-  async pageOf(token: string, look?: Look, master = this.cluster.url): Promise<Page> {
-    const page = await this.anonymousPage(look);
+  async pageOf(token: string, appearance?: Appearance, master = this.cluster.url): Promise<Page> {
+    const page = await this.anonymousPage(appearance);
     await page.goto(`${master}/login`);
     await paste(page, token);
     await page.getByTitle("Logged in as").waitFor();

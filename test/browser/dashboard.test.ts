@@ -12,7 +12,7 @@ import {
   scrollsSideways,
   showsBackticks,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 import { masterHeaders } from "../../src/protocol/responses.fixture.ts";
 
@@ -115,10 +115,10 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["events", "/events", "Events"],
   ];
 
-  test.each<Look>([{ width: 390 }, { dark: true }, {}])(
+  test.each<Appearance>([{ width: 390 }, { dark: true }, {}])(
     "has no screen that axe finds fault with, that scrolls sideways or that shows backticks: %o",
-    async (look) => {
-      const page = await dashboard.page(look);
+    async (appearance) => {
+      const page = await dashboard.page(appearance);
       const found: string[] = [];
       for (const [name, path, shown] of screens()) {
         await page.goto(at(path));

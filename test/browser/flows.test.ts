@@ -7,7 +7,7 @@ import {
   Dashboard,
   scrollsSideways,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 import { openStuckFlow, type StuckFlow } from "./flows.fixture.ts";
 
@@ -30,9 +30,9 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     expect(await dashboard.complained()).toEqual([]);
   });
 
-  const looks: Look[] = [{ width: 390 }, {}, { dark: true }];
-  test.each(looks)("their screens pass axe: %o", async (look) => {
-    const page = await dashboard.page(look);
+  const appearances: Appearance[] = [{ width: 390 }, {}, { dark: true }];
+  test.each(appearances)("their screens pass axe: %o", async (appearance) => {
+    const page = await dashboard.page(appearance);
     for (const [path, shown] of [
       ["/jobs", "and 2 children"],
       [`/jobs/${flow.parent}?tab=children`, "upload"],

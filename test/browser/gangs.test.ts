@@ -7,7 +7,7 @@ import {
   Dashboard,
   scrollsSideways,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 
 let dashboard: Dashboard;
@@ -54,10 +54,10 @@ describe.skipIf(chromiumFound === undefined)("a gang (skipped without Chromium)"
     await expect(failed.resultsInOrder().next()).rejects.toThrow(ofRankOne);
   });
 
-  test.each<Look>([{ width: 390 }, {}, { dark: true }])(
+  test.each<Appearance>([{ width: 390 }, {}, { dark: true }])(
     "shows its rounds by worker, in %j",
-    async (look) => {
-      const page = await dashboard.page(look);
+    async (appearance) => {
+      const page = await dashboard.page(appearance);
       await page.goto(new URL(`/jobs/${job}`, page.url()).href);
       const ranksOf = (round: number) =>
         page

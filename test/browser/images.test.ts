@@ -15,7 +15,7 @@ import {
   Dashboard,
   scrollsSideways,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 
 let dashboard: Dashboard;
@@ -75,8 +75,8 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", 200]);
   });
 
-  const looks: Look[] = [{ width: 390 }, {}, { dark: true }];
-  test.each(looks)("the sheet and the files pass axe: %o", async ({ dark, width = 1440 }) => {
+  const appearances: Appearance[] = [{ width: 390 }, {}, { dark: true }];
+  test.each(appearances)("the sheet and the files pass axe: %o", async ({ dark, width = 1440 }) => {
     await page.emulateMedia({ colorScheme: dark ? "dark" : "light" });
     await page.setViewportSize({ width, height: 900 });
     await open(job);

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { installApp, installSkein } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
 import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
-import type { Look } from "./dashboard.fixture.ts";
+import type { Appearance } from "./dashboard.fixture.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 const [servers, next] = [await Terminal.open(), await Terminal.open()];
@@ -55,9 +55,9 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
   afterEach(() => dashboard.closePages());
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  async function open(framework: string, path: string, look?: Look): Promise<Page> {
+  async function open(framework: string, path: string, appearance?: Appearance): Promise<Page> {
     const url = origins.get(framework) ?? "";
-    const page = await dashboard.anonymousPage(look);
+    const page = await dashboard.anonymousPage(appearance);
     await page.context().addCookies([{ name: "session", value: "admin", url }]);
     await page.goto(url + path);
     return page;
@@ -103,8 +103,8 @@ describe.skipIf(!isInstalled)("a mounted dashboard (needs Chromium and the npm r
 
   test.for([{}, { dark: true, width: 390 }])(
     "is read-only by default, and works behind a proxy: %j",
-    async (look) => {
-      const page = await open("express", "/behind/a/proxy?filter=tenant:globex", look);
+    async (appearance) => {
+      const page = await open("express", "/behind/a/proxy?filter=tenant:globex", appearance);
       for (const shown of ["1 job failed", "rendering for globex"]) {
         await page.getByText(shown).first().waitFor();
         const changes = page.getByRole("button", { name: /^(Retry|Cancel|Delete|Enqueue)/ });

@@ -10,7 +10,7 @@ import {
   Dashboard,
   scrollsSideways,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 import { passNight, type Night } from "./point-in-time.fixture.ts";
 
@@ -129,10 +129,10 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     expect([...buttons]).toEqual(["What did it wait for?", "dailies", ""]);
   });
 
-  test.each<Look>([{ dark: true, width: 390 }, {}])(
+  test.each<Appearance>([{ dark: true, width: 390 }, {}])(
     "axe finds no fault with the new screens, and none scrolls sideways: %o",
-    async (look) => {
-      const page = await dashboard.page(look);
+    async (appearance) => {
+      const page = await dashboard.page(appearance);
       const found: string[] = [];
       for (const [path, shown] of [
         [then("/"), "gallery"],

@@ -6,7 +6,7 @@ import {
   Dashboard,
   scrollsSideways,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 
 let dashboard: Dashboard;
@@ -28,10 +28,10 @@ describe.skipIf(chromiumFound === undefined)("schedules (skipped without Chromiu
   });
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  test.each<Look>([{ dark: true, width: 390 }, {}])(
+  test.each<Appearance>([{ dark: true, width: 390 }, {}])(
     "axe finds no fault with the list and the details, and neither scrolls sideways: %o",
-    async (look) => {
-      const page = await dashboard.page(look);
+    async (appearance) => {
+      const page = await dashboard.page(appearance);
       await page.goto(`${dashboard.cluster.url}/schedules`);
       await page.getByRole("button", { name: "leap" }).waitFor();
       expect([await violations(page), await scrollsSideways(page)]).toEqual([[], false]);

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import { breakWithDeploy, openShop, openTour } from "./apps.fixture.ts";
-import { Dashboard, type Look } from "./dashboard.fixture.ts";
+import { Dashboard, type Appearance } from "./dashboard.fixture.ts";
 import { openStuckFlow } from "./flows.fixture.ts";
 import { passNight, type Night } from "./point-in-time.fixture.ts";
 import { openServices } from "./studio-services.ts";
@@ -19,11 +19,11 @@ import { openStudio, type Studio } from "./studio.ts";
 const folder = fileURLToPath(new URL("../../out/screens/", import.meta.url));
 const manual = fileURLToPath(new URL("../../docs/screens/", import.meta.url));
 
-const looks = {
+const appearances = {
   light: {},
   dark: { dark: true },
   narrow: { width: 390 },
-} satisfies Record<string, Look>;
+} satisfies Record<string, Appearance>;
 
 /** `shown` is a text that appears once the screen has loaded. */
 type Screen = readonly [name: string, path: string, shown: string];
@@ -136,7 +136,7 @@ async function takePast(wanted: readonly string[]): Promise<void> {
 }
 
 async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: readonly string[]) {
-  for (const [look, options] of Object.entries(looks)) {
+  for (const [appearance, options] of Object.entries(appearances)) {
     const page = await dashboard.page(options);
     for (const [name, path, shown] of screens) {
       if (wanted.length > 0 && !wanted.includes(name)) continue;
@@ -144,7 +144,7 @@ async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: re
       await page.getByText(shown).first().waitFor({ state: "attached" });
       if (name === "app-timeline")
         await page.locator(".flow").evaluate((chart) => chart.scrollIntoView({ block: "end" }));
-      await screenshot(page, `${name}-${look}`);
+      await screenshot(page, `${name}-${appearance}`);
     }
     await page.close();
   }

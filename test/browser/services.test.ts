@@ -10,7 +10,7 @@ import {
   scrollsSideways,
   showsBackticks,
   violations,
-  type Look,
+  type Appearance,
 } from "./dashboard.fixture.ts";
 import { serveSite, startGateway, type Gateway } from "./services.fixture.ts";
 
@@ -65,11 +65,11 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await dashboard[Symbol.asyncDispose]();
   });
 
-  test.each<Look>([{ width: 390 }, {}, { dark: true }])(
+  test.each<Appearance>([{ width: 390 }, {}, { dark: true }])(
     "axe finds no fault with their screens, and none scrolls sideways: %o",
-    async (look) => {
+    async (appearance) => {
       const [version] = (await dashboard.client.service("web")).versions;
-      const page = await dashboard.page(look);
+      const page = await dashboard.page(appearance);
       const found: string[] = [];
       const check = async (name: string) => {
         found.push(...(await violations(page)).map((one) => `${name}: ${one}`));

@@ -35,10 +35,10 @@ beforeAll(async () => {
 });
 
 /** Waits for a condition, and shows the log of a container that has ended meanwhile. */
-function whileUp({ process }: Container, look: () => Promise<unknown>) {
+function whileUp({ process }: Container, poll: () => Promise<unknown>) {
   return eventually(() => {
     if (hasEnded(process.child)) throw new Error(`the container has ended: ${process.stderr}`);
-    return look();
+    return poll();
   });
 }
 

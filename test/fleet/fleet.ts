@@ -35,12 +35,12 @@ export async function joinAsWorker(host: Host, line: readonly string[]): Promise
 
 /** Waits for a condition that costs a request, and returns its first truthy value. */
 export async function eventually<T>(
-  look: () => Promise<T | false | undefined>,
+  poll: () => Promise<T | false | undefined>,
   boundMs = 180_000,
 ): Promise<T> {
   for (const endAt = performance.now() + boundMs; performance.now() < endAt; await sleep(200)) {
-    const found = await look();
+    const found = await poll();
     if (found) return found;
   }
-  throw new Error(`not within ${boundMs} ms: ${look.toString()}`);
+  throw new Error(`not within ${boundMs} ms: ${poll.toString()}`);
 }

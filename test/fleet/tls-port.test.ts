@@ -99,8 +99,8 @@ test("unusable certificate files are named, and an expired one is reported once"
   expect(lines).toEqual([]);
   vi.setSystemTime(Date.now() + 3 * 86_400_000);
   onTestFinished(() => void vi.useRealTimers());
-  await certificate.look();
-  await certificate.look();
+  await certificate.poll();
+  await certificate.poll();
   expect(lines).toEqual([expect.stringMatching(/has expired.*Renew it/)]);
 });
 

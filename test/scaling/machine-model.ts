@@ -88,7 +88,7 @@ export function runPool(
     facts.work = ((running + run.line) * Math.min(1, taskSeconds / 60)) / slots;
     facts.isUsed = started > 0;
     facts.coming = booting.length;
-    const { wanted, drain } = policy.look(second * 1_000, facts);
+    const { wanted, drain } = policy.evaluate(second * 1_000, facts);
     const more = wanted - members.length - booting.length;
     for (let n = 0; n < more; n++) booting.push(second + bootSeconds);
     if (drain !== undefined) members.pop();

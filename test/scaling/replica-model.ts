@@ -81,7 +81,7 @@ export function runService(
   const starting: number[] = [];
   let line = 0;
   for (let second = 0; second < seconds; second++) {
-    const scaled = policy.look(second * 1_000, seen);
+    const scaled = policy.evaluate(second * 1_000, seen);
     if (scaled) {
       run.changes.push({ second, by: scaled.wanted - seen.wanted });
       seen.wanted = scaled.wanted;

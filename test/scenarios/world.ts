@@ -178,7 +178,7 @@ export class World {
         clock.defer(() => done(result));
       },
       read: (index, done) => clock.defer(() => done(journal.read(index))),
-      look: (done) => clock.defer(done),
+      poll: (done) => clock.defer(done),
       defer: (fire) => clock.defer(fire),
       newBatchId: () => `${this.#lives}`.padStart(8, "0") + `${++batches}`.padStart(24, "0"),
       perform: (durable) => this.#perform(durable),

@@ -143,7 +143,7 @@ function onEngines(
     },
     falseRing: () => {
       const { life } = random.faults.pick(world.masters);
-      life?.process.enter("a ring about nothing", () => life.parts?.tail.look());
+      life?.process.enter("a ring about nothing", () => life.parts?.tail.poll());
     },
   };
 }

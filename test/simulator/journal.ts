@@ -121,19 +121,19 @@ export class SimJournal {
   /** Sees every acknowledged batch, as J3 requires, but may fail. */
   read(index: number, done: Done<StoredBatch | undefined | "trimmed">): void {
     const { view } = this.#link;
-    const look = () => (index <= view.trimmed ? ("trimmed" as const) : batchAt(view, index));
-    this.#ask("read", () => this.#failing(look), done);
+    const observe = () => (index <= view.trimmed ? ("trimmed" as const) : batchAt(view, index));
+    this.#ask("read", () => this.#failing(observe), done);
   }
 
   /** Sees every acknowledged batch, as strong reads require. */
   head(done: Done<Head>): void {
-    const look = () => {
+    const observe = () => {
       const { head } = this.#link.view;
       if (head.index < this.#seen) throw headWentBack(head.index, this.#seen);
       this.#seen = head.index;
       return head;
     };
-    this.#ask("head", () => this.#failing(look), done);
+    this.#ask("head", () => this.#failing(observe), done);
   }
 
   /** May lag behind the head. With `unchecked`, the engine does not detect damage. */

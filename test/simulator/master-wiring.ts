@@ -66,7 +66,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
   watchHealth(world, life, loop, () => parts);
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
-    life.journal.follow(() => tail.look());
+    life.journal.follow(() => tail.poll());
     leadership.start();
     loop.peek((state) => adopted(parts, state));
   };
@@ -103,7 +103,7 @@ function createLeadership(
     log,
     loop,
     identity: life.identity,
-    look: (done) => lookNow(life, tail, done),
+    poll: (done) => pollNow(life, tail, done),
     headAt: () => tail.headAt,
     gaps: () => parts().repair.gaps,
     live: () => parts().peers.live(),
@@ -131,9 +131,9 @@ function findNobody({ master, process }: MasterLife, done: (answers: boolean) =>
   process.later(ms, "nobody else answers", () => done(false));
 }
 
-function lookNow(life: MasterLife, tail: JournalTail, done: (answered: boolean) => void): void {
+function pollNow(life: MasterLife, tail: JournalTail, done: (answered: boolean) => void): void {
   const asked = life.process.clock.now();
-  tail.look(() => done(tail.answeredAt >= asked));
+  tail.poll(() => done(tail.answeredAt >= asked));
 }
 
 function headTermFor({ journal }: MasterLife) {
@@ -193,7 +193,7 @@ function createLoop(
     read: (index, done) => journal.read(index, done),
     appending: (index, isRenewal) => parts().peers.appending(index, isRenewal),
     deciding: (effects) => parts().sessions.deciding(effects),
-    look: (done) => parts().tail.look(done),
+    poll: (done) => parts().tail.poll(done),
     defer: (fire) => process.later(0, "turn", fire),
     newBatchId: () => world.random.ids.hex(32),
     perform: (durable) => perform(world, life, parts(), durable),

@@ -37,7 +37,7 @@ interface HuntOptions {
   readonly hangMs?: number;
 }
 
-const lookMs = 500;
+const pollMs = 500;
 
 /** Runs seeds until one fails. */
 export async function huntMutant(
@@ -60,7 +60,7 @@ export async function huntMutant(
       if (workedMs() - began < hangMs) return;
       const message = `no end within ${hangMs} ms`;
       end({ caught: { seed: numbers[last] ?? 0, message }, seeds: last });
-    }, lookMs);
+    }, pollMs);
     worker.on("message", (said: number | Omit<Verdict, "name">) => {
       if (typeof said !== "number") return end(said);
       last = said;

@@ -55,10 +55,10 @@ export class SimReader {
       const wish = { strong, atLeast: Math.max(atLeast, ownIndex) };
       taker?.gate.ready(wish, (not) => {
         if (not) return;
-        const look = ({ index, nextJob }: { index: number; nextJob: number }): Seen => {
+        const observe = ({ index, nextJob }: { index: number; nextJob: number }): Seen => {
           return { index, jobs: nextJob - 1 };
         };
-        taker.loop.read(look, (seen) => {
+        taker.loop.read(observe, (seen) => {
           this.#check(seen, wish.atLeast, acked, `${master.id} shows ${this.#client.name}`);
           answer(() => {
             this.#seen = Math.max(this.#seen, seen.index);

@@ -7,7 +7,7 @@ import { taskState } from "../../src/protocol/model.ts";
 import type { SimWorker } from "./worker.ts";
 import type { World } from "./world.ts";
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 const patienceMs = limits.killGraceMs + 5_000;
 
 export class Watchdog {
@@ -17,16 +17,16 @@ export class Watchdog {
 
   constructor(world: World) {
     this.#world = world;
-    this.#look();
+    this.#poll();
   }
 
-  #look(): void {
+  #poll(): void {
     const { timeline, workers } = this.#world;
-    for (const worker of workers) this.#lookAt(worker);
-    timeline.after(lookMs, "watchdog", () => this.#look());
+    for (const worker of workers) this.#check(worker);
+    timeline.after(pollMs, "watchdog", () => this.#poll());
   }
 
-  #lookAt(worker: SimWorker): void {
+  #check(worker: SimWorker): void {
     const { timeline } = this.#world;
     const vain = this.#world.reachesJournal(worker) ? this.#inVain(worker) : new Set<string>();
     for (const key of this.#since.keys()) {

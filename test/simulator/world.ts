@@ -299,12 +299,12 @@ export class World {
   }
 
   *#until(end: number, isDone: () => boolean): Generator<void, boolean> {
-    let look = this.timeline.now;
+    let observe = this.timeline.now;
     while (this.timeline.step(end)) {
       if (this.apps) yield;
       this.packer.packMasters();
-      if (this.timeline.now < look) continue;
-      look = this.timeline.now + 1_000;
+      if (this.timeline.now < observe) continue;
+      observe = this.timeline.now + 1_000;
       this.check(this.timeline.steps < stepsMax, `liveness: ${stepsMax} steps and no end`);
       lookAtProgress(this);
       if (isDone()) return true;

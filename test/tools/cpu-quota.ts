@@ -66,12 +66,12 @@ function bySignals(child: ChildProcess): CpuQuota {
   const set = (cpus: number) => {
     lift();
     if (cpus === Infinity) return;
-    let [budgetMs, usedMs, lookedAt] = [0, cpuMsOf(child), performance.now()];
+    let [budgetMs, usedMs, polledAt] = [0, cpuMsOf(child), performance.now()];
     timer = setInterval(() => {
       const [used, now] = [cpuMsOf(child), performance.now()];
-      budgetMs = Math.min(budgetMs + cpus * (now - lookedAt), cpus * periodMs + tickMs);
+      budgetMs = Math.min(budgetMs + cpus * (now - polledAt), cpus * periodMs + tickMs);
       budgetMs -= used - usedMs;
-      [usedMs, lookedAt] = [used, now];
+      [usedMs, polledAt] = [used, now];
       child.kill(budgetMs > 0 ? "SIGCONT" : "SIGSTOP");
     }, tickMs);
   };

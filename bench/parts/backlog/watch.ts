@@ -44,14 +44,14 @@ export async function watch<Result>(
   const report = () =>
     console.error(`${title}, ${seconds().toFixed(1)} s: ${progress}${textOf(peaks)}`);
   const over = new AbortController();
-  const every = async (ms: number, look: () => unknown) => {
+  const every = async (ms: number, poll: () => unknown) => {
     // The last look follows the end of the work, so even a short phase has one.
     while (!over.signal.aborted) {
       await sleep(ms, undefined, { signal: over.signal }).catch(() => undefined);
-      await look();
+      await poll();
     }
   };
-  const looks = Promise.all([
+  const polls = Promise.all([
     every(periodsMs.memory, () => {
       note("anonymousMib", master.cap.anonymousMib());
       note("residentMib", master.residentPeakMib());
@@ -72,7 +72,7 @@ export async function watch<Result>(
     .finally(() => over.abort());
   const reports = setInterval(report, periodsMs.report);
   try {
-    const [done] = await Promise.race([Promise.all([working, looks]), master.death]);
+    const [done] = await Promise.race([Promise.all([working, polls]), master.death]);
     return { ...peaks, ...done };
   } finally {
     over.abort();

@@ -13,7 +13,7 @@ import type { Entry } from "./round.ts";
 const loadMsMin = 60_000;
 /** At 100 jobs per second, a master takes a snapshot about every 200 s. */
 const snapshotMsMax = 600_000;
-const lookMs = 250;
+const pollMs = 250;
 
 /** The load lasts until each of Skein's masters has taken a snapshot, unless `scale` shortens it. */
 export async function memoryRows(
@@ -33,7 +33,7 @@ export async function memoryRows(
       ({ servers, snapshot }) => !servers.lastSnapshot || servers.lastSnapshot() !== snapshot,
     );
   const watching = until(async () => {
-    await sleep(lookMs);
+    await sleep(pollMs);
     for (const one of all) one.peakMib = Math.max(one.peakMib, totalMibOf(one.servers.pids()));
     return performance.now() - began >= loadMsMin * scale && (scale < 1 || haveSnapshots());
   }, snapshotMsMax);

@@ -66,19 +66,19 @@ class Live {
 
   /** Runs until the returned function is called. */
   start(): () => void {
-    const look = () => (document.hidden ? this.#close() : this.#open());
+    const update = () => (document.hidden ? this.#close() : this.#open());
     const watch = setInterval(() => {
       if (this.#stream && Date.now() - freshness.heardAt() > silenceMs) freshness.missed();
     }, 1_000);
     const unpaused = subscribePaused(() => this.#plan());
-    document.addEventListener("visibilitychange", look);
-    look();
+    document.addEventListener("visibilitychange", update);
+    update();
     return () => {
       clearInterval(watch);
       clearTimeout(this.#flush);
       this.#flush = undefined;
       unpaused();
-      document.removeEventListener("visibilitychange", look);
+      document.removeEventListener("visibilitychange", update);
       this.#close();
     };
   }

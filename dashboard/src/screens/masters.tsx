@@ -158,7 +158,7 @@ function StepDown(props: {
             {ready.map(({ id }) => (
               <ChangeButton
                 key={id}
-                look="primary"
+                appearance="primary"
                 send={() => client.stepDown({ to: id, term }).then(close)}
               >
                 To {id}

@@ -18,7 +18,7 @@ interface StateStyle {
   readonly sign: string;
 }
 
-const looks: Readonly<Record<string, StateStyle>> = {
+const appearances: Readonly<Record<string, StateStyle>> = {
   succeeded: { tone: "ok", sign: "✓" },
   failed: { tone: "bad", sign: "✕" },
   cancelled: { tone: "off", sign: "⊘" },
@@ -56,7 +56,7 @@ const looks: Readonly<Record<string, StateStyle>> = {
   version: { tone: "off", sign: "⇄" },
 };
 /** For services, versions and replicas. A task that is `ready` still waits, whereas a ready replica works. */
-const serviceLooks: Readonly<Record<string, StateStyle>> = {
+const serviceAppearances: Readonly<Record<string, StateStyle>> = {
   ready: { tone: "ok", sign: "●" },
   starting: { tone: "run", sign: "▷" },
   deploying: { tone: "run", sign: "↑" },
@@ -72,10 +72,10 @@ const serviceLooks: Readonly<Record<string, StateStyle>> = {
 };
 const other: StateStyle = { tone: "off", sign: "·" };
 
-export const lookOf = (state: string): StateStyle => looks[stateWord(state)] ?? other;
+export const appearanceOf = (state: string): StateStyle => appearances[stateWord(state)] ?? other;
 
 export function ServiceState({ state }: { readonly state: string }) {
-  return <State state={state} look={serviceLooks[state]} />;
+  return <State state={state} appearance={serviceAppearances[state]} />;
 }
 
 /** A task of a service's version waits for nothing: no replica has its number now. */
@@ -83,8 +83,11 @@ export function TaskState(props: { readonly state: string; readonly isReplica: b
   return <State state={props.isReplica && props.state === "waiting" ? "unused" : props.state} />;
 }
 
-export function State(props: { readonly state: string; readonly look?: StateStyle | undefined }) {
-  const { state, look: { tone, sign } = lookOf(state) } = props;
+export function State(props: {
+  readonly state: string;
+  readonly appearance?: StateStyle | undefined;
+}) {
+  const { state, appearance: { tone, sign } = appearanceOf(state) } = props;
   return (
     <span className={`state tone-${tone}`}>
       <span className="sign" aria-hidden="true">

@@ -14,7 +14,7 @@ type Master = MastersView["items"][number];
 
 /** An election that takes longer than this has failed. */
 const electionMs = 30_000;
-const lookMs = 50;
+const pollMs = 50;
 /** A larger clock difference is highlighted. */
 const clockMsMax = 1_000;
 
@@ -122,7 +122,7 @@ async function untilElected(client: Client, term: number, cli: Cli): Promise<Mas
     const leader = leaderIn(view);
     if (leader && view.term > term) return leader;
     cli.progress(`term ${term} has ended; no leader yet`);
-    await delay(lookMs, signal);
+    await delay(pollMs, signal);
   }
   cli.progress("");
   throw new SkeinError("wait_expired", `No leader was elected within ${electionMs / 1_000} s.`, {

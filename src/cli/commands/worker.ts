@@ -43,7 +43,7 @@ import { tokenFileOf, withListenVariables, withSharedToken } from "../daemon/var
 import { countPermits } from "../../protocol/apps/permits.ts";
 import { drainEffect, loadText, tasksRunning } from "../../display/worker-text.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 
 interface WorkerOptions extends ClusterOptions, WorkerFlags {
   readonly master?: readonly string[];
@@ -311,7 +311,7 @@ async function waitDrained(
     uncopied = now.copying?.blobs ?? 0;
     const blobs = now.copying ? ` and ${plural(now.copying.blobs, "blob")}` : "";
     cli.progress(`draining ${now.id}: ${plural(now.assigned, "task")}${blobs} left`);
-    await delay(lookMs, cli.io.signal);
+    await delay(pollMs, cli.io.signal);
     now = (await find(now.id)) ?? { ...now, state: "gone", copying: undefined, lastCopies: 0 };
   }
   cli.progress("");

@@ -64,8 +64,8 @@ export class Follower {
   readonly #failed = new Set<string>();
   #access: CliAccess;
   #send: Transport;
-  #looking: Promise<void> | undefined;
-  #lookedAt = -Infinity;
+  #pendingLookUp: Promise<void> | undefined;
+  #polledAt = -Infinity;
 
   constructor(access: CliAccess, url: string, env: Environment) {
     this.#access = access;
@@ -93,7 +93,7 @@ export class Follower {
 
   /** Looks for masters that have moved. If that fails, the caller still has its own failure to report. */
   async refresh(): Promise<void> {
-    if (performance.now() - this.#lookedAt >= pauseMs) await this.#lookUpOnce().catch(() => {});
+    if (performance.now() - this.#polledAt >= pauseMs) await this.#lookUpOnce().catch(() => {});
   }
 
   async #sendOnce(request: TransportRequest): Promise<TransportResponse> {
@@ -129,9 +129,9 @@ export class Follower {
   }
 
   #lookUpOnce(): Promise<void> {
-    return (this.#looking ??= this.#lookUp().finally(() => {
-      this.#looking = undefined;
-      this.#lookedAt = performance.now();
+    return (this.#pendingLookUp ??= this.#lookUp().finally(() => {
+      this.#pendingLookUp = undefined;
+      this.#polledAt = performance.now();
     }));
   }
 

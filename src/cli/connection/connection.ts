@@ -64,9 +64,9 @@ export async function connectClient(
   cluster: Cluster,
   env: Io["env"],
   say: (text: string) => void,
-  looking?: AsOfOptions,
+  asOf?: AsOfOptions,
 ): Promise<Client> {
-  const client = await clientOf(cluster, env, say, looking);
+  const client = await clientOf(cluster, env, say, asOf);
   await rememberMasters(cluster, client);
   return client;
 }
@@ -76,10 +76,10 @@ export async function connectRoutes(
   cluster: Cluster,
   env: Io["env"],
   say: (text: string) => void,
-  looking?: AsOfOptions,
+  asOf?: AsOfOptions,
 ): Promise<AskRoute> {
   const caller = new Caller(await callerOptions(cluster, env, say));
-  const ask = makeAsk(caller, looking);
+  const ask = makeAsk(caller, asOf);
   if (cluster.remember) {
     const { clusterCalls } = await import("../../client/cluster-calls.ts");
     await rememberMasters(cluster, clusterCalls(ask, caller));

@@ -58,7 +58,7 @@ const electedMs = 10_000;
 /** The timeout for asking a local master whether it leads. */
 const askMs = 1_000;
 const tellMs = 500;
-const lookMs = 20;
+const pollMs = 20;
 const mib = 1024 * 1024;
 const memoryShare = 0.8;
 
@@ -118,7 +118,7 @@ export class LaptopCluster {
     await this.#answers();
     this.#client = this.#clientOf(this.urls);
     const end = performance.now() + electedMs;
-    while (masters > 1 && !(await this.leader()) && performance.now() < end) await delay(lookMs);
+    while (masters > 1 && !(await this.leader()) && performance.now() < end) await delay(pollMs);
   }
 
   /** Names the workers after their master if another `skein up` of this cluster has the same host name. */
@@ -166,7 +166,7 @@ export class LaptopCluster {
       const page = await this.#client?.workers({ limit: 1_000 }).catch(() => undefined);
       const there = page?.items.filter((one) => one.connected && wanted.has(one.id)) ?? [];
       if (there.length === wanted.size) break;
-      await delay(lookMs);
+      await delay(pollMs);
     }
     return ready;
   }
@@ -194,7 +194,7 @@ export class LaptopCluster {
     const { linesOf, makeInvitation } = await import("../connection/invitation.ts");
     // Without workers, nothing has waited for the election yet.
     const end = performance.now() + electedMs;
-    while (!(await this.leader()) && performance.now() < end) await delay(lookMs);
+    while (!(await this.leader()) && performance.now() < end) await delay(pollMs);
     return linesOf(await makeInvitation(this.#clientOf(this.urls), { role: "worker" }));
   }
 

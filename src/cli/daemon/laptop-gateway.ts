@@ -8,7 +8,7 @@ import type { Service } from "./supervisor.ts";
 
 const waitMs = 30_000;
 /** A standby does not hold the call. A replica takes about as long to start as this and a gateway's start together. */
-const lookMs = 250;
+const pollMs = 250;
 
 /** Resolves when the cluster has a service, which may be in its journal already. Rejects only on an abort. */
 export async function firstService(client: Client, signal: AbortSignal): Promise<void> {
@@ -17,7 +17,7 @@ export async function firstService(client: Client, signal: AbortSignal): Promise
     const page = await client.services({ signal, retryMs: 0, waitMs }).catch(() => undefined);
     signal.throwIfAborted();
     if (page && page.items.length > 0) return;
-    await delay(lookMs, signal);
+    await delay(pollMs, signal);
   }
 }
 

@@ -7,7 +7,7 @@
 import { isUnderNohup } from "../process/io.ts";
 import type { Io } from "../process/io.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 
 /** Calls `onGone` at most once. Returns a function that stops watching. */
 export function watchNpx(env: Io["env"], onGone: () => void): () => void {
@@ -23,7 +23,7 @@ export function watchNpx(env: Io["env"], onGone: () => void): () => void {
     if (process.ppid === parent || ++gone < 2) return;
     stop();
     if (!wasClosed) onGone();
-  }, lookMs).unref();
+  }, pollMs).unref();
   const stop = () => {
     clearInterval(timer);
     process.off("SIGHUP", onHangUp);

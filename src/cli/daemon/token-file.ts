@@ -34,17 +34,17 @@ export function watchTokenFile(options: TokenFileOptions, stop: () => unknown): 
   const { token, file, log, intervalMs = intervalMsDefault } = options;
   const closing = new AbortController();
   const watch = { hasStopped: false, [Symbol.dispose]: () => closing.abort() };
-  const look = async () => {
+  const poll = async () => {
     const isReplaced = (tokenIn(file) ?? token) !== token;
     const isOutdated = isReplaced && (await isRefused(options, closing.signal));
     if (closing.signal.aborted) return;
-    if (!isOutdated) return lookLater();
+    if (!isOutdated) return pollLater();
     log.error("the cluster refuses this token; exiting to restart with the new one", { file });
     watch.hasStopped = true;
     stop();
   };
-  const lookLater = () => void setTimeout(() => void look(), intervalMs).unref();
-  if (file !== undefined) lookLater();
+  const pollLater = () => void setTimeout(() => void poll(), intervalMs).unref();
+  if (file !== undefined) pollLater();
   return watch;
 }
 

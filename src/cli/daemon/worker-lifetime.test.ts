@@ -40,7 +40,7 @@ function start(flags: LifetimeFlags) {
   return { agent, leader, acts, lifetime, pass };
 }
 
-test("the idle time begins again with each task, even one that ends between two looks", async () => {
+test("the idle time begins again with each task, even one that ends between two polls", async () => {
   const { agent, acts, pass } = start({ idleExit: "5s" });
   agent.attempts.known = 1;
   await pass(10);

@@ -43,7 +43,7 @@ export interface LifetimeOptions extends Lifetime {
 /** After the grace period, a worker needs this long to kill its tasks, report them and push their logs. */
 const exitMs = 15_000;
 const requestMs = 5_000;
-const idleLookMs = 1_000;
+const idlePollMs = 1_000;
 
 const neverConnected = { code: exitCodes.unreachable, reason: "it never reached a leader" };
 const lastCopy =
@@ -98,19 +98,19 @@ export class WorkerLifetime implements Disposable {
   #watchIdleness(idleMs: number): void {
     const { clock, worker } = this.#o;
     let [busyAt, orders] = [clock.now(), 0];
-    const lookLater = () => {
+    const pollLater = () => {
       if (this.#closing.signal.aborted) return;
-      this.#timers.set("idle", clock.after(Math.min(idleLookMs, idleMs), look));
+      this.#timers.set("idle", clock.after(Math.min(idlePollMs, idleMs), poll));
     };
-    const look = () => {
+    const poll = () => {
       const { known, ordersReceived } = worker.agent.attempts;
       if (known > 0 || ordersReceived !== orders) [busyAt, orders] = [clock.now(), ordersReceived];
-      if (clock.now() - busyAt < idleMs) return lookLater();
+      if (clock.now() - busyAt < idleMs) return pollLater();
       // If the leader is away, or an operator undoes the drain, the worker tries again after the same time.
       busyAt = clock.now();
-      void this.#leaveIdle(`it was idle for ${timeSpan(idleMs)}`).then(lookLater);
+      void this.#leaveIdle(`it was idle for ${timeSpan(idleMs)}`).then(pollLater);
     };
-    lookLater();
+    pollLater();
   }
 
   async #leaveIdle(reason: string): Promise<void> {

@@ -132,11 +132,11 @@ async function ofFailures(
   onWait?: () => void,
 ) {
   const until = performance.now() + timeoutMs;
-  for (let looks = 0; ; looks++) {
+  for (let polls = 0; ; polls++) {
     // Masters before 0.12.0 keep no such files.
     const { kept = { attempts: [], stopping: 0 } } = await client.job(job, { kept: true, signal });
     if (kept.stopping === 0 || performance.now() >= until) return kept;
-    if (looks === 0) onWait?.();
-    await delay(pollMs * Math.min(looks + 1, 5), signal);
+    if (polls === 0) onWait?.();
+    await delay(pollMs * Math.min(polls + 1, 5), signal);
   }
 }

@@ -24,7 +24,7 @@ const readMax = 3;
 export async function newestBackup(path: string, now: number): Promise<FoundBackup | "none"> {
   const found = await stat(path).catch(() => undefined);
   if (!found) return "none";
-  if (found.isFile()) return look(path, now);
+  if (found.isFile()) return inspect(path, now);
   const { isPack } = await import("../../master/storage/backup/pack.ts");
   const times = new Map<string, number>();
   for (const name of await readdir(path)) {
@@ -35,10 +35,10 @@ export async function newestBackup(path: string, now: number): Promise<FoundBack
   const files = [...times].toSorted((a, b) => b[1] - a[1]).map(([file]) => file);
   const [first, ...older] = files;
   if (first === undefined) return "none";
-  const newest = await look(first, now);
+  const newest = await inspect(first, now);
   if (isSound(newest)) return newest;
   for (const file of older.slice(0, readMax)) {
-    const one = await look(file, now);
+    const one = await inspect(file, now);
     if (isSound(one)) return { ...newest, soundAgeMs: one.ageMs };
   }
   return newest;
@@ -48,7 +48,7 @@ function isSound({ failure, gaps }: FoundBackup): boolean {
   return failure === undefined && gaps === undefined;
 }
 
-async function look(file: string, now: number): Promise<FoundBackup> {
+async function inspect(file: string, now: number): Promise<FoundBackup> {
   const { checkBackupFile } = await import("../../master/storage/backup/check.ts");
   const ageMs = Math.max(0, Math.round(now - (await stat(file)).mtimeMs));
   try {

@@ -109,8 +109,8 @@ test("users' text steers no terminal and forges no row, in any command", async (
   const showing = new Set<string>();
   for (const [command, lines] of Object.entries(cases)) {
     for (const one of lines.filter(({ real, env, prepare }) => !real && !env && !prepare)) {
-      for (const look of [{ columns: 4_000 }, {}]) {
-        const io = fakeIo({ ...look, stdin: one.stdin ?? "" });
+      for (const style of [{ columns: 4_000 }, {}]) {
+        const io = fakeIo({ ...style, stdin: one.stdin ?? "" });
         await runUntil(one, runOf(one, "hostile"), io);
         const text = io.text.stdout + io.text.stderr;
         expect.soft(text, one.line).not.toMatch(effect);

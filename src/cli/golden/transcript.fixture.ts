@@ -1,8 +1,8 @@
-// Records a command's output in every output style ("look") as readable text.
+// Records a command's output in every output style as readable text.
 //
 // - 1│ marks a line of stdout, and 2│ a line of stderr. ␛ is the escape character.
 // - Temporary output, such as progress lines and the alternate screen, is omitted.
-// - Every look except "a pipe" is a terminal of 80 columns.
+// - Every style except "a pipe" is a terminal of 80 columns.
 
 import { expect } from "vitest";
 import { fakeIo, wordsOf, type FakeIo, type FakeOptions, type Piece } from "../fakes.fixture.ts";
@@ -34,7 +34,7 @@ type Scrub = (text: string) => string;
 
 const columns = 80;
 const terminal = { TERM: "xterm-256color", LANG: "en_US.UTF-8" };
-const looks: Readonly<Record<string, FakeOptions>> = {
+const styles: Readonly<Record<string, FakeOptions>> = {
   "NO_COLOR=1": { columns, env: { ...terminal, NO_COLOR: "1" } },
   "TERM=dumb LANG=C": { columns, env: { TERM: "dumb", LANG: "C" } },
   "a pipe": { env: terminal },
@@ -46,15 +46,15 @@ interface Shown {
   readonly text: string;
 }
 
-/** Records a case in all looks. Identical outputs are merged, and the color look shows only its colored lines. */
+/** Records a case in all styles. Identical outputs are merged, and the color style shows only its colored lines. */
 export async function transcriptOf(one: Case, run: Run, scrub: Scrub): Promise<string> {
   const shown = new Map<string, Shown>();
-  for (const [look, options] of Object.entries(looks)) {
-    if (one.slow && look !== "a pipe" && look !== "in colour") continue;
+  for (const [style, options] of Object.entries(styles)) {
+    if (one.slow && style !== "a pipe" && style !== "in colour") continue;
     const io = fakeIo({ ...options, env: { ...options.env, ...one.env }, ...stdinOf(one) });
     const code = await runUntil(one, run, io);
-    shown.set(look, { code, text: scrub(textOf(io.pieces)) });
-    checkLook(look, io);
+    shown.set(style, { code, text: scrub(textOf(io.pieces)) });
+    checkStyle(style, io);
   }
   const parts = grouped(shown).map(([names, { code, text }]) => {
     return `── ${names.join(" · ")} ── exit ${code}\n${text}`;
@@ -105,17 +105,17 @@ const takenBack = new RegExp(
   "g",
 );
 
-function checkLook(look: string, { pieces }: FakeIo): void {
+function checkStyle(style: string, { pieces }: FakeIo): void {
   const all = pieces.map((piece) => piece.text).join("");
   const text = all.replace(takenBack, "");
-  if (look !== "in colour") expect.soft(text, look).not.toContain(escape);
-  if (look === "a pipe") {
-    expect.soft(all, look).toBe(text);
+  if (style !== "in colour") expect.soft(text, style).not.toContain(escape);
+  if (style === "a pipe") {
+    expect.soft(all, style).toBe(text);
     return;
   }
-  if (look.includes("LANG=C")) {
-    expect.soft(all, look).toBe(text);
-    expect.soft(text.replace(/\p{ASCII}/gu, ""), look).toBe("");
+  if (style.includes("LANG=C")) {
+    expect.soft(all, style).toBe(text);
+    expect.soft(text.replace(/\p{ASCII}/gu, ""), style).toBe("");
   }
   // An overlong word gets its own line, so that an address or command can be copied whole.
   const wide = plainText(text)
@@ -125,7 +125,7 @@ function checkLook(look: string, { pieces }: FakeIo): void {
     .filter((line) => !/^\d{4}-\d\d-\d\dT/.test(line))
     // An invitation's first line is pasted or passed on as one line.
     .filter((line) => !line.endsWith("npm install -g ./skein.tgz"));
-  expect.soft(wide, look).toEqual([]);
+  expect.soft(wide, style).toEqual([]);
 }
 
 /** Prefixes each line with its stream. */
@@ -154,13 +154,13 @@ function joined(pieces: readonly Piece[]): Piece[] {
 
 function grouped(shown: ReadonlyMap<string, Shown>): [string[], Shown][] {
   const groups: [string[], Shown][] = [];
-  for (const [look, one] of shown) {
+  for (const [style, one] of shown) {
     const same = groups.find(([, { code, text }]) => code === one.code && text === one.text);
     const [, plain] = groups[0] ?? [];
     const bare = one.text.replace(/␛\[[\d;]*m/g, "");
-    if (same) same[0].push(look);
-    else if (bare !== plain?.text) groups.push([[look], one]);
-    else groups.push([[`${look}, as above but for`], { ...one, text: withEscapes(one.text) }]);
+    if (same) same[0].push(style);
+    else if (bare !== plain?.text) groups.push([[style], one]);
+    else groups.push([[`${style}, as above but for`], { ...one, text: withEscapes(one.text) }]);
   }
   return groups;
 }

@@ -29,7 +29,7 @@ import { holdersIn } from "../connection/local-masters.ts";
 import { launcherDir } from "../connection/project.ts";
 import { featureLevelOf } from "../daemon/level-flag.ts";
 import { diskFull, isDiskFull, prepareFolder } from "./folder.ts";
-import { launchedId, lockLauncher, logFile, lookMs, readLauncherFile } from "./launched.ts";
+import { launchedId, lockLauncher, logFile, pollMs, readLauncherFile } from "./launched.ts";
 import { readLaunched, runningLaunched } from "./launched.ts";
 import { stopIfOutdated } from "./replace.ts";
 import { memoryIn, startDetached, type Detached, type StartOptions } from "./start.ts";
@@ -116,7 +116,7 @@ async function findOrStart(options: EnsureOptions): Promise<Ensured> {
   let started: Detached | undefined;
   let refusedSince: number | undefined;
   let fault: SkeinError | undefined;
-  for (; performance.now() < end; await delay(lookMs)) {
+  for (; performance.now() < end; await delay(pollMs)) {
     const isLaunched = runningLaunched(dataDir) !== undefined;
     const other = isLaunched ? undefined : holdersIn(dataDir).find(({ id }) => id === launchedId);
     if (!isLaunched && !other) {

@@ -40,10 +40,10 @@ export interface Launched extends RecordedProcess {
 }
 
 export const launchedId = "m1";
-export const lookMs = 20;
+export const pollMs = 20;
 /** How long a master may take to exit after it has released its lock. */
 const exitMs = 2_000;
-/** Outside Linux, identifying a process runs `ps`, which is too slow for every look. */
+/** Outside Linux, identifying a process runs `ps`, which is too slow for every poll. */
 const identifyMs = 1_000;
 
 /** The master that this process has started. It takes its lock only later. */
@@ -174,7 +174,7 @@ async function stopByRecord(launched: Launched): Promise<void> {
 }
 
 async function endsWithin(ms: number, lasts: () => boolean): Promise<boolean> {
-  for (const end = performance.now() + ms; lasts(); await delay(lookMs)) {
+  for (const end = performance.now() + ms; lasts(); await delay(pollMs)) {
     if (performance.now() >= end) return false;
   }
   return true;

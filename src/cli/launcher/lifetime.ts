@@ -37,7 +37,7 @@ export interface LifetimeOptions {
 }
 
 /** The period of the checks while a test owns the master, and after SIGTERM. */
-const lookMs = 200;
+const pollMs = 200;
 const stderr = 2;
 
 export function reasonToExit({ unusedMs, owner, terminated }: Situation): string | undefined {
@@ -72,9 +72,9 @@ export class Lifetime implements Disposable {
     });
     void options.asked.then(() => {
       this.#askedAt = performance.now();
-      this.#checks.within(lookMs);
+      this.#checks.within(pollMs);
     });
-    this.#checks.within(lookMs);
+    this.#checks.within(pollMs);
   }
 
   /** Resolves when the master should stop. */
@@ -110,7 +110,7 @@ export class Lifetime implements Disposable {
 
   #check(): void {
     const isUrgent = this.#options.owner !== undefined || this.#askedAt !== undefined;
-    this.#checks.byTick(isUrgent ? lookMs : restTickMs);
+    this.#checks.byTick(isUrgent ? pollMs : restTickMs);
     this.#tendFolder();
     this.#onCheck();
   }
@@ -123,7 +123,7 @@ export class Lifetime implements Disposable {
       else if (record?.pid !== process.pid) this.abandonFolder();
       boundLog(stderr, logFile(dataDir));
     } catch {
-      // The disk is full or failing, which the master reports itself. The next look tries again.
+      // The disk is full or failing, which the master reports itself. The next poll tries again.
     }
   }
 

@@ -13,7 +13,7 @@ import { JobLines, type JobLinesOptions } from "../task-output/job-lines.ts";
 import { blameSchedule } from "./schedule-instead.ts";
 import { keptVersion, type ServiceName } from "./service-name.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 
 /** Without a version, it follows the service through its deploys. */
 export async function showServiceLines(
@@ -38,9 +38,9 @@ export async function showServiceLines(
       const replicas = { title: `${name.service} v${number}`, label, only: name.replica };
       all.set(job, new JobLines(client, job, { ...options, ...later, replicas }, cli));
     }
-    for (const lines of all.values()) await lines.look();
+    for (const lines of all.values()) await lines.poll();
     if (!options.follow || !service || [...all.values()].some(({ full }) => full)) break;
-    await delay(lookMs, signal);
+    await delay(pollMs, signal);
     service = await client.service(name.service, { signal }).catch(unlessRemoved);
     if (!service) cli.say(cli.err.dim(`${name.service} was removed.`));
     else if (name.version === undefined) shown = forgetOld(all, service);

@@ -284,7 +284,7 @@ export class MapRun {
     signal: AbortSignal,
   ): Promise<void> {
     if (failed === undefined || this.#isSkipped) return;
-    // Without the input, the other arguments are still worth a look.
+    // Without the input, the other arguments are still worth checking.
     const view = await this.#skein.client
       .task(failed.job, failed.task, { signal })
       .catch(() => undefined);

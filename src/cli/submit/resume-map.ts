@@ -20,7 +20,7 @@ import { usageError } from "../text/errors.ts";
 import { checkResume } from "./check-resume.ts";
 import type { MapSubmit, MapWork, SubmitSettings } from "./map-work.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 
 /** Reads all inputs first, because the submit may have to be repeated. */
 export async function resumingSubmit(
@@ -128,8 +128,8 @@ async function awaitInputs(
   const sameLabel = isTerm(labelPrefix + resumeLabel, labels?.[resumeLabel] ?? "");
   // `state:open` would miss an open job whose tasks are running.
   const filter = `${sameLabel} state:unfinished`;
-  for (let looks = 0; ; looks++) {
-    await delay(lookMs, signal);
+  for (let polls = 0; ; polls++) {
+    await delay(pollMs, signal);
     const { items } = await client.jobs({ filter }, { signal });
     const job = items.find((one) => one.id === id);
     if (!job?.open) return;
@@ -139,7 +139,7 @@ async function awaitInputs(
       await client.cancelJob(id, { reason }, { signal });
       return cli.say(`Job ${shortId(id)} was cancelled, because ${reason}.`);
     }
-    if (looks === 0) sayWaiting(cli, job, "has not received all its inputs");
+    if (polls === 0) sayWaiting(cli, job, "has not received all its inputs");
   }
 }
 

@@ -11,7 +11,7 @@ import { releaseStep } from "../text/parked-fields.ts";
 import { shortId } from "../../text/format.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 /** The task is held or parked. */
 export function sayTaskStuck(task: TaskDetailView, cli: Cli): void {
@@ -90,7 +90,7 @@ export function watchAttention(client: Client, id: string, cli: Cli) {
   const signal = AbortSignal.any([cli.io.signal, over.signal]);
   const poll = async () => {
     for (;;) {
-      await delay(lookMs, signal);
+      await delay(pollMs, signal);
       notice(await findStuckJob(client, await client.job(id, { signal }), signal));
     }
   };

@@ -10,8 +10,8 @@ import { followAttemptBriefly, sayWhy, type TaskAddress, writeRecord } from "./f
 import { RankLines } from "./rank-lines.ts";
 import { attentionNotice } from "./attention.ts";
 
-const lookMsFirst = 10;
-const lookMsMax = 250;
+const pollMsFirst = 10;
+const pollMsMax = 250;
 /** While the gang waits, the progress line says why, and is renewed this often. */
 const whyEveryMs = 1_500;
 
@@ -25,7 +25,7 @@ export async function followGang(
   const noticeStuck = attentionNotice(cli);
   let delivered: Delivered[] = [];
   let shown = 0;
-  let lookMs = lookMsFirst;
+  let pollMs = pollMsFirst;
   let whyAt = performance.now() + whyEveryMs;
   for (;;) {
     const view = await client.job(job, { signal });
@@ -37,7 +37,7 @@ export async function followGang(
       delivered = await Promise.all(
         ranks.map((rank) => followMember(client, rank, { round, size: view.tasks }, cli, signal)),
       );
-      lookMs = lookMsFirst;
+      pollMs = pollMsFirst;
       whyAt = performance.now() + whyEveryMs;
       continue;
     }
@@ -48,8 +48,8 @@ export async function followGang(
       await sayWhy(client, { job, task: 0 }, cli, signal);
       whyAt = performance.now() + whyEveryMs;
     }
-    await delay(lookMs, signal);
-    lookMs = Math.min(lookMsMax, lookMs * 2);
+    await delay(pollMs, signal);
+    pollMs = Math.min(pollMsMax, pollMs * 2);
   }
 }
 

@@ -32,10 +32,10 @@ interface AttemptReading {
   readonly onLost?: (why: string) => void;
 }
 
-const lookMsFirst = 10;
-const lookMsMax = 250;
+const pollMsFirst = 10;
+const pollMsMax = 250;
 /** A held or parked task may wait for days. */
-const stuckLookMs = 1_000;
+const stuckPollMs = 1_000;
 const missingTries = 4;
 const missingMs = 50;
 /** A log that is missing this long after its attempt will not come, and a job may have thousands of them. */
@@ -68,7 +68,7 @@ export async function* startedAttempts(
 ): AsyncGenerator<AttemptView & { readonly failures: number }> {
   let shown = 0;
   let toldAfter: number | undefined;
-  let lookMs = lookMsFirst;
+  let pollMs = pollMsFirst;
   let whyAt = performance.now() + whyAfterMs;
   for (;;) {
     const view = await client.task(job, task, { signal });
@@ -78,7 +78,7 @@ export async function* startedAttempts(
       const failed = view.attempts.filter((one) => one.attempt < next.attempt && one.charged);
       yield { ...next, failures: failed.length };
       shown = next.attempt;
-      lookMs = lookMsFirst;
+      pollMs = pollMsFirst;
       continue;
     }
     if (hasEnded(view)) return;
@@ -86,13 +86,13 @@ export async function* startedAttempts(
       cli.progress("");
       if (toldAfter !== view.attempt) sayTaskStuck(view, cli);
       toldAfter = view.attempt;
-      lookMs = stuckLookMs;
+      pollMs = stuckPollMs;
     } else if (performance.now() >= whyAt) {
       await sayWhy(client, view, cli, signal);
       whyAt = performance.now() + whyEveryMs;
     }
-    await delay(lookMs, signal);
-    lookMs = Math.min(lookMsMax, lookMs * 2);
+    await delay(pollMs, signal);
+    pollMs = Math.min(pollMsMax, pollMs * 2);
   }
 }
 

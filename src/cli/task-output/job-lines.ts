@@ -25,7 +25,7 @@ export interface JobLinesOptions {
 }
 
 const pageLines = 1_000;
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** How many line ids to remember. A line can arrive twice if a master stops responding (docs/internals/logs.md). */
 const knownMax = 200_000;
 
@@ -37,14 +37,14 @@ export async function showJobLines(
 ): Promise<void> {
   const lines = new JobLines(client, job, options, cli);
   const { signal } = cli.io;
-  await lines.look();
+  await lines.poll();
   // Keep polling briefly after the job ends, because its last lines may still be in transit.
   let leftMs = Number.POSITIVE_INFINITY;
   while (options.follow && leftMs > 0 && !lines.full) {
     const { ended } = await client.job(job, { signal });
-    if (ended !== null) leftMs = Math.min(leftMs, lines.lateMs) - lookMs;
-    await delay(lookMs, signal);
-    await lines.look();
+    if (ended !== null) leftMs = Math.min(leftMs, lines.lateMs) - pollMs;
+    await delay(pollMs, signal);
+    await lines.poll();
   }
   lines.end();
 }
@@ -79,7 +79,7 @@ export class JobLines {
   }
 
   /** Fetches and prints the lines that arrived since the last call. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { grep, stream, since, tail } = this.#o;
     const first = this.#cursor === undefined;
     const last: LogLineView[] = [];

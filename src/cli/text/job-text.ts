@@ -62,19 +62,19 @@ export interface FailedJob {
 export function failedSteps(job: FailedJob, from?: string): readonly Suggestion[] {
   const id = shortId(job.id);
   const bad = job.counts.failed > 0 ? "failed" : "cancelled";
-  const look: Suggestion =
+  const inspect: Suggestion =
     job.tasks === 1
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --state ${bad}`];
   // An undo that has not succeeded comes first.
   const undo = job.undos?.items[0];
   if (undo && undo.state !== "succeeded") {
-    if (undo.job === null || !isEndState(undo.state)) return [look];
+    if (undo.job === null || !isEndState(undo.state)) return [inspect];
     // That explanation suggests a retry only if no successor has started.
-    return [look, ["check undo", `skein why ${shortId(undo.job)}`]];
+    return [inspect, ["check undo", `skein why ${shortId(undo.job)}`]];
   }
-  if (job.retryWarning !== undefined) return [look];
-  return [look, undo ? fromStartStep(id) : retryStep(id, from)];
+  if (job.retryWarning !== undefined) return [inspect];
+  return [inspect, undo ? fromStartStep(id) : retryStep(id, from)];
 }
 
 export function fromStartStep(job: string): Suggestion {
@@ -95,11 +95,11 @@ export function heldText(tasks: number): string {
 /** Suggests commands for a job with held tasks. */
 export function heldJobSteps(job: Pick<JobView, "id" | "tasks">): readonly Suggestion[] {
   const id = shortId(job.id);
-  const look: Suggestion =
+  const inspect: Suggestion =
     job.tasks === 1
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --filter asks:true`];
-  return [look, ["retry", `skein job retry ${id}`]];
+  return [inspect, ["retry", `skein job retry ${id}`]];
 }
 
 /** Suggests retrying or cancelling a held task. */

@@ -13,8 +13,8 @@ test("a label is written out for people, and exact with --json", async () => {
   const labels = { note: "a\u001b[8m\nb\u202e 🧵" };
   await using cluster = await fakeCluster({ "GET /v1/jobs/4f2a": () => fakeJob({ labels }) });
   expect((await cluster.run("job get 4f2a")).stdout).toContain("note=a\\u001b[8m\\nb\\u202e 🧵");
-  for (const look of [{}, { columns: 80 }]) {
-    const { stdout } = await cluster.run("job get 4f2a --json", look);
+  for (const style of [{}, { columns: 80 }]) {
+    const { stdout } = await cluster.run("job get 4f2a --json", style);
     expect(JSON.parse(stdout)).toMatchObject({ labels });
   }
 });

@@ -81,7 +81,7 @@ async function tunnelEntrance(cluster: Cluster, port: number, cli: Cli): Promise
     },
   });
   const stop = sharedController();
-  await leader.look(stop.signal);
+  await leader.poll(stop.signal);
   // Only the master that made a code knows it.
   const { code, expires } = await at(leader.address).loginCode();
   const tunnel = await openBrowserTunnel({ port, dialer, leader, connectionsMax }).catch(

@@ -25,7 +25,7 @@ export interface LeaderWatchOptions {
 
 type Answer = "leads" | "stands by" | "silent";
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 const answerMs = 3_000;
 /** Masters may join or move while the tunnel is open. */
 const listMs = 10_000;
@@ -57,7 +57,7 @@ export class LeaderWatch {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const before = this.#address;
-      const answers = await this.look(signal);
+      const answers = await this.poll(signal);
       if (signal.aborted) break;
       if (!answers && this.#options.lookUp) this.#listed = await this.#options.lookUp();
       if (answers && (this.#isSilent || this.#address !== before))
@@ -65,13 +65,13 @@ export class LeaderWatch {
       if (!answers && !this.#isSilent)
         this.#options.say("No master is reachable. The tunnel will keep retrying.");
       this.#isSilent = !answers;
-      await sleep(lookMs, undefined, { signal }).catch(() => {});
+      await sleep(pollMs, undefined, { signal }).catch(() => {});
     }
     this.#left.abort();
   }
 
   /** Looks for the leader once. Returns whether any master answered. */
-  async look(signal: AbortSignal): Promise<boolean> {
+  async poll(signal: AbortSignal): Promise<boolean> {
     const answer = await this.#probe(this.#address, signal);
     if (answer !== "silent") await this.#list();
     if (answer === "leads") return true;

@@ -33,7 +33,7 @@ export interface MemberSnapshot {
   readonly workers: readonly Pick<WorkerView, "id" | "incarnation" | "state" | "connected">[];
 }
 
-const lookMs = 250;
+const pollMs = 250;
 /** After this time without a response, the leader is looked up again. */
 const answerMs = 10_000;
 /** These errors are transient. An invalid token, for example, is not. */
@@ -82,7 +82,7 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
     cli.progress(missing || "Everything is up. Checking that it is stable.");
     if (!cli.canShowProgress && missing !== "" && missing !== said) cli.say(`Waiting. ${missing}`);
     said = missing;
-    await delay(lookMs, cli.io.signal);
+    await delay(pollMs, cli.io.signal);
   }
 }
 
@@ -103,12 +103,12 @@ async function firstSight(clients: readonly Client[], withWorkers: boolean, cli:
   const late = () =>
     new SkeinError("unreachable", `No leader has responded for ${duration(answerMs)}.`);
   const timer = setTimeout(() => over.abort(late()), answerMs);
-  const look = async (client: Client) => ({
+  const poll = async (client: Client) => ({
     client,
     sight: await sightOf(client, withWorkers, over.signal),
   });
   try {
-    return await Promise.any(clients.map(look));
+    return await Promise.any(clients.map(poll));
   } catch (all) {
     const errors: unknown[] = all instanceof AggregateError ? all.errors : [all];
     throw errors.find((error) => !isTransient(error)) ?? errors[0];

@@ -27,7 +27,7 @@ export interface Candidate<Of = Job> {
 const bytesPerMember = 480;
 
 /** Some tasks are passed over, such as the members of batches that must restart. */
-const looksPerMember = 4;
+const checksPerMember = 4;
 
 /** Adds a task to the batch's charges, or says why not: it is "unlike" the others, or the batch is "full". */
 export type Charging = (candidate: Candidate) => "added" | "unlike" | "full";
@@ -70,7 +70,7 @@ function ownKeyOf({ job, task }: Candidate): string | undefined {
 /** The first tasks of a wait queue that may join a new batch. Packed jobs stay packed. */
 export function candidatesIn(state: State, waitQueue: BatchWaitQueue, size: number) {
   return inTurn(waitQueue)
-    .take(looksPerMember * size + limits.headTasksMax)
+    .take(checksPerMember * size + limits.headTasksMax)
     .filter(({ job, task }) => !isStopping(job) && !memberOf(state, job, task));
 }
 

@@ -1,6 +1,6 @@
 // Lets placement start a task that has `uses`, or sets its job aside until its turn comes (S20).
 //
-// A job is set aside only when a worker could take it, and only once per wait. So a backlog costs one look per job, and
+// A job is set aside only when a worker could take it, and only once per wait. So a backlog costs one check per job, and
 // neither a full tenant nor a task without workers holds up anybody else.
 
 import { asciiJson } from "../ascii-json.ts";
@@ -19,8 +19,8 @@ import { addJob, allowedAt, endInvitations, isBlocked } from "./lanes.ts";
 import { taskKey, type Charge } from "./ledger.ts";
 import { declaredCharges } from "./take.ts";
 
-/** Setting a packed job aside reads its row, which costs about as much as this many looks at workers. */
-const looksPerJob = 20;
+/** Setting a packed job aside reads its row, which costs about as much as this many worker checks. */
+const checksPerJob = 20;
 
 /**
  * Call this when a worker has room for the task. Returns false if the job must wait. It has then left the class's open
@@ -30,14 +30,14 @@ export function admit(
   turn: Turn,
   own: TaskClass,
   { job, task }: { readonly job: Job; readonly task: number },
-  room: { looks: number },
+  room: { checks: number },
 ): boolean {
   if (!setAsideIfBlocked(turn, own, job, task)) return true;
-  for (room.looks -= looksPerJob; room.looks > 0; room.looks -= looksPerJob) {
+  for (room.checks -= checksPerJob; room.checks > 0; room.checks -= checksPerJob) {
     const next = peekFront(own.open);
     if (!next || !usesOf(turn.state, next.kind.spec)) break;
     // The cost of a batch is read from all of its inputs.
-    room.looks -= looksPerJob * (next.kind.spec.batch?.size ?? 0);
+    room.checks -= checksPerJob * (next.kind.spec.batch?.size ?? 0);
     if (!setAsideIfBlocked(turn, own, next, isPacked(next) ? 0 : firstReady(next.tasks))) break;
   }
   return false;

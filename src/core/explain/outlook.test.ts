@@ -7,7 +7,7 @@ import type { Job } from "../state.ts";
 import type { Change } from "./change.ts";
 import { outlook } from "./outlook.ts";
 
-const look = (cluster: Cluster, job: Job, task = 0) =>
+const outlookFor = (cluster: Cluster, job: Job, task = 0) =>
   outlook(cluster.state, job, task, cluster.time);
 const needs = (cpu: number, required: Record<string, string> = {}): JobSpec["needs"] => ({
   amounts: { cpu },
@@ -23,7 +23,7 @@ describe("what goes before a task", () => {
     cluster.submit({ tasks: 5, spec: { priority: 9 } });
     const job = cluster.submit({ tasks: 4 });
     cluster.submit({ tasks: 7 });
-    expect(look(cluster, job, 3).ahead).toMatchObject({ tasks: 2 + 5 + 3, jobs: 2 });
+    expect(outlookFor(cluster, job, 3).ahead).toMatchObject({ tasks: 2 + 5 + 3, jobs: 2 });
   });
 
   it("leaves out what wants other workers, and other queues", () => {
@@ -33,7 +33,7 @@ describe("what goes before a task", () => {
     cluster.submit({ tasks: 5, spec: { needs: needs(8_000) } });
     cluster.submit({ tasks: 5, spec: { queue: "other" } });
     const job = cluster.submit();
-    expect(look(cluster, job).ahead).toMatchObject({ tasks: 2, jobs: 1 });
+    expect(outlookFor(cluster, job).ahead).toMatchObject({ tasks: 2, jobs: 1 });
   });
 });
 
@@ -48,7 +48,7 @@ describe("the forecast", () => {
     ]);
     // Two run (half done on the average), 18 wait: 10 s × 19 on two slots.
     const job = cluster.submit();
-    expect(look(cluster, job).forecast).toEqual({
+    expect(outlookFor(cluster, job).forecast).toEqual({
       ms: 95_000,
       text: "It will start in about 95 s: 18 tasks ahead of it, 2 slots, based on measured run times.",
     });
@@ -58,7 +58,9 @@ describe("the forecast", () => {
     const cluster = new Cluster();
     const worker = cluster.worker("w", { cpu: 1_000 });
     cluster.report(worker, cluster.submit({ tasks: 4 }), [{ task: 0, micros: 200_000 }]);
-    expect(look(cluster, cluster.submit()).forecast?.text).toContain("start in less than a second");
+    expect(outlookFor(cluster, cluster.submit()).forecast?.text).toContain(
+      "start in less than a second",
+    );
   });
 
   it("gives no estimate behind tasks that are taking much longer than usual", () => {
@@ -85,7 +87,7 @@ describe("the forecast", () => {
     const first = cluster.submit({ tasks: 111 });
     cluster.wait(60_000);
     cluster.report(worker, first, [{ task: 0, micros: 2_000_000 }]);
-    expect(look(cluster, cluster.submit()).forecast).toEqual({
+    expect(outlookFor(cluster, cluster.submit()).forecast).toEqual({
       ms: 210_000,
       text: expect.stringContaining("1 slot,"),
     });
@@ -98,12 +100,12 @@ describe("the forecast", () => {
     const job = cluster.submit({ tasks: 2 });
     cluster.wait(10_000);
     cluster.report(worker, urgent, [{ task: 0, micros: 10_000_000 }]);
-    expect(look(cluster, job, 1).forecast).toEqual({
+    expect(outlookFor(cluster, job, 1).forecast).toEqual({
       ms: null,
       text: expect.stringContaining("higher priority"),
     });
     cluster.report(worker, urgent, [{ task: 1, micros: 10_000_000 }]);
-    expect(look(cluster, job, 1).forecast?.ms).toBe(5_000);
+    expect(outlookFor(cluster, job, 1).forecast?.ms).toBe(5_000);
   });
 
   it("counts only its queue's share of the slots", () => {
@@ -111,18 +113,18 @@ describe("the forecast", () => {
     const worker = cluster.worker("w");
     const first = cluster.submit({ tasks: 4 });
     cluster.report(worker, first, [{ task: 0, micros: 10_000_000 }]);
-    const alone = look(cluster, first, 3).forecast?.ms ?? 0;
+    const alone = outlookFor(cluster, first, 3).forecast?.ms ?? 0;
     cluster.submit({ tasks: 4, spec: { queue: "other" } });
-    expect(look(cluster, first, 3).forecast?.ms).toBe(alone * 2);
+    expect(outlookFor(cluster, first, 3).forecast?.ms).toBe(alone * 2);
   });
 
   it("says that it starts at once, and that nobody can say", () => {
     const cluster = new Cluster();
     const job = cluster.submit({ tasks: 2 });
-    expect(look(cluster, job).forecast).toBeNull();
+    expect(outlookFor(cluster, job).forecast).toBeNull();
     cluster.worker("w");
-    expect(look(cluster, job, 1).forecast).toMatchObject({ ms: null });
-    expect(look(cluster, job, 1).forecast?.text).toContain("run time is unknown");
+    expect(outlookFor(cluster, job, 1).forecast).toMatchObject({ ms: null });
+    expect(outlookFor(cluster, job, 1).forecast?.text).toContain("run time is unknown");
   });
 
   it("reads each job of a long wait queue only a few times", () => {
@@ -134,14 +136,17 @@ describe("the forecast", () => {
     const last = cluster.submit();
     const { jobs } = cluster.state;
     const get = vi.spyOn(jobs, "get");
-    expect(look(cluster, last).forecast).toMatchObject({ ms: expect.any(Number) as number });
+    expect(outlookFor(cluster, last).forecast).toMatchObject({ ms: expect.any(Number) as number });
     expect(get.mock.calls.length).toBeLessThan(5 * jobs.size);
   });
 
   it("knows the end of a delay", () => {
     const cluster = new Cluster();
     const job = cluster.submit({ spec: { delayMs: 5_000 } });
-    expect(look(cluster, job).forecast).toEqual({ ms: 5_000, text: "It will be ready in 5 s." });
+    expect(outlookFor(cluster, job).forecast).toEqual({
+      ms: 5_000,
+      text: "It will be ready in 5 s.",
+    });
   });
 });
 
@@ -150,7 +155,7 @@ describe("the smallest change", () => {
     const cluster = new Cluster();
     cluster.worker("w");
     const job = cluster.submit({ tasks: 3 });
-    expect(look(cluster, job, 2).change).toEqual([]);
+    expect(outlookFor(cluster, job, 2).change).toEqual([]);
   });
 
   it("prefers a worker that drains to one without labels, and that to a new one", () => {
@@ -158,16 +163,16 @@ describe("the smallest change", () => {
     const spec = { needs: needs(1_000, { zone: "a" }) };
     const job = cluster.submit({ spec });
     const labels = { zone: "a" };
-    expect(look(cluster, job).change).toEqual([
+    expect(outlookFor(cluster, job).change).toEqual([
       { kind: "worker", amounts: { cpu: 1_000 }, labels },
     ]);
     cluster.worker("plain");
-    expect(look(cluster, job).change).toEqual([{ kind: "label", worker: "plain", labels }]);
+    expect(outlookFor(cluster, job).change).toEqual([{ kind: "label", worker: "plain", labels }]);
     const drained = cluster.worker("drained", { cpu: 1_000 }, { labels: { zone: "b" } });
     drain(cluster, drained, false);
     cluster.worker("drained", { cpu: 1_000 }, { labels });
     expect(cluster.letters(job)).toBe("r");
-    expect(look(cluster, job).change).toEqual([{ kind: "undrain", worker: "drained" }]);
+    expect(outlookFor(cluster, job).change).toEqual([{ kind: "undrain", worker: "drained" }]);
   });
 
   it("lets the task run, whatever stood in its way, once what goes first has ended", async () => {
@@ -175,7 +180,7 @@ describe("the smallest change", () => {
       fc.property(worlds, (world) => {
         const { cluster, job } = build(world);
         if (stateOf(job.tasks, 0) !== taskState.ready) return;
-        const { change } = look(cluster, job);
+        const { change } = outlookFor(cluster, job);
         for (const step of change) apply(cluster, step);
         // Other tasks may still go first. Finishing them must be enough, even if no change was suggested.
         if (stateOf(job.tasks, 0) === taskState.ready) endAll(cluster, job);

@@ -41,11 +41,11 @@ it("looks at few workers, however many queues wait", () => {
   const cluster = new Cluster();
   for (let i = 0; i < 50; i++) cluster.worker(`w${i}`);
   for (let i = 0; i < 500; i++) cluster.submit({ spec: { ...gpu, queue: `q${i}` } });
-  let looks = 0;
+  let checks = 0;
   for (const worker of cluster.state.workers.values()) {
     const { total } = worker;
-    Object.defineProperty(worker, "total", { get: () => (looks++, total) });
+    Object.defineProperty(worker, "total", { get: () => (checks++, total) });
   }
   expect(stuckTasks(cluster.state, none)).toMatchObject([{ jobs: 500, tasks: 500 }]);
-  expect(looks).toBeLessThanOrEqual(100);
+  expect(checks).toBeLessThanOrEqual(100);
 });

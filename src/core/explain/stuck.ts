@@ -23,7 +23,7 @@ export interface StuckTasks {
 
 /** The most classes visited, and the most worker checks made, in one call. */
 const classesMax = 50_000;
-const looksMax = 50_000;
+const checksMax = 50_000;
 
 /** Whether the job's queue is paused, a commit loss holds it back, or no worker can take its tasks. */
 export function isStuck(state: State, job: Job, unhealthy: UnhealthyWorkers): boolean {
@@ -39,7 +39,7 @@ export function stuckTasks(state: State, unhealthy: UnhealthyWorkers): readonly 
   const workers = liveWorkers(state, unhealthy);
   const found = new Map<string, StuckTasks | null>();
   const isSelective = anyIsSelective(workers);
-  let looks = looksMax;
+  let checks = checksMax;
   let classes = classesMax;
   for (const own of state.classes.values()) {
     if (classes-- === 0) break;
@@ -49,7 +49,7 @@ export function stuckTasks(state: State, unhealthy: UnhealthyWorkers): readonly 
     // A drill has tasks without a worker if it was killed. Its job is then cancelled (K1).
     if (own.queue === drillQueue) continue;
     if (job.gang) {
-      if ((looks -= workers.length) < 0) continue;
+      if ((checks -= workers.length) < 0) continue;
       found.set(own.key, stuckGangs(state, own, roomEver(state, job, workers)));
       continue;
     }
@@ -57,9 +57,9 @@ export function stuckTasks(state: State, unhealthy: UnhealthyWorkers): readonly 
     const known = found.get(shape);
     if (known === null) continue;
     if (known === undefined) {
-      if (looks <= 0) continue;
+      if (checks <= 0) continue;
       const isTaken = workers.some((worker) => {
-        looks--;
+        checks--;
         return couldEverRun(state, job, worker);
       });
       found.set(shape, isTaken ? null : countOf(own, job));

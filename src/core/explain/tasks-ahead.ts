@@ -42,7 +42,7 @@ export interface TasksAhead {
 const samplesMax = 2_000;
 
 /** The budget of worker checks per call. Once it is spent, the remaining classes are assumed to compete. */
-const looksMax = 20_000;
+const checksMax = 20_000;
 
 export function tasksAhead(
   state: State,
@@ -91,11 +91,11 @@ export function tasksAhead(
 }
 
 function rivalsOf(state: State, job: Job, takers: readonly Worker[]): TaskClass[] {
-  let looks = looksMax;
+  let checks = checksMax;
   return [...state.classes.values()].filter((own) => {
     if (own.queue !== job.spec.queue || leadOf(own, job) < 0) return false;
-    if (own.key === keyOfClass(job) || looks <= 0) return true;
-    looks -= takers.length;
+    if (own.key === keyOfClass(job) || checks <= 0) return true;
+    checks -= takers.length;
     return wantsOneOf(state, own, job, takers);
   });
 }

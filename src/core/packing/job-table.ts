@@ -119,11 +119,11 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
   }
 
   /** Calls a function that changes nothing, and keeps its look-ups from unpacking jobs. */
-  read<T, Args extends unknown[]>(look: (...args: Args) => T, ...args: Args): T {
+  read<T, Args extends unknown[]>(select: (...args: Args) => T, ...args: Args): T {
     const wasReading = this.#isReading;
     this.#isReading = true;
     try {
-      return look(...args);
+      return select(...args);
     } finally {
       this.#isReading = wasReading;
       if (!wasReading && this.#copies.size > 0) this.#copies.clear();

@@ -64,7 +64,7 @@ class Twin extends UndoCluster {
   }
 
   /** A copy if the job is packed. */
-  look(number: number): Job {
+  inspect(number: number): Job {
     return this.state.jobs.read(() => this.job(number));
   }
 
@@ -282,7 +282,7 @@ class History {
         twin.wait(0);
       },
     ]);
-    return (twin) => act(twin, twin.look(number));
+    return (twin) => act(twin, twin.inspect(number));
   }
 
   #ofJob(number: number): Action {
@@ -298,7 +298,7 @@ class History {
       (twin, job) => twin.delete("cancel", job).ok && twin.delete("remove", job),
       (twin, job) => phaseOf(job) === undefined && !job.spec.undoOf && twin.tryRetry(job),
     ]);
-    return (twin) => act(twin, twin.look(number));
+    return (twin) => act(twin, twin.inspect(number));
   }
 }
 

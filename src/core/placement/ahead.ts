@@ -70,12 +70,12 @@ export function hasShortBefore(state: State, job: Job, worker: Worker): boolean 
 }
 
 function hasShortAmong(state: State, job: Job, worker: Worker, active: Iterable<number>): boolean {
-  let looks: number = limits.headTasksMax;
+  let checks: number = limits.headTasksMax;
   for (const number of active) {
     const other = present(state.jobs.get(number), "job of an active attempt");
     const isAlike = other.classKey === job.classKey;
     if (isShort(other) && (isAlike || wouldFit(other, job, worker))) return true;
-    if (--looks === 0) break;
+    if (--checks === 0) break;
   }
   return false;
 }

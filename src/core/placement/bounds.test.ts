@@ -38,30 +38,30 @@ function pause(cluster: Cluster, paused: boolean): void {
 }
 
 /** Counts the reads of worker capacity. */
-function countLooks(state: State): () => number {
-  let looks = 0;
+function countScans(state: State): () => number {
+  let checks = 0;
   for (const { total } of state.workers.values()) {
     const get = total.get.bind(total);
     total.get = (name) => {
-      looks++;
+      checks++;
       return get(name);
     };
   }
-  return () => looks;
+  return () => checks;
 }
 
 function callsOf(cluster: Cluster, most = 10_000) {
-  const looked = countLooks(cluster.state);
-  const calls: { readonly looks: number; readonly runs: number }[] = [];
+  const scanned = countScans(cluster.state);
+  const calls: { readonly checks: number; readonly runs: number }[] = [];
   for (let more = true; more && calls.length < most;) {
     const turn = openTurn(cluster.state, 1, cluster.time, cluster.time);
-    const before = looked();
+    const before = scanned();
     more = place(turn, {
       tasksMax: 20_000,
       recalling: new Set<number>(),
       resting: new Set<number>(),
     }).more;
-    calls.push({ looks: looked() - before, runs: turn.entries.length });
+    calls.push({ checks: scanned() - before, runs: turn.entries.length });
   }
   return calls;
 }
@@ -72,7 +72,7 @@ describe("placement's work", () => {
     expect(calls.reduce((sum, { runs }) => sum + runs, 0)).toBe(2_500);
     expect(calls.length).toBeGreaterThan(3);
     expect(Math.max(...calls.map(({ runs }) => runs))).toBeLessThan(700);
-    expect(Math.max(...calls.map(({ looks }) => looks))).toBeLessThan(50_000);
+    expect(Math.max(...calls.map(({ checks }) => checks))).toBeLessThan(50_000);
   });
 
   it("for classes without room is next to nothing when every worker is full", () => {
@@ -80,14 +80,14 @@ describe("placement's work", () => {
     callsOf(cluster);
     const calls = callsOf(cluster);
     expect(cluster.state.classes.size).toBeGreaterThan(500);
-    expect(calls).toEqual([{ looks: 0, runs: 0 }]);
+    expect(calls).toEqual([{ checks: 0, runs: 0 }]);
   });
 
   it("for thousands of queues without room is done in one call", () => {
     const cluster = filled(20, 1_000, 20);
     callsOf(cluster);
     submitToQueues(cluster, 5_000);
-    expect(callsOf(cluster)).toEqual([{ looks: 0, runs: 0 }]);
+    expect(callsOf(cluster)).toEqual([{ checks: 0, runs: 0 }]);
   });
 
   it("finds the tasks that fit behind thousands of queues whose tasks do not", () => {
@@ -117,7 +117,7 @@ describe("placement's work", () => {
     const calls = callsOf(cluster, 100);
     expect(calls.length).toBeGreaterThan(3);
     expect(calls.length).toBeLessThan(50);
-    expect(Math.max(...calls.map(({ looks }) => looks))).toBeLessThan(100_000);
+    expect(Math.max(...calls.map(({ checks }) => checks))).toBeLessThan(100_000);
     expect(cluster.letters(last)).toBe("a");
     expect(cluster.state.passedOver.size).toBe(0);
   });
@@ -130,7 +130,7 @@ describe("placement's work", () => {
     cluster.time += limits.reserveAfterMs + 1;
     callsOf(cluster);
     expect(cluster.state.reserved.size).toBe(50);
-    const looks = callsOf(cluster).reduce((sum, call) => sum + call.looks, 0);
-    expect(looks).toBeLessThan(2_000);
+    const checks = callsOf(cluster).reduce((sum, call) => sum + call.checks, 0);
+    expect(checks).toBeLessThan(2_000);
   });
 });

@@ -16,7 +16,7 @@ export function chooseForRetry(
   if (!mayTake(room, job, own)) return undefined;
   const { state, time } = room;
   const eligible = (shapeOf(room, job, own).eligible ??= eligibleForRetry(state, job, time));
-  room.looks -= eligible.length;
+  room.checks -= eligible.length;
   const avoided = avoidedBy(state, job, task, eligible);
   const chooseWithout = (some: typeof avoided) =>
     chooseWorker(
@@ -30,7 +30,7 @@ export function chooseForRetry(
   const preferred = chooseWithout(avoided);
   if (preferred?.ahead === false) return preferred;
   const barred = avoided.filter(({ until }) => until > time);
-  for (const { until } of barred) room.lookAt = Math.min(room.lookAt, until);
+  for (const { until } of barred) room.recheckAt = Math.min(room.recheckAt, until);
   const other = barred.length < avoided.length ? chooseWithout(barred) : undefined;
   if (!other) return preferred;
   const { until = 0, streak } = avoided.find(({ worker }) => worker === other.worker.number) ?? {};

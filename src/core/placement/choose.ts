@@ -5,7 +5,7 @@
 // updated eagerly. During one placement call capacity only shrinks, so a stored score is an upper bound, and it is
 // enough to recompute the score of the top entry (`firstOf`).
 //
-// The core cannot read a clock, so a call's budget is counted in "looks". One look is one check of one worker.
+// The core cannot read a clock, so a call's budget is counted in "checks". One check tests one worker.
 
 import { limits } from "../../protocol/limits.ts";
 import { servicesQueue } from "../../protocol/model/services.ts";
@@ -52,9 +52,9 @@ export interface PlacementCapacity {
   /** An assignment has moved its job to another class, which may not be among the candidates yet. */
   hasRegrouped: boolean;
   /** The cluster time at which a task that was passed over may use more workers, or Infinity. */
-  lookAt: number;
+  recheckAt: number;
   /** The remaining budget of this call. */
-  looks: number;
+  checks: number;
 }
 
 /** The candidate workers, shared by all classes with the same needs. */
@@ -92,7 +92,7 @@ export interface Choice {
 
 export function openRoom(
   { state, time }: Turn,
-  looks: number,
+  checks: number,
   resting: ReadonlySet<number>,
 ): PlacementCapacity {
   const workers: Worker[] = [];
@@ -123,8 +123,8 @@ export function openRoom(
     shapes: new Map(),
     nearness: null,
     hasRegrouped: false,
-    lookAt: Infinity,
-    looks,
+    recheckAt: Infinity,
+    checks,
   };
 }
 
@@ -210,9 +210,9 @@ export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shap
   const known = room.shapes.get(key);
   if (known) return known;
   const { state } = room;
-  room.looks -= room.workers.length;
+  room.checks -= room.workers.length;
   const floor = versionFloor(state, job, room.time, couldEverRun);
-  room.lookAt = Math.min(room.lookAt, floor.until);
+  room.recheckAt = Math.min(room.recheckAt, floor.until);
   const suitable: Worker[] = [];
   const kept: Worker[] = [];
   const keptFree: Worker[] = [];
@@ -306,7 +306,7 @@ function firstOf(
   const aside: Candidate[] = [];
   let found: Candidate | undefined;
   for (let candidate = candidates.first; candidate && !found; candidate = candidates.first) {
-    room.looks--;
+    room.checks--;
     const score = room.state.reserved.has(candidate.worker.number) ? 0 : scoreOf(candidate);
     if (score <= 0) candidates.pop();
     else if (avoided.includes(candidate.worker.number)) {
@@ -332,7 +332,7 @@ function othersKept(
   avoided: readonly number[],
 ): Worker[] {
   if (kept.length === 0) return noWorkers;
-  room.looks -= kept.length;
+  room.checks -= kept.length;
   return kept.filter(
     (worker) => !avoided.includes(worker.number) && !isKept(room.state, own, worker),
   );
@@ -388,7 +388,7 @@ function chooseAhead(
   const key = `${window.perSlot} ${window.perWorker} ${goesByKind(job)} ${weightOf(room, job) < room.weights && own.queue}`;
   let candidates = shape.ahead.get(key);
   if (!candidates) {
-    room.looks -= shape.suitable.length;
+    room.checks -= shape.suitable.length;
     const others = shape.suitable.filter(({ number }) => !room.state.reserved.has(number));
     const all = others.map((worker) => ({
       worker,
@@ -401,7 +401,7 @@ function chooseAhead(
   const scoreOf = ({ worker }: Candidate): number => {
     const count = roomAhead(room, worker, job, window);
     if (count === 0) return 0;
-    room.looks -= stuck.length > 0 ? 8 : 0;
+    room.checks -= stuck.length > 0 ? 8 : 0;
     return givesWay(room.state, job, worker, stuck) ? 0 : count;
   };
   let best = firstOf(room, candidates, avoided, scoreOf);
@@ -474,7 +474,7 @@ export function chooseReserved(
 ): Worker | undefined {
   const shape = shapeOf(room, job, own);
   if (shape.allKept) return undefined;
-  room.looks -= shape.suitable.length;
+  room.checks -= shape.suitable.length;
   let best: Worker | undefined;
   for (const worker of shape.suitable) {
     if (worker.hosted || room.state.reserved.has(worker.number)) continue;

@@ -21,7 +21,7 @@ export class DataLocality {
   readonly open: ReadonlyMap<WorkerNumber, Worker>;
   readonly #state: State;
   readonly #facts: BlobFacts;
-  readonly #budget: { looks: number };
+  readonly #budget: { checks: number };
   readonly #holders = new Map<string, readonly WorkerNumber[]>();
   readonly #byTask = new Map<string, LocalBytes>();
   /** Tasks that read the same data get the same map. */
@@ -30,7 +30,7 @@ export class DataLocality {
   constructor(
     state: State,
     facts: BlobFacts,
-    room: { readonly workers: readonly Worker[]; looks: number },
+    room: { readonly workers: readonly Worker[]; checks: number },
   ) {
     this.open = new Map(room.workers.map((worker) => [worker.number, worker]));
     this.#state = state;
@@ -42,7 +42,7 @@ export class DataLocality {
     const key = `${job.number}/${task}`;
     const local = this.#byTask.get(key) ?? this.#estimate(job, task);
     this.#byTask.set(key, local);
-    this.#budget.looks -= 4;
+    this.#budget.checks -= 4;
     return local;
   }
 
@@ -54,7 +54,7 @@ export class DataLocality {
     if (known) return known;
     const local = new Map<WorkerNumber, number>();
     const add = (worker: WorkerNumber, size: number) => {
-      this.#budget.looks--;
+      this.#budget.checks--;
       local.set(worker, (local.get(worker) ?? 0) + Math.max(1, size));
     };
     for (const [worker, size] of results) add(worker, size);
@@ -72,7 +72,7 @@ export class DataLocality {
     if (known) return known;
     const all = [...this.#facts.holders(hash)].filter((worker) => this.open.has(worker));
     const holders = all.length === this.open.size ? [] : all;
-    this.#budget.looks -= all.length;
+    this.#budget.checks -= all.length;
     this.#holders.set(hash, holders);
     return holders;
   }
@@ -86,7 +86,7 @@ export class DataLocality {
     for (const shared of code.kind === "command" ? [code.files, code.pieces] : []) {
       for (const { hash } of shared?.slice(0, hashesMax) ?? []) hashes.push(hash);
     }
-    this.#budget.looks -= (line.length >> 6) + 20 * hashes.length;
+    this.#budget.checks -= (line.length >> 6) + 20 * hashes.length;
     return hashes.filter((hash) => isBlob(this.#state, hash));
   }
 
@@ -103,7 +103,7 @@ export class DataLocality {
         for (const worker of this.#holdersOf(data.lastBlob)) results.push([worker, size]);
       } else if (mode === "each") results.push([workerOf(tasks, task), size]);
     }
-    this.#budget.looks -= job.spec.after.length + results.length;
+    this.#budget.checks -= job.spec.after.length + results.length;
     return results;
   }
 }

@@ -16,7 +16,7 @@ import { allowancesOf, chooseBerths, fullBerths, isAllowed, sumOf } from "./gang
 import { jobsIn } from "../wait-queue.ts";
 
 /** The most workers that one turn checks, over all gangs that might reserve. */
-const looksMax = 25_000;
+const checksMax = 25_000;
 
 /** Emits `gangReserved`. Returns the time at which another gang will have waited long enough, or Infinity. */
 export function reserveForGang(turn: Turn, resting: ReadonlySet<number>): number {
@@ -30,10 +30,10 @@ export function reserveForGang(turn: Turn, resting: ReadonlySet<number>): number
   const workers = [...state.workers.values()].filter(({ number }) => !resting.has(number));
   /** Class → the room that its gangs found. A younger gang finds no more. */
   const found = new Map<string, number>();
-  let looks = looksMax;
+  let checks = checksMax;
   for (const job of starved) {
     if ((found.get(job.classKey) ?? Infinity) < job.tasks.count) continue;
-    if ((looks -= workers.length) < 0) break;
+    if ((checks -= workers.length) < 0) break;
     const usable = workers.filter((one) => isSuitable(state, job, one) && mayTake(state, job, one));
     const berths = fullBerths(state, job, usable);
     found.set(job.classKey, sumOf(berths));

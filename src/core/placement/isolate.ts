@@ -54,12 +54,12 @@ export function isolateSuspects(turn: Turn, { tasksMax, resting }: Limits): numb
   ready.sort(([a, x], [b, y]) => b.spec.priority - a.spec.priority || a.number - b.number || x - y);
   let left = tasksMax;
   for (const [job, task] of ready) if (left > 0 && isolator.start(job, task)) left--;
-  return isolator.lookAt;
+  return isolator.recheckAt;
 }
 
 /** Lives for one call of placement. */
 class Isolator {
-  lookAt = Infinity;
+  recheckAt = Infinity;
   readonly #turn: Turn;
   readonly #resting: ReadonlySet<number>;
   readonly #groups = new Map<Worker, Group>();
@@ -86,7 +86,7 @@ class Isolator {
   #isInTime(job: Job, task: number): boolean {
     const until = sinceOf(job, task) + isolationMs(job, task);
     if (until <= this.#turn.time) return false;
-    this.lookAt = Math.min(this.lookAt, until);
+    this.recheckAt = Math.min(this.recheckAt, until);
     return true;
   }
 
@@ -121,7 +121,7 @@ class Isolator {
     const eligible = [...state.workers.values()].filter((worker) => {
       if (this.#resting.has(worker.number) || !isEligible(state, job, own, worker)) return false;
       const bar = barOf(state, job, task, worker, time);
-      if (bar) this.lookAt = Math.min(this.lookAt, bar.until);
+      if (bar) this.recheckAt = Math.min(this.recheckAt, bar.until);
       return !bar;
     });
     // Until enough different workers have died, the cause may be those machines (W9).

@@ -68,14 +68,14 @@ export function chooseNear(head: Head): (Choice & Task) | undefined {
     : search(head, isFree);
 }
 
-/** The usual case needs no look at all workers: one that is nearest to the first task can take it. */
+/** The usual case need not check all workers: one that is nearest to the first task can take it. */
 function nearTaker(head: Head, bestFree: Worker | undefined): Choice | undefined {
   const { room, nearness, job, task, own } = head;
   if (hasHistory(job, task)) return undefined;
   const local = nearness.of(job, task);
   const most = mostAmong(local, nearness.open);
   const nearest = most === 0 && bestFree ? [bestFree] : [];
-  room.looks -= 4 * local.size;
+  room.checks -= 4 * local.size;
   for (const [number, bytes] of local) {
     const worker = bytes === most ? nearness.open.get(number) : undefined;
     if (worker && isEligible(room.state, job, own, worker)) nearest.push(worker);
@@ -88,7 +88,7 @@ function nearTaker(head: Head, bestFree: Worker | undefined): Choice | undefined
 function search(head: Head, isFree: boolean): (Choice & Task) | undefined {
   const { room, job, own } = head;
   const workers = shapeOf(room, job, own).suitable.filter((one) => !isKept(room.state, own, one));
-  room.looks -= 4 * workers.length;
+  room.checks -= 4 * workers.length;
   const choices = isFree ? freeTakers(head, workers) : busyTakers(head, workers);
   if (choices.length === 0) return undefined;
   const takers = new Map(choices.map((choice) => [choice.worker.number, choice]));
@@ -176,8 +176,8 @@ function* firstJobs(state: State, { job, own }: Head): Generator<Job> {
   }
 }
 
-/** The search for one pair ends after this many looks. */
-const looksPerPair = 50_000;
+/** The search for one pair ends after this many checks. */
+const checksPerPair = 50_000;
 
 /** `nearer` are the best workers of the tasks that were looked at. */
 function bestPair(
@@ -188,13 +188,13 @@ function bestPair(
 ): { pair: Pair; nearer: Set<number> } {
   const nearer = new Set<number>();
   const seen = new Set<LocalBytes>();
-  const looksLeft = room.looks - looksPerPair;
+  const checksLeft = room.checks - checksPerPair;
   let best: Pair | undefined;
   for (const { job, task } of tasks) {
     const local = nearness.of(job, task);
     if (seen.has(local)) continue;
     seen.add(local);
-    room.looks -= local.size;
+    room.checks -= local.size;
     const most = mostAmong(local, eligible);
     const here = mostAmong(local, takers);
     for (const [worker, bytes] of local) if (bytes === most) nearer.add(worker);
@@ -204,7 +204,7 @@ function bestPair(
       );
       best = { job, task, taker: present(taker, "nearest eligible worker"), extra: most - here };
     }
-    if (best.extra === 0 || room.looks < looksLeft) break;
+    if (best.extra === 0 || room.checks < checksLeft) break;
   }
   return { pair: present(best, "first task of a class"), nearer };
 }
@@ -224,7 +224,7 @@ function runFrom({ room, nearness }: Head, { job, task }: Task, most: number): n
   const ready = readyRun(job.tasks, task, makesBlobs ? Math.min(most, makersPerRun) : most);
   const local = nearness.of(job, task);
   let count = 1;
-  for (; count < ready && room.looks > 0; count++) {
+  for (; count < ready && room.checks > 0; count++) {
     if (hasHistory(job, task + count) || nearness.of(job, task + count) !== local) break;
   }
   return count;

@@ -62,13 +62,13 @@ export interface Placed extends Recalled {
 }
 
 /**
- * The budget of one call, in looks (checks of one worker, about 50 ns each). A turn must stay short however
+ * The budget of one call, in worker checks (about 50 ns each). A turn must stay short however
  * many jobs, classes, and workers there are. The remaining work is done in the next turn.
  */
-const looksPerTurn = 25_000;
-const looksPerRun = 40;
-const looksPerClass = 6;
-const looksPerMember = 20;
+const checksPerTurn = 25_000;
+const checksPerRun = 40;
+const checksPerClass = 6;
+const checksPerMember = 20;
 
 /** Emits `assigned`, `placeLent` and `reserved`, and their counterparts for gangs. */
 export function place(turn: Turn, options: PlaceOptions): Placed {
@@ -77,13 +77,13 @@ export function place(turn: Turn, options: PlaceOptions): Placed {
   if (ledger.limits.size > 0 || waiters.needsReview) serveWaiters(turn);
   const borrowing = options.waits && new Borrowing(turn, options.waits, options);
   borrowing?.beforePlacement();
-  const { more, recalls, lookAt } = placeInOrder(turn, options);
+  const { more, recalls, recheckAt } = placeInOrder(turn, options);
   borrowing?.afterPlacement();
   if (waiters.stalled.size > 0) resumeClasses(turn);
   return {
     more: more || (ledger.limits.size > 0 && hasDueWaiters(turn.state)),
     recalls: borrowing ? [...recalls, ...borrowing.recalls] : recalls,
-    lookAt: Math.min(lookAt, borrowing?.lookAt ?? Infinity),
+    recheckAt: Math.min(recheckAt, borrowing?.recheckAt ?? Infinity),
   };
 }
 
@@ -92,7 +92,7 @@ function placeInOrder(turn: Turn, options: PlaceOptions): Placed {
   if (suspects.size + closed.size === 0) return placeUnsuspected(turn, options);
   const isolateAt = isolateSuspects(turn, options);
   const placed = placeUnsuspected(turn, { ...options, resting: closed.union(options.resting) });
-  return { ...placed, lookAt: Math.min(placed.lookAt, isolateAt) };
+  return { ...placed, recheckAt: Math.min(placed.recheckAt, isolateAt) };
 }
 
 function placeUnsuspected(turn: Turn, options: PlaceOptions): Placed {
@@ -100,9 +100,9 @@ function placeUnsuspected(turn: Turn, options: PlaceOptions): Placed {
   if (gangs.classes.size + gangs.reserving === 0 && !gangs.justFreed)
     return placeClasses(turn, options);
   const reserveAt = reserveForGang(turn, options.resting);
-  const { more, recalls, lookAt } = placeClasses(turn, options);
+  const { more, recalls, recheckAt } = placeClasses(turn, options);
   const isDue = gangs.justFreed || reserveAt <= turn.time;
-  return { more: more || isDue, recalls, lookAt: Math.min(lookAt, reserveAt) };
+  return { more: more || isDue, recalls, recheckAt: Math.min(recheckAt, reserveAt) };
 }
 
 function placeClasses(turn: Turn, options: PlaceOptions): Placed {
@@ -114,15 +114,15 @@ function placeClasses(turn: Turn, options: PlaceOptions): Placed {
   if (state.reserved.size > 0) dropUselessReservations(turn);
   const before = new Map(state.reserved);
   const kept = [...before].filter(([, own]) => keeps(state, own));
-  const room = openRoom(turn, looksPerTurn, options.resting);
+  const room = openRoom(turn, checksPerTurn, options.resting);
   const isUnfinished = fill(turn, room, options, stuck);
   // If reservations changed, the classes that were tried before the change need another try.
   const reservationsChanged =
     kept.some(([worker, own]) => state.reserved.get(worker) !== own || !keeps(state, own)) ||
     [...state.reserved.keys()].some((worker) => !before.has(worker));
-  const { recalls, lookAt } = recallsFor(turn, stuck, options);
+  const { recalls, recheckAt } = recallsFor(turn, stuck, options);
   const more = isUnfinished || reservationsChanged;
-  return { more, recalls, lookAt: Math.min(lookAt, room.lookAt) };
+  return { more, recalls, recheckAt: Math.min(recheckAt, room.recheckAt) };
 }
 
 /** Returns true if classes may be left untried. Classes that found no room are added to `stuck`. */
@@ -137,14 +137,14 @@ function fill(
   if (state.passedOver.size > 0) stuck.push(...passedBefore(state));
   const isNew = ({ key }: TaskClass) => !state.passedOver.has(key);
   let cursors = queueCursors(state, totals, state.passedOver.size > 0 ? isNew : null);
-  // Each queue costs one or two looks, but half of the budget is always left for placing.
-  room.looks -= Math.min(2 * cursors.size, looksPerTurn / 2);
-  const looksForRuns = room.looks;
+  // Each queue costs one or two checks, but half of the budget is always left for placing.
+  room.checks -= Math.min(2 * cursors.size, checksPerTurn / 2);
+  const checksForRuns = room.checks;
   let siftAt = stuckClassesMax;
   let left = options.tasksMax;
   let runs = 0;
   const [isHolding, flowStarts] = [holdsStarts(turn), flowStartsLeft(turn)];
-  while (left > 0 && room.looks > 0) {
+  while (left > 0 && room.checks > 0) {
     if (stuck.length >= siftAt || room.hasRegrouped) {
       // After many stuck classes, the others probably need what is full too. Dropping them in one pass is far cheaper.
       const keepsAll = room.hasRegrouped;
@@ -152,7 +152,7 @@ function fill(
       const isLeft = (own: TaskClass) =>
         (keepsAll || mayPlace(turn, room, own)) && isNew(own) && !tried.has(own);
       cursors = queueCursors(state, totals, isLeft);
-      if (keepsAll) room.looks -= state.classes.size;
+      if (keepsAll) room.checks -= state.classes.size;
       else siftAt = stuck.length * 8;
       room.hasRegrouped = false;
     }
@@ -177,7 +177,7 @@ function fill(
           isHolding,
           holdsFlows,
         });
-    room.looks -= placed === 0 ? looksPerClass : looksPerRun;
+    room.checks -= placed === 0 ? checksPerClass : checksPerRun;
     if (placed > 0) runs++;
     left -= placed;
     if (placed === 0 && own.ready > 0) {
@@ -187,10 +187,10 @@ function fill(
     }
     requeue(cursors, totals, cursor, placed === 0 || own.ready === 0);
   }
-  if (room.looks > 0) state.passedOver.clear();
-  else if (runs * looksPerRun * 2 >= looksForRuns) state.passedOver.clear();
+  if (room.checks > 0) state.passedOver.clear();
+  else if (runs * checksPerRun * 2 >= checksForRuns) state.passedOver.clear();
   else passOver(state, stuck);
-  return room.looks <= 0 || room.hasRegrouped;
+  return room.checks <= 0 || room.hasRegrouped;
 }
 
 /** False if the class is certain to get nothing in this call, not even a reservation. */
@@ -235,14 +235,14 @@ interface PlacementRound {
 function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRound): number {
   const { state } = turn;
   const { room } = step;
-  let looked = 0;
+  let scanned = 0;
   let skipsKeyed = false;
   for (const number of step.holdsFlows ? withoutHeldFlows(turn, own) : numbersIn(own.open)) {
-    if (room.looks <= 0) break;
-    room.looks--;
+    if (room.checks <= 0) break;
+    room.checks--;
     // Trying it would unpack it in every turn.
     if (skipsKeyed && isOnlyKeyed(present(state.jobs.peek(number), "a job of a class"))) {
-      if (++looked >= limits.headTasksMax) return 0;
+      if (++scanned >= limits.headTasksMax) return 0;
       continue;
     }
     const job = jobNumbered(state, number);
@@ -258,10 +258,10 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     const most = Math.min(step.most, spare, queueRoom(queue), byKeyAndRate);
     if (most === 0) return 0;
     const avoids = job.deaths.size > 0;
-    if (avoids && looked >= limits.headTasksMax) continue;
+    if (avoids && scanned >= limits.headTasksMax) continue;
     const heads = job.retries ? groupHeads(job, job.retries) : [nextTask(job)];
     const tasks = avoids ? pastIsolated(job, heads) : heads;
-    if (tasks.length > 0) looked++;
+    if (tasks.length > 0) scanned++;
     for (const task of tasks) {
       const run = chooseRun(turn, { job, task, own }, most, step);
       if (!run) continue;
@@ -274,15 +274,15 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
       if (job.apartKey !== apartKey && firstReady(job.tasks) >= 0) room.hasRegrouped = true;
       if (job.spec.batch) {
         // Even a small batch may have looked at the tasks for a full one.
-        room.looks -= Math.min(job.spec.batch.size, count + own.ready) * looksPerMember;
+        room.checks -= Math.min(job.spec.batch.size, count + own.ready) * checksPerMember;
         // The next job of its wait queue may be in a class that has been tried already.
-        room.lookAt = turn.time;
+        room.recheckAt = turn.time;
       }
       return count;
     }
     // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job
     // avoids a worker, or it has a key and a job without one can still be sent ahead.
-    const isLast = job.spec.concurrency === null || looked >= limits.headTasksMax;
+    const isLast = job.spec.concurrency === null || scanned >= limits.headTasksMax;
     if (!avoids && isLast) return 0;
     skipsKeyed ||= own.splitFrom === null && isOnlyKeyed(job);
   }

@@ -34,7 +34,7 @@ export interface Recalled {
   /** Recalls that should be sent. */
   readonly recalls: readonly Recall[];
   /** The cluster time at which a turn must look for recalls again, or Infinity. */
-  readonly lookAt: number;
+  readonly recheckAt: number;
 }
 
 /** A recall takes two commits and records every attempt, so a shorter backlog is done sooner where it is. */
@@ -53,11 +53,11 @@ export function recallsFor(
   const busy = [...state.workers.values()].filter(
     (worker) => worker.aheadCount > 0 && worker.state === "active" && !recalling.has(worker.number),
   );
-  if (busy.length === 0) return { recalls: [], lookAt: Infinity };
+  if (busy.length === 0) return { recalls: [], recheckAt: Infinity };
   const recalls: Recall[] = [];
   const moving: Worker[] = [];
   const due: Worker[] = [];
-  let lookAt = Infinity;
+  let recheckAt = Infinity;
   for (const worker of busy) {
     if (state.keyPauses.size > 0 && recallPaused(state, worker, recalls)) continue;
     const since = smallAheadSince(state, worker);
@@ -67,14 +67,14 @@ export function recallsFor(
     }
     moving.push(worker);
     if (state.jobs.get(worker.ahead.at(-1)?.job ?? 0)?.retries)
-      lookAt = Math.min(lookAt, time + retryRecheckMs);
+      recheckAt = Math.min(recheckAt, time + retryRecheckMs);
     const until = keepsUntil(state, worker, since);
     if (until <= time) due.push(worker);
-    lookAt = Math.min(lookAt, since + limits.aheadAgeMs, until > time ? until : Infinity);
+    recheckAt = Math.min(recheckAt, since + limits.aheadAgeMs, until > time ? until : Infinity);
   }
   makeWay(state, stuck, moving, recalls);
   balance(turn, due, resting, recalls);
-  return { recalls, lookAt };
+  return { recalls, recheckAt };
 }
 
 /** Recalls the attempts whose key is paused (S11), and returns whether there are any. */
@@ -167,7 +167,7 @@ function balance(
     .filter(({ number }) => !recalled.has(number))
     .toSorted((a, b) => b.aheadCount - a.aheadCount);
   let next = 0;
-  let looks = 2_000;
+  let checks = 2_000;
   for (const helper of state.workers.values()) {
     const idles = helper.state === "active" && helper.term === state.term;
     if (!idles || helper.aheadCount > 0 || resting.has(helper.number)) continue;
@@ -177,7 +177,7 @@ function balance(
     const job = present(state.jobs.get(run.job), `job ${run.job}`);
     if (!couldHelp(turn, job, worker, helper)) {
       if (job.retries || getsOneAhead(state, job))
-        looks -= helpAnother(turn, helper, { from, next, looks }, recalls);
+        checks -= helpAnother(turn, helper, { from, next, checks }, recalls);
       continue;
     }
     recalls.push(...laterHalf(state, worker, job, helper));
@@ -207,10 +207,14 @@ function laterHalf(state: State, { number, ahead }: Worker, last: Job, helper: W
 function helpAnother(
   turn: Turn,
   helper: Worker,
-  { from, next, looks }: { readonly from: Worker[]; readonly next: number; readonly looks: number },
+  {
+    from,
+    next,
+    checks,
+  }: { readonly from: Worker[]; readonly next: number; readonly checks: number },
   recalls: Recall[],
 ): number {
-  const others = from.slice(next + 1, next + 1 + looks);
+  const others = from.slice(next + 1, next + 1 + checks);
   for (const [i, worker] of others.entries()) {
     const { number, ahead } = worker;
     const run = present(ahead.at(-1), "attempts ahead");

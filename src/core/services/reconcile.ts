@@ -17,7 +17,7 @@ import { isComplete } from "./status.ts";
 type Options = Pick<PlaceOptions, "tasksMax" | "resting">;
 
 /** Room comes when any task ends. Looking for it at every such turn would slow the tasks down. */
-const roomLookMs = 100;
+const roomPollMs = 100;
 /** One decision can make the next one due, as when a promotion frees a version. Few such chains are longer. */
 const roundsMax = 4;
 
@@ -62,7 +62,7 @@ function reconcileService(turn: Turn, service: Service, options: Options): numbe
     if (dropVersions(turn, service)) return Infinity;
     if (turn.entries.length > before) continue;
     for (const replica of replicasOf(turn.state, service)) {
-      if (needsRoom(replica)) deadlines.isPast(turn.time + roomLookMs);
+      if (needsRoom(replica)) deadlines.isPast(turn.time + roomPollMs);
       else if (replica.state === "waiting")
         deadlines.isPast(Math.max(replica.since, turn.time + 1));
     }

@@ -98,10 +98,10 @@ export class ServiceCluster extends Cluster {
     return replica !== undefined;
   }
 
-  settle(name = "web", look = () => {}): void {
+  settle(name = "web", poll = () => {}): void {
     for (let steps = 0; this.step(name); steps++) {
       if (steps > 1_000) throw new Error(`${name} does not settle: ${this.summary(name)}`);
-      look();
+      poll();
     }
   }
 

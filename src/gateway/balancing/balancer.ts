@@ -40,7 +40,7 @@ export type Failure =
 
 export type Report = Pick<Heartbeat, "journalId" | "have" | "calls" | "progressing" | "services">;
 
-/** How often a wait queue is looked at, and how long a call stays away from a replica at which it failed. */
+/** How often a wait queue is polled, and how long a call stays away from a replica at which it failed. */
 const tickMs = 50;
 /** A timer that is this late shows that the process was paused. */
 const pausedMs = 1_000;
@@ -340,7 +340,7 @@ export class Balancer {
     this.#wakeAt(Math.max(next, now + tickMs));
   }
 
-  /** Ends the calls that are overdue, and returns when the service needs the next look. */
+  /** Ends the calls that are overdue, and returns when the service needs the next poll. */
   #expire(service: Service, now: number): number {
     let next = Infinity;
     for (const replica of service.allReplicas) {

@@ -17,7 +17,7 @@ export class ReplicaPicker {
   choose(replicas: readonly Replica[], call: Call, now: number): Replica | undefined {
     const { fn } = call.request;
     if (call.tried.length === 0) {
-      // Usually both are fine, and the others need no look.
+      // Usually both are fine, and the others need not be checked.
       const [a, b] = this.#drawTwo(replicas);
       if (isHealthy(a, fn, now) && isHealthy(b, fn, now)) return lighter(a, b, now);
     }

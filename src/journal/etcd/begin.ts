@@ -10,8 +10,8 @@ import { isAbsent, methods, opPut, opRange, txn, txnAnswer } from "./messages.ts
 /** Whether no key is stored under the prefix. */
 export async function isPrefixEmpty(client: EtcdClient): Promise<boolean> {
   const [key, end] = new JournalKeys(client.config.prefix).all;
-  const look = txn({ success: [opRange({ key, end, keysOnly: true, limit: 1 })] });
-  const { ranges } = txnAnswer(await client.call(methods.txn, look, { linear: "read" }));
+  const query = txn({ success: [opRange({ key, end, keysOnly: true, limit: 1 })] });
+  const { ranges } = txnAnswer(await client.call(methods.txn, query, { linear: "read" }));
   return ranges.every(({ values }) => values.length === 0);
 }
 

@@ -33,8 +33,8 @@ export async function endEtcdJournal(
 
 /** Returns "open" if the journal takes batches, and undefined if the prefix has none. */
 export async function endOfEtcdJournal(client: EtcdClient): Promise<EtcdEnd | "open" | undefined> {
-  const look = txn({ success: [opRange({ key: new JournalKeys(client.config.prefix).journal })] });
-  const { ranges } = txnAnswer(await client.call(methods.txn, look, { linear: "read" }));
+  const query = txn({ success: [opRange({ key: new JournalKeys(client.config.prefix).journal })] });
+  const { ranges } = txnAnswer(await client.call(methods.txn, query, { linear: "read" }));
   const mark = ranges[0]?.values[0]?.value;
   return mark && (decodeEnd(mark) ?? "open");
 }

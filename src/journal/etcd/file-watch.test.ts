@@ -20,20 +20,20 @@ it("tells when etcd's file nears its quota, counting free pages, and how to make
   );
   const client = clientOf(port);
   const watch = new FileWatch(client, systemClock);
-  const look = async () => watch.look(await client.status(), 100);
-  await look();
+  const poll = async () => watch.poll(await client.status(), 100);
+  await poll();
   expect(watch.warnings).toEqual([]);
   file = 85;
-  await look();
+  await poll();
   expect(watch.warnings).toMatchObject([
     { kind: "file_full", todo: `Defragment now: etcdctl --endpoints=127.0.0.1:${port} defrag` },
   ]);
   expect(watch.warnings[0]?.text).toContain("85 %");
   alarm = "memberID:1 alarm:NOSPACE";
-  await look();
+  await poll();
   expect(watch.warnings[0]?.todo).toContain("alarm disarm");
   [file, alarm] = [10, ""];
-  await look();
+  await poll();
   expect(watch.warnings).toEqual([]);
 });
 
@@ -46,7 +46,7 @@ it("names a member that has missed two polls, until it answers again", async () 
   const watch = new FileWatch(client, clock);
   const silent = async () => {
     clock.pass(5_000);
-    await watch.look(status, 100);
+    await watch.poll(status, 100);
     return watch.silent;
   };
   expect([await silent(), await silent()]).toEqual([[], ["b"]]);

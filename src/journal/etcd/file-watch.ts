@@ -14,7 +14,7 @@ import { readMetrics } from "./metrics.ts";
 
 /** The share of the quota at which an operator should defragment. */
 const tellAt = 0.8;
-/** How often all members are polled. The connected member is checked on every `look`. */
+/** How often all members are polled. The connected member is checked on every `poll`. */
 const everyMs = 60_000;
 /** How often they are polled while one has not answered. */
 const soonMs = 5_000;
@@ -28,7 +28,7 @@ export class FileWatch {
   readonly #client: EtcdClient;
   readonly #clock: Clock;
   #files: readonly MemberFile[] = [];
-  #lookedAt = -Infinity;
+  #polledAt = -Infinity;
   #isRefusing = false;
   /** The endpoints that did not answer the last poll. */
   #missed: readonly string[] = [];
@@ -41,15 +41,15 @@ export class FileWatch {
   }
 
   /** `status` is that of the connected member. `quota` is in bytes per member. */
-  async look(status: Status, quota: number): Promise<void> {
+  async poll(status: Status, quota: number): Promise<void> {
     this.#isRefusing = status.errors.some((one) => one.includes("NOSPACE"));
     const { endpoint } = this.#client;
     const known = this.#files.find((one) => one.endpoint === endpoint)?.share ?? 0;
     const hasChanged = known >= tellAt !== status.bytes / quota >= tellAt;
     const now = this.#clock.now();
     const waitMs = this.#missed.length > 0 ? soonMs : everyMs;
-    if (now - this.#lookedAt < waitMs && !(hasChanged && status.leader !== hiddenLeader)) return;
-    this.#lookedAt = now;
+    if (now - this.#polledAt < waitMs && !(hasChanged && status.leader !== hiddenLeader)) return;
+    this.#polledAt = now;
     try {
       const all = await this.#client.statusOfAll();
       const { endpoints } = this.#client.config;

@@ -19,7 +19,7 @@ export async function insertName(database: Database, name: string): Promise<void
 
 /** Every master reads the journal's size once per second. The rest is a margin for a busy one. */
 const watchMs = 6_000;
-const lookMs = 10;
+const pollMs = 10;
 
 /**
  * Replaces the name in one transaction, and returns false instead if a master is running. With `journalId`, it also
@@ -28,7 +28,7 @@ const lookMs = 10;
  *
  * A copy has the original's lease and addresses, and a leader that is idle and alone appends nothing. So this locks
  * the journal and watches for a session that waits for it. That finds masters of any version and role, even behind a
- * pooler, and delays the first of them by one look.
+ * pooler, and delays the first of them by one poll.
  */
 export async function replaceName(
   database: Database,
@@ -50,7 +50,7 @@ export async function replaceName(
           and database = (select oid from pg_database where datname = current_database())
           and mode in ('AccessShareLock', 'RowExclusiveLock')) then return;
         end if;
-        perform pg_sleep(${lookMs} / 1000.0);
+        perform pg_sleep(${pollMs} / 1000.0);
       end loop;
       ${journalId === undefined ? sql`` : reset(journalId)}
       if not exists (select from ${schema}.memos where name = 'cluster' and text = ${name}) then

@@ -37,7 +37,7 @@ async function open(at = path): Promise<SqliteJournal> {
 }
 
 /** Polls the usage, as a master does once a second. */
-const look = (journal: SqliteJournal) => withRetries(() => journal.usage());
+const observe = (journal: SqliteJournal) => withRetries(() => journal.usage());
 
 /** Opens a copy of the files that still have names, which is all that a crash would leave. */
 async function afterCrash(): Promise<SqliteJournal> {
@@ -56,7 +56,7 @@ describe("a file beside the journal that is deleted under it", () => {
       await fill(journal, { count: 5 });
       rmSync(join(folder, name));
       await fill(journal, { count: 5 });
-      await look(journal);
+      await observe(journal);
       expect(existsSync(join(folder, name))).toBe(true);
       expect(journal.warnings).toMatchObject([{ kind: "files_restored" }]);
       expect(journal.warnings[0]?.text).toContain(`${name} was deleted`);
@@ -73,7 +73,7 @@ describe("a file beside the journal that is deleted under it", () => {
     rmSync(`${path}-wal`);
     writeFileSync(`${path}-wal`, "");
     const { head } = await fill(journal, { count: 5 });
-    await look(journal);
+    await observe(journal);
     expect(await (await afterCrash()).head()).toEqual(head);
   });
 
@@ -82,7 +82,7 @@ describe("a file beside the journal that is deleted under it", () => {
     await fill(leader, { count: 5 });
     rmSync(`${path}-wal`);
     const { head } = await fill(leader, { count: 5 });
-    await Promise.all([look(leader), look(standby)]);
+    await Promise.all([observe(leader), observe(standby)]);
     expect(await withRetries(() => standby.head())).toEqual(head);
     const more = await fill(standby, { count: 5 });
     expect(await leader.head()).toEqual(more.head);
@@ -103,7 +103,7 @@ describe("a file beside the journal that is deleted under it", () => {
     const standby = await open();
     rmSync(`${path}-wal`);
     await more();
-    while (!existsSync(`${path}-wal`)) await look(standby);
+    while (!existsSync(`${path}-wal`)) await observe(standby);
     await more();
     const ended = once(child, "close");
     child.kill("SIGKILL");

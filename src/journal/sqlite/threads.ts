@@ -121,7 +121,7 @@ export class SqliteThreads {
   }
 
   /** Checks that all files are still in place. Halts if the database is not. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     if (this.#away || this.#stopped) return;
     const { files } = this.#threads;
     const found = await filesAt(this.#ask.path);
@@ -198,7 +198,7 @@ export class SqliteThreads {
     if (error instanceof JournalHalt && stopping.has(error.kind)) this.#stopped ??= error;
   }
 
-  /** Reopens the connections. If that is not possible yet, the next `look` retries. */
+  /** Reopens the connections. If that is not possible yet, the next `poll` retries. */
   async #renew(): Promise<void> {
     const names = this.#deleted?.names ?? "";
     const isAlone = othersAt(this.#ask.path)?.length === 0;

@@ -62,7 +62,7 @@ export class WalKeeper {
   }
 
   /** Call this periodically to retry a blocked restart. */
-  look(): void {
+  poll(): void {
     if (this.#heldBytes > 0 && this.#o.clock.now() - this.#triedAt >= againMs) this.#begin();
   }
 

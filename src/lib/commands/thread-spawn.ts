@@ -29,7 +29,7 @@ const threadSource = `
 
 const idleThreads: Worker[] = [];
 /** One for each command that its thread may not reap yet. */
-const looks = new Set<() => void>();
+const polls = new Set<() => void>();
 let isListening = false;
 
 export function threadSpawn(launch: Launch, onExit: OnExit): number | undefined {
@@ -37,12 +37,12 @@ export function threadSpawn(launch: Launch, onExit: OnExit): number | undefined 
     idleThreads.pop() ?? new Worker(threadSource, { eval: true, execArgv: [], env: {} });
   const cells = new Int32Array(new SharedArrayBuffer(8));
   let status = 0;
-  const look = () => {
+  const poll = () => {
     const fields = statFields(Atomics.load(cells, cell.pid));
     // A process is also a zombie while only its first thread has exited.
     if (fields && (fields[field.state] !== "Z" || Number(fields[field.threads]) > 1)) return;
     status = Number(fields?.[field.status] ?? 0);
-    looks.delete(look);
+    polls.delete(poll);
     Atomics.store(cells, cell.mayReap, 1);
     Atomics.notify(cells, cell.mayReap);
   };
@@ -50,7 +50,7 @@ export function threadSpawn(launch: Launch, onExit: OnExit): number | undefined 
     thread.unref();
     idleThreads.push(thread);
   };
-  if (!isListening) process.on("SIGCHLD", () => looks.forEach((one) => one()));
+  if (!isListening) process.on("SIGCHLD", () => polls.forEach((one) => one()));
   isListening = true;
   thread.postMessage({ launch, cells });
   if (Atomics.wait(cells, cell.pid, 0, startMs) === "timed-out") {
@@ -62,7 +62,7 @@ export function threadSpawn(launch: Launch, onExit: OnExit): number | undefined 
     rest();
     return undefined;
   }
-  looks.add(look);
+  polls.add(poll);
   thread.ref();
   thread.once("message", (reported: Parameters<OnExit>) => {
     rest();

@@ -42,7 +42,7 @@ const held = new Map<DatabaseSync, string>();
 const graceMsDefault = 1_000;
 /** Longer than a worker needs to finish its tasks and reports, or a master needs to hand over. */
 const endingMsMax = 30_000;
-const lookMs = 50;
+const pollMs = 50;
 
 /** Takes the lock, waiting for a holder that is shutting down. Otherwise gives up after `graceMs`. */
 export async function waitForFileLock(
@@ -57,7 +57,7 @@ export async function waitForFileLock(
     if (waited >= (lock.isEnding ? endingMsMax : graceMs)) return lock;
     if (lock.isEnding && !said) onWait?.(lock.by);
     said ||= lock.isEnding;
-    await delay(lookMs);
+    await delay(pollMs);
   }
 }
 

@@ -13,7 +13,7 @@ export interface ForeignFiles {
 }
 
 /** Limits the scan so that startup stays fast. */
-const looksMax = 5_000;
+const checksMax = 5_000;
 const shownMax = 3;
 
 /**
@@ -23,8 +23,8 @@ const shownMax = 3;
 export function foreignFiles(root: string, paths: readonly string[]): ForeignFiles | undefined {
   const found: string[] = [];
   const waiting = paths.map((path) => join(root, path));
-  for (let looks = 0; looks < waiting.length && looks < looksMax; looks++) {
-    const path = waiting[looks] ?? "";
+  for (let checks = 0; checks < waiting.length && checks < checksMax; checks++) {
+    const path = waiting[checks] ?? "";
     const stats = statsOf(path);
     if (!stats) continue;
     if (isForeign(path, stats)) found.push(path.replace(/\/$/, ""));

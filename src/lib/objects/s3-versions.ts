@@ -19,7 +19,7 @@ export class S3Versions {
   }
 
   /** Call this after a write. It sends a request only to a versioned bucket, and at most once a minute. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     if (!this.#http.isVersioned) this.versioning = undefined;
     else if (performance.now() - this.#askedAt >= againMs) {
       this.#askedAt = performance.now();

@@ -61,7 +61,7 @@ export class S3Store implements ObjectStore {
 
   async put(key: string, body: ObjectBody, signal?: AbortSignal): Promise<void> {
     await this.#uploads.put(key, body, signal);
-    await this.#versions.look();
+    await this.#versions.poll();
   }
 
   async get(key: string, { range, signal }: GetOptions = {}) {

@@ -30,7 +30,7 @@ export interface Listeners {
 }
 
 /** How often the machine's addresses and the certificate's files are read. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 const portsTriedMax = 100;
 
 export function openListeners(options: ListenersOptions): Promise<Listeners> {
@@ -51,13 +51,13 @@ export async function openShared(
     const message = `${host} resolves to ${bound.address} here, which no other machine can reach.`;
     throw new PortRefused("usage", message, { hint: `Use \`--listen --advertise ${host}\`.` });
   }
-  const { address, look } = addressOf(bound, options);
-  const stopLooking = onEveryTick(systemClock, lookMs, () => {
-    look?.();
-    void certificate?.look().then((isNew) => isNew && shared.present(certificate.pair));
+  const { address, poll } = addressOf(bound, options);
+  const stopPolling = onEveryTick(systemClock, pollMs, () => {
+    poll?.();
+    void certificate?.poll().then((isNew) => isNew && shared.present(certificate.pair));
   });
   const close = () => {
-    stopLooking();
+    stopPolling();
     return shared.close();
   };
   const { port } = bound;
@@ -94,7 +94,7 @@ export async function listenOnFree(
 function addressOf(
   { address: bound, port }: AddressInfo,
   { plan, log, onMoved }: Omit<ListenersOptions, "tls">,
-): { readonly address: string; readonly look?: () => void } {
+): { readonly address: string; readonly poll?: () => void } {
   const urlOf = (host: string) => `https://${inUrl(host)}:${port}`;
   if (plan.advertise) return { address: plan.advertise(port) };
   if (bound !== "::" && bound !== "0.0.0.0") return { address: urlOf(plan.host ?? bound) };
@@ -107,13 +107,13 @@ function addressOf(
     const todo = "Connect it to a network, or specify its address with --advertise.";
     log.warn("this machine has no network address; using its host name instead", { todo });
   }
-  const look = () => {
+  const poll = () => {
     const now = served();
     if (now[0] === undefined || now.includes(chosen)) return;
     chosen = now[0];
     onMoved(urlOf(chosen));
   };
-  return { address: urlOf(chosen || ownName()), look };
+  return { address: urlOf(chosen || ownName()), poll };
 }
 
 function ownName(): string {

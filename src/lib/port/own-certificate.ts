@@ -44,7 +44,7 @@ export class OwnCertificate {
   }
 
   /** Reads the files again. Returns true if `pair` has changed. */
-  async look(): Promise<boolean> {
+  async poll(): Promise<boolean> {
     const before = this.pair;
     try {
       const pair = await readPair(this.#files);

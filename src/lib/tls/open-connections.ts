@@ -80,8 +80,8 @@ export class OpenConnections {
     if (group.has(connection)) return;
     this.#silent.set(from, group.add(connection));
     // If this process was paused, the request may be waiting. It is read before the immediate runs.
-    const lastLook = () => void (group.has(connection) && this.#close(connection));
-    const late = () => void setImmediate(lastLook);
+    const finalCheck = () => void (group.has(connection) && this.#close(connection));
+    const late = () => void setImmediate(finalCheck);
     connection.cancelDeadline = this.#clock.after(this.#silentMs, late);
   }
 

@@ -90,10 +90,10 @@ export function whenConnected<S extends Socket>(
   { signal, limitMs = dialMs, isBackground, onSocket }: Endpoint,
 ): Promise<S> {
   return new Promise((resolve, reject) => {
-    const lastLooks: NodeJS.Immediate[] = [];
+    const finalChecks: NodeJS.Immediate[] = [];
     // If this process was paused, the reply may be waiting. It is read before the immediate runs.
-    const after = (ms: number, look: () => void) =>
-      setTimeout(() => lastLooks.push(setImmediate(look)), ms).unref();
+    const after = (ms: number, poll: () => void) =>
+      setTimeout(() => finalChecks.push(setImmediate(poll)), ms).unref();
     const timers = [
       after(acceptMs, () => socket.connecting && socket.destroy(silenceError(acceptMs, false))),
       after(limitMs, () => socket.destroy(silenceError(limitMs, !socket.connecting))),
@@ -106,7 +106,7 @@ export function whenConnected<S extends Socket>(
     };
     const settle = () => {
       for (const timer of timers) clearTimeout(timer);
-      for (const look of lastLooks) clearImmediate(look);
+      for (const poll of finalChecks) clearImmediate(poll);
       signal?.removeEventListener("abort", abort);
     };
     // This listener stays, so that an error cannot end the process before the socket's user adds one.

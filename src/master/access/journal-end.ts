@@ -14,7 +14,7 @@ import type { JournalTail } from "../deciding/loop/tail.ts";
 export interface JournalEndPorts {
   readonly journal: Pick<Journal, "head">;
   readonly loop: Pick<Loop, "appliedIndex">;
-  readonly tail: Pick<JournalTail, "look">;
+  readonly tail: Pick<JournalTail, "poll">;
 }
 
 export class JournalEnd {
@@ -46,7 +46,7 @@ export class JournalEnd {
     const { index } = await journal.head().catch((cause: unknown) => {
       throw silent(cause);
     });
-    if (loop.appliedIndex < index) await new Promise<void>((resolve) => tail.look(resolve));
+    if (loop.appliedIndex < index) await new Promise<void>((resolve) => tail.poll(resolve));
     if (loop.appliedIndex < index) throw silent();
   }
 }

@@ -428,7 +428,7 @@ function follow({ leadership, peers, tail }: Master): Promise<void> {
   // As a live standby, it would make the leader's uploads wait for timers that no test advances.
   peers.followed = () => {};
   peers.stop("this master only follows");
-  return new Promise((resolve) => tail.look(resolve));
+  return new Promise((resolve) => tail.poll(resolve));
 }
 
 export function workerInfo(id: string, amounts: Record<string, number>): WorkerInfo {

@@ -5,7 +5,7 @@
 //
 // - No request is handled, and no body is read, before the auth check has admitted it.
 // - Every route says which roles may use it (http/guard.ts).
-// - A response reports only durable state: handlers reach the state through `ask` and `look`.
+// - A response reports only durable state: handlers reach the state through `ask` and `readState`.
 // - Every error is a problem document with the request's id. Unexpected errors are also logged.
 
 import type { FastifyInstance } from "fastify";

@@ -19,7 +19,7 @@ it("logs what the journal's engine says anew after a trim, once", async () => {
   const master = {
     journal,
     log: createLog({ write: (line) => void lines.push(line) }),
-    loop: { leads: true, peek: (look: (seen: typeof state) => void) => look(state) },
+    loop: { leads: true, peek: (select: (seen: typeof state) => void) => select(state) },
     leadership: { applied() {} },
     sessions: { perform() {} },
   } as unknown as PerformingParts;

@@ -69,7 +69,7 @@ export function perform(
       peers.followed(state.leader);
     }
     if (durable.elected) {
-      master.publisher?.look();
+      master.publisher?.poll();
       master.store?.elected();
       copies.elected();
       sessions.elected(state.term, state);

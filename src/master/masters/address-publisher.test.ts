@@ -22,7 +22,7 @@ function publishing(record: Addresses | undefined) {
     current: () => world.record,
     isDatabaseFailing: () => world.isFailing,
     write: world.write,
-  }).look();
+  }).poll();
   return world;
 }
 

@@ -30,11 +30,11 @@ export class AddressPublisher {
 
   constructor(ports: PublisherPorts) {
     this.#ports = ports;
-    this.#cancel = onEveryTick(ports.clock, restTickMs, () => this.look());
+    this.#cancel = onEveryTick(ports.clock, restTickMs, () => this.poll());
   }
 
   /** Writes the record if it has changed. */
-  look(): void {
+  poll(): void {
     if (this.#isWriting || this.#isStopped) return;
     if (this.#ports.isDatabaseFailing()) {
       // A failover of the database may lose the last write.

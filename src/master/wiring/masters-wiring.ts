@@ -32,9 +32,9 @@ export function wireLeadership(wiring: Wiring): Leadership {
     log,
     loop,
     identity,
-    look: (done) => {
+    poll: (done) => {
       const stopChecking = parts().stoppedWriters?.reading();
-      lookNow(parts(), (answered) => {
+      pollNow(parts(), (answered) => {
         stopChecking?.();
         done(answered);
       });
@@ -73,7 +73,7 @@ export function wireStoppedWriters(wiring: Wiring): StoppedWriters | undefined {
     isCandidate: () => loop.isCandidate,
     ready: () => !loop.leads && !loop.halted && !loop.rebuilding && loop.disputedIndex === 0,
     silentMs: () => parts().leadership.silentMs(),
-    look: (done) => lookNow(parts(), done),
+    poll: (done) => pollNow(parts(), done),
     others: () =>
       loop.peek(({ masters }) =>
         [...masters.values()].flatMap(({ id, process: name }) =>
@@ -87,9 +87,9 @@ export function wireStoppedWriters(wiring: Wiring): StoppedWriters | undefined {
 }
 
 /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
-function lookNow({ tail, clock }: Master, done: (answered: boolean) => void): void {
+function pollNow({ tail, clock }: Master, done: (answered: boolean) => void): void {
   const asked = clock.now();
-  tail.look(() => done(tail.answeredAt >= asked));
+  tail.poll(() => done(tail.answeredAt >= asked));
 }
 
 export function wirePeers(

@@ -96,7 +96,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     pointInTime: wirePointInTime(wiring),
     refusals: new RefusalLog({ log, metrics }, clock),
   };
-  stores.journal.follow?.(() => master.tail.look());
+  stores.journal.follow?.(() => master.tail.poll());
   stores.snapshots.serve(loop, { live, addresses: others }, () => master.memory.fitsSnapshot());
   return master;
 }

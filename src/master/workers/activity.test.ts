@@ -12,7 +12,7 @@ let now: number;
 beforeEach(() => {
   cluster = new Cluster();
   now = 1_000;
-  const loop = { peek: <T>(look: (state: Cluster["state"]) => T) => look(cluster.state) };
+  const loop = { peek: <T>(select: (state: Cluster["state"]) => T) => select(cluster.state) };
   activity = new Activity({ clock: { now: () => now }, loop });
   worker = cluster.worker("w", { cpu: 8_000 });
   activity.registered(worker);

@@ -17,7 +17,7 @@ export interface ReplicaWork {
 }
 
 export interface LateReplica extends ReplicaAttempt, ReplicaWork {
-  /** The result of the last look, if its checks were unanswered then too. */
+  /** The result of the last poll, if its checks were unanswered then too. */
   readonly until: number | undefined;
 }
 

@@ -27,7 +27,7 @@ const againMs = { first: 1_000, max: 60_000 };
 /** A worker measures each second, so an older figure is of a replica that has ended or is cut off. */
 const loadFreshMs = 5_000;
 /** The leader looks at a busy replica this often, and reminds the core of it less often. */
-const busyMs = { look: 1_000, remind: 10_000 };
+const busyMs = { poll: 1_000, remind: 10_000 };
 
 type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe" | "workAt"> & {
   readonly loop: Pick<SessionsPorts["loop"], "peek" | "request">;
@@ -47,7 +47,7 @@ interface ServingReport {
   passed: Map<string, string>;
   /** By `replicaId`: the time until which a replica whose checks get no answer counts as busy. */
   busy: Map<string, number>;
-  nextLook?: CancelTimer;
+  cancelNextPoll?: CancelTimer;
 }
 
 export class ServingReplicas {
@@ -162,9 +162,9 @@ export class ServingReplicas {
       const until = loop.peek((state) => busyUntil(state, late, now));
       if (until > now) said.busy.set(id, until);
     }
-    said.nextLook?.();
+    said.cancelNextPoll?.();
     if (said.busy.size === 0) return;
-    said.nextLook = clock.after(busyMs.look, () => this.#pass(session, said));
+    said.cancelNextPoll = clock.after(busyMs.poll, () => this.#pass(session, said));
   }
 
   /** Where a replica listens beyond loopback, if its worker has said so. */

@@ -322,8 +322,9 @@ export class WorkerSessions {
     if (session.token !== undefined) this.#cutIfSpent(session);
     session.heardAt = session.rest.heard();
     if (session.phase === "registering") {
-      const look = (state: State) => numberOf(state, session.hello?.id ?? "", session.incarnation);
-      this.liveness.heardRegistering(this.#ports.loop.peek(look));
+      const select = (state: State) =>
+        numberOf(state, session.hello?.id ?? "", session.incarnation);
+      this.liveness.heardRegistering(this.#ports.loop.peek(select));
     } else if (session.worker !== 0 && this.#bound.get(session.worker) === session) {
       this.liveness.heard(session.worker, session.incarnation, session.heardAt);
     }
@@ -503,12 +504,12 @@ export class WorkerSessions {
   #giveVerdict(session: WorkerSession, message: WorkerRegister): void {
     const { blobs, log, loop } = this.#ports;
     const { worker, incarnation } = session;
-    const look = (state: State): SentMessage[] | undefined => {
+    const select = (state: State): SentMessage[] | undefined => {
       const found = state.workers.get(worker);
       if (found?.info.incarnation !== incarnation) return undefined;
       return verdictMessages(state, found, message.held, this.#ports);
     };
-    loop.read(look, (verdict) => {
+    loop.read(select, (verdict) => {
       if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;
       if (!verdict) return session.connection.close("another process replaced this worker");
       session.phase = "active";

@@ -16,8 +16,8 @@ export interface DeployOptions {
   readonly onProgress?: ((service: ServiceChangedView) => void) | undefined;
 }
 
-const lookMs = 1_000;
-const gatewayLookMs = 25;
+const pollMs = 1_000;
+const gatewayPollMs = 25;
 
 /** Resolves when the cluster has stored the change. */
 export function sendChange(
@@ -43,7 +43,7 @@ export async function untilDone(
   let service = sent;
   while (!service.done) {
     onProgress?.(service);
-    service = await client.waitForVersion(sent.name, sent.version, { signal, waitMs: lookMs });
+    service = await client.waitForVersion(sent.name, sent.version, { signal, waitMs: pollMs });
   }
   return { ...service, changed: sent.changed };
 }
@@ -60,13 +60,13 @@ export async function informGateways(
   let { items } = await client.gateways({ signal, waitMs: limits.gatewayWaitMs });
   const end = performance.now() + limits.gatewaySilentMs;
   const isHeard = ({ silentMs }: { silentMs: number }) => silentMs < limits.gatewaySilentMs;
-  // Other services change the table too, so a gateway need not have the newest at the last look.
+  // Other services change the table too, so a gateway need not have the newest at the last poll.
   const informed = new Set<string>();
   const behind = () => items.filter(({ id }) => !informed.has(id));
   for (;;) {
     for (const { id, upToDate } of items) if (upToDate) informed.add(id);
     if (!behind().some(isHeard) || performance.now() >= end) break;
-    await delay(gatewayLookMs, signal);
+    await delay(gatewayPollMs, signal);
     ({ items } = await client.gateways({ signal }));
   }
   const ids = behind().map(({ id }) => id);

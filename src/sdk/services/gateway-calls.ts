@@ -36,7 +36,7 @@ export interface GatewayCall<T> {
   readonly read: (response: TransportResponse, headers: HttpHeaders) => Promise<T>;
 }
 
-const lookMs = 100;
+const pollMs = 100;
 
 export class GatewayCalls {
   readonly #client: Client;
@@ -129,7 +129,7 @@ export class GatewayCalls {
     const isFirst = search.until === undefined;
     search.until ??= performance.now() + limits.gatewayWaitMs;
     search.tried?.clear();
-    if (!isFirst || !list.isEmpty) await pause(lookMs, signal);
+    if (!isFirst || !list.isEmpty) await pause(pollMs, signal);
     if (!list.isEmpty) return list.renewSoon();
     await unlessAborted(list.renew(), signal);
     if (!isFirst || !list.isEmpty) return;

@@ -5,7 +5,7 @@ import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { feed } from "./feed.ts";
 import { PartBuilder } from "./inputs.ts";
-import { JobWriter, lookMs } from "./job-writer.ts";
+import { JobWriter, pollMs } from "./job-writer.ts";
 import { Uploads } from "./uploads.ts";
 
 const open: AsyncDisposable[] = [];
@@ -44,15 +44,15 @@ async function idle() {
   const fed = feed(source(), feeding);
   fed.catch(() => {});
   await expect.poll(() => [...master.jobs.values()][0]?.lines).toEqual(["1"]);
-  const looks = () => master.paths().filter((path) => /^GET .*jobs/.test(path)).length;
-  return { master, client, clock, fed, looks };
+  const polls = () => master.paths().filter((path) => /^GET .*jobs/.test(path)).length;
+  return { master, client, clock, fed, polls };
 }
 
 it("the client of an open job gives a sign of life while its source is quiet", async () => {
-  const { clock, looks } = await idle();
+  const { clock, polls } = await idle();
   for (const times of [1, 2, 3]) {
     // The next poll is scheduled only after the previous one has returned.
-    await expect.poll(() => (clock.pass(lookMs), looks())).toBeGreaterThanOrEqual(times);
+    await expect.poll(() => (clock.pass(pollMs), polls())).toBeGreaterThanOrEqual(times);
   }
 });
 
@@ -60,7 +60,7 @@ it("a job that is cancelled while its source is quiet ends the map", async () =>
   const { master, client, clock, fed } = await idle();
   const id = [...master.jobs.keys()][0] ?? "";
   await client.cancelJob(id);
-  clock.pass(lookMs);
+  clock.pass(pollMs);
   await expect(fed).rejects.toMatchObject({
     code: "conflict",
     message: `Job ${id} was cancelled.`,

@@ -57,7 +57,7 @@ interface PartPosition {
 }
 
 const partsInFlightMax = 3;
-export const lookMs: number = limits.openJobSilenceMs / 10;
+export const pollMs: number = limits.openJobSilenceMs / 10;
 /** The errors that mean that the job does not match these inputs. */
 const refusals: ReadonlySet<ErrorCode> = new Set([
   "conflict",
@@ -89,7 +89,7 @@ export class JobWriter {
   #last: Promise<void> = Promise.resolve();
   /** Aborted with the first failure. A job in one request needs none. */
   #failing: AbortController | undefined;
-  #stopLooking = () => {};
+  #stopPolling = () => {};
   /** The spec of the key's existing job, if it differs from ours only in how it was packed. */
   #packedBefore: JobSpecInput | undefined;
 
@@ -139,7 +139,7 @@ export class JobWriter {
   /** Waits until every part is acknowledged, and closes the job. */
   async finish(): Promise<SubmittedView> {
     await Promise.all(this.#inFlight);
-    this.#stopLooking();
+    this.#stopPolling();
     this.failed.throwIfAborted();
     const job = await this.#opening;
     if (!job) throw new TypeError("nothing was written");
@@ -185,7 +185,7 @@ export class JobWriter {
   /** Tries to cancel the job, unless it existed before and was only matched by the key. */
   async abandon(reason: string): Promise<void> {
     const job = await this.#opening?.catch(() => undefined);
-    this.#stopLooking();
+    this.#stopPolling();
     if (!job || this.#wasThere(job)) return;
     // Ignore a failure here, which would hide the caller's original error.
     await this.#client.cancelJob(job.id, { reason }, { retryMs: 5_000 }).catch(() => {});
@@ -214,7 +214,7 @@ export class JobWriter {
     // A job whose dependency failed is cancelled from the start and accepts no inputs.
     if (job.state === "cancelled") throw this.#cancelled(job);
     if (!this.#isClaimed(job)) onJob?.(job);
-    this.#lookLater(job);
+    this.#pollLater(job);
     return job;
   }
 
@@ -263,21 +263,21 @@ export class JobWriter {
   }
 
   /** Schedules the next poll of the open job. */
-  #lookLater(job: SubmittedView): void {
+  #pollLater(job: SubmittedView): void {
     const { clock = systemClock } = this.#plan;
-    this.#stopLooking = clock.after(lookMs, () => void this.#look(job));
+    this.#stopPolling = clock.after(pollMs, () => void this.#poll(job));
   }
 
-  async #look(job: SubmittedView): Promise<void> {
-    let isLooking = true;
-    this.#stopLooking = () => (isLooking = false);
+  async #poll(job: SubmittedView): Promise<void> {
+    let isPolling = true;
+    this.#stopPolling = () => (isPolling = false);
     // A failed poll says nothing about the job, so keep polling.
     const now = await this.#client.job(job.id, this.#call()).catch(() => job);
-    if (!isLooking) return;
+    if (!isPolling) return;
     if (now.state === "cancelled") return this.#failed.abort(this.#cancelled(now));
     // With a key, another program may have completed the job. Sending the parts will show whether it matches.
     const mayBeWhole = this.#plan.options.key !== undefined || this.#isClaimed(job);
-    if (now.open || mayBeWhole) return this.#lookLater(job);
+    if (now.open || mayBeWhole) return this.#pollLater(job);
     const message = `Job ${job.id} was closed before all its inputs were sent.`;
     this.#failed.abort(new SkeinError("job_closed", message));
   }

@@ -418,7 +418,7 @@ export class WorkerAttempts {
     return this.#jobs.count;
   }
 
-  /** Counts the orders to start attempts, which reveals work that began and ended between two looks. */
+  /** Counts the orders to start attempts, which reveals work that began and ended between two polls. */
   get ordersReceived(): number {
     return this.#ordersReceived;
   }

@@ -48,7 +48,7 @@ export interface AppSlotsOptions {
   readonly hasLeader?: () => boolean;
 }
 
-const lookMs = 200;
+const pollMs = 200;
 /** An editor saves a file in several steps. */
 const settleMs = 100;
 const retryMs = { first: 1_000, max: 10_000 };
@@ -303,7 +303,7 @@ export class AppSlots implements Executor, AppOffer {
       let cancel: CancelTimer | undefined;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
-        cancel = clock.after(lookMs, resolve);
+        cancel = clock.after(pollMs, resolve);
       });
       cancel?.();
     }

@@ -40,7 +40,7 @@ interface Early extends QueuedAttempt {
   named?: NamedPayloads;
 }
 
-const lookMs = 50;
+const pollMs = 50;
 const jobsMax = 1_000;
 
 export class EarlyFetches {
@@ -67,14 +67,14 @@ export class EarlyFetches {
   #learn({ id }: JobDescriptor, habit: number | "slices"): void {
     if (this.#habits.size >= jobsMax) this.#habits.clear();
     this.#habits.set(id, habit);
-    this.#lookSoon();
+    this.#pollSoon();
   }
 
-  #lookSoon(): void {
-    if (!this.#isStopped) this.#timer ??= this.#o.clock.after(lookMs, () => this.#look());
+  #pollSoon(): void {
+    if (!this.#isStopped) this.#timer ??= this.#o.clock.after(pollMs, () => this.#poll());
   }
 
-  #look(): void {
+  #poll(): void {
     this.#timer = undefined;
     const attempts = this.#o.attempts();
     for (const [key, { job, task, attempt }] of this.#early) {
@@ -87,7 +87,7 @@ export class EarlyFetches {
       const early = this.#earlyOf(queued);
       if (isFree) this.#fetch(early);
     }
-    if (attempts.held > 0) this.#lookSoon();
+    if (attempts.held > 0) this.#pollSoon();
   }
 
   #earlyOf(queued: QueuedAttempt): Early {

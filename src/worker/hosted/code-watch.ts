@@ -7,7 +7,7 @@ import { stampOf } from "../../lib/files/file-stamp.ts";
 import { inRootContext } from "../../lib/root-context.ts";
 import { recordedCode } from "./local-master.ts";
 
-const lookMs = 2_000;
+const pollMs = 2_000;
 const retryBackoff = { firstMs: 4_000, maxMs: 30_000 };
 
 export interface CodeWatchOptions {
@@ -20,7 +20,7 @@ export interface CodeWatchOptions {
 
 export class CodeWatch {
   readonly #o: CodeWatchOptions;
-  readonly #timer = inRootContext(() => setInterval(() => void this.look(), lookMs).unref());
+  readonly #timer = inRootContext(() => setInterval(() => void this.poll(), pollMs).unref());
   #judgedStamp: string | undefined;
   #isLaunching = false;
   #retries = 0;
@@ -30,13 +30,13 @@ export class CodeWatch {
     this.#o = options;
   }
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const code = recordedCode(this.#o.dataDir);
     // A launcher would bring a deleted folder back.
     if (!code || this.#isLaunching) return;
     const stamp = stampOf(code.files);
     const isNews = stamp !== code.stamp && stamp !== this.#judgedStamp;
-    this.#retryInMs -= lookMs;
+    this.#retryInMs -= pollMs;
     if (!isNews && !(this.#o.isPending() && this.#retryInMs <= 0)) return;
     this.#judgedStamp = stamp;
     this.#retries = isNews ? 0 : this.#retries + 1;

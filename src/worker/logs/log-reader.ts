@@ -10,7 +10,7 @@ import { openIfThere } from "./read-range.ts";
 
 const chunkBytes = 128 * 1_024;
 /** Followers also poll, because they are not notified when an attempt is returned unstarted. */
-const lookAgainMs = 1_000;
+const pollAgainMs = 1_000;
 
 export interface LogQuery {
   readonly job: JobId;
@@ -212,7 +212,7 @@ class LogRead {
   #wait(): Promise<void> {
     if (this.#moved || this.#stopped) return Promise.resolve();
     return new Promise((resolve) => {
-      const timer = setTimeout(() => this.#wake?.(), lookAgainMs);
+      const timer = setTimeout(() => this.#wake?.(), pollAgainMs);
       timer.unref();
       this.#wake = () => {
         clearTimeout(timer);

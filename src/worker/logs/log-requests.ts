@@ -17,7 +17,7 @@ export interface LogRequestsOptions {
 
 const pieceBytesMax = 64 * 1024;
 const bufferedBytesMax = 512 * 1024;
-const lookMs = 20;
+const pollMs = 20;
 
 export class LogRequests {
   readonly #o: LogRequestsOptions;
@@ -64,7 +64,7 @@ export class LogRequests {
 
   async #drained(session: SessionNumber, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && this.#o.bufferedBytes(session) > bufferedBytesMax)
-      await delay(lookMs);
+      await delay(pollMs);
   }
 
   #send(

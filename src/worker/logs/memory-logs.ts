@@ -38,10 +38,10 @@ type OnPart = (part: LogFilePart) => void | Promise<void>;
 
 /** What a piece takes in memory beyond its bytes. */
 const overheadBytes = 256;
-/** Each look of a follower makes a piece, so output collects for this long after the last. */
+/** Each poll by a follower makes a piece, so output collects for this long after the last. */
 const gatherMs = 10;
 /** Followers also poll, because they are not notified when an attempt ends without a log. */
-const lookAgainMs = 100;
+const pollAgainMs = 100;
 const notKept = "its worker keeps only the newest output in memory";
 
 export class MemoryLogs {
@@ -248,7 +248,7 @@ export class MemoryLogs {
         if (followers.size === 0) this.#followers.delete(key);
         resolve();
       };
-      const timer = setTimeout(wake, lookAgainMs);
+      const timer = setTimeout(wake, pollAgainMs);
       followers.add(wake);
     });
   }

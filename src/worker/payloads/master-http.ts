@@ -67,7 +67,7 @@ export class GoneError extends Error {
 const retry = { firstMs: 200, maxMs: 5_000 };
 /** A request that transfers nothing for this long is aborted and retried. */
 const silenceMs = 30_000;
-const leaderLookMs = 50;
+const leaderPollMs = 50;
 const chunkBytes = 256 * 1_024;
 /** Without a reason, each abort would create a DOMException with a stack. */
 const requestEnded = new Error("the request has ended");
@@ -128,7 +128,7 @@ export class MasterHttp implements AsyncDisposable {
     const timer = setInterval(() => {
       if (this.#isReplaced(leader) && this.#isReplaced(url))
         own.abort(new Error("the leader has changed"));
-    }, leaderLookMs);
+    }, leaderPollMs);
     const end = () => {
       clearInterval(timer);
       own.abort(requestEnded);

@@ -30,7 +30,7 @@ export class HealthWatch {
   constructor(options: HealthWatchOptions) {
     this.#o = options;
     this.#since = options.clock.now();
-    void this.#look();
+    void this.#poll();
   }
 
   stop(): void {
@@ -38,7 +38,7 @@ export class HealthWatch {
     this.#timer?.();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { clock, checks } = this.#o;
     const began = clock.now();
     const timeout = new AbortController();
@@ -52,7 +52,7 @@ export class HealthWatch {
     const before = this.#state;
     if (this.#failures === 0) this.#state = "ready";
     else if (before === "ready" && this.#failures >= limits.healthFailuresMax) this.#state = "sick";
-    this.#timer = clock.after(this.#pauseMs(began), () => void this.#look());
+    this.#timer = clock.after(this.#pauseMs(began), () => void this.#poll());
     const isOtherFault = this.#state === "sick" && wasLate !== (this.fault?.kind === "late");
     if (this.#state !== "starting" && (this.#state !== before || isOtherFault))
       this.#o.onChange(this.#state, this.fault);

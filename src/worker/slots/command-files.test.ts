@@ -84,8 +84,8 @@ test.each([
 
 test("the next task of a slot reuses a shared folder, unless a command has changed it", async () => {
   const files = [{ ...store.folder("kept", { path: "sub/a", text: "one" }), shared: true }];
-  const look = "stat -c '%i %z' kept/sub/a; ls kept/sub; cat kept/sub/a; {}";
-  const seen = (change: string) => printed(look, change, { files });
+  const survey = "stat -c '%i %z' kept/sub/a; ls kept/sub; cat kept/sub/a; {}";
+  const seen = (change: string) => printed(survey, change, { files });
   const first = await seen("true");
   expect(await seen("touch $SKEIN_OUT/result")).toBe(first);
   expect(await seen("true")).toBe(first);

@@ -194,9 +194,9 @@ describe("a command", () => {
   });
 
   test("finds nothing of the commands before it, whatever they did to their folders", async () => {
-    const look = `cd ..; find . -printf '%p %y %m\\n' | sort; cat input.json; cd work`;
+    const survey = `cd ..; find . -printf '%p %y %m\\n' | sort; cat input.json; cd work`;
     await using trial = new Trial({
-      command: shell("", { argv: ["sh", "-c", `${look}; eval "$1"`, "sh", "{}"] }),
+      command: shell("", { argv: ["sh", "-c", `${survey}; eval "$1"`, "sh", "{}"] }),
     });
     const kept = join(trial.dataDir, "kept");
     const scripts = [

@@ -67,7 +67,7 @@ const app = takeAppOrder();
 if (!app) exportTraces();
 const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new SlotOutbox(immediateWriter(socket), rows);
-const wake = () => thread.postMessage("look");
+const wake = () => thread.postMessage("poll");
 const runner = isShared
   ? new SharedRunner(outbox, rows, {
       scope: processScope,

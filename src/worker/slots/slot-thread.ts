@@ -25,9 +25,9 @@ const { shared, fd, isShared } = workerData as {
   isShared: boolean;
 };
 
-const lookMs = 10;
+const pollMs = 10;
 /** A shared slot leaves rows unsent only in bursts, so there is no next one to stay awake for. */
-const idleLooksMax = isShared ? 1 : 50;
+const idlePollsMax = isShared ? 1 : 50;
 
 const cells = new Int32Array(shared, 0, cellBytes / 4);
 const rows = new RowWatch(shared);
@@ -36,7 +36,7 @@ const reader = new SlotFrameReader();
 const peaks = new PeakSampler(cells);
 
 let timer: NodeJS.Timeout | undefined;
-let idleLooks = 0;
+let idlePolls = 0;
 let seenSeq = 0;
 let seenAt = 0;
 let firstSeenAt = 0;
@@ -52,8 +52,8 @@ socket.on("data", (chunk: Buffer) => {
 parentPort?.on("message", () => {
   // The thread may have noticed the work just before it fell asleep, and still be polling.
   clearTimeout(timer);
-  idleLooks = 0;
-  look();
+  idlePolls = 0;
+  poll();
 });
 
 function withdraw({ seq }: SlotWithdraw): void {
@@ -61,13 +61,13 @@ function withdraw({ seq }: SlotWithdraw): void {
   send({ kind: "dropped", seqs: Array.from({ length: count }, (_, i) => seq - count + 1 + i) });
 }
 
-function look(): void {
-  idleLooks = hasWork() ? 0 : idleLooks + 1;
-  if (idleLooks > idleLooksMax && fallAsleep()) return;
-  lookAtAttempt(Atomics.load(cells, cell.seq));
+function poll(): void {
+  idlePolls = hasWork() ? 0 : idlePolls + 1;
+  if (idlePolls > idlePollsMax && fallAsleep()) return;
+  checkAttempt(Atomics.load(cells, cell.seq));
   const bytes = rows.stuck();
   if (bytes) send({ kind: "rows", bytes });
-  timer = setTimeout(look, lookMs);
+  timer = setTimeout(poll, pollMs);
 }
 
 function hasWork(): boolean {
@@ -82,7 +82,7 @@ function fallAsleep(): boolean {
   return false;
 }
 
-function lookAtAttempt(seq: number): void {
+function checkAttempt(seq: number): void {
   const now = performance.now();
   if (seq !== seenSeq) {
     seenSeq = seq;
@@ -101,8 +101,8 @@ function lookAtAttempt(seq: number): void {
 }
 
 function measure(seq: number, ageMs: number): void {
-  peaks.look(seq, ageMs);
-  if (!isShared && (cpu ??= new CpuWatch()).look(ageMs, readOwnCpu))
+  peaks.poll(seq, ageMs);
+  if (!isShared && (cpu ??= new CpuWatch()).poll(ageMs, readOwnCpu))
     send({ kind: "computing", seq });
 }
 

@@ -34,11 +34,11 @@ function fold(journal: string, next = (state: State) => state) {
   return { state, effects };
 }
 
-/** Returns what `look` sees after each batch. */
-function afterEachBatch<T>(journal: string, look: (state: State) => T): T[] {
+/** Returns what `select` sees after each batch. */
+function afterEachBatch<T>(journal: string, select: (state: State) => T): T[] {
   const seen: T[] = [];
   fold(journal, (state) => {
-    seen.push(look(state));
+    seen.push(select(state));
     return state;
   });
   return seen;

@@ -135,10 +135,10 @@ test("the files of a scratch job have one copy, and can be fetched and freed", a
 const build = `cd $SKEIN_OUT; umask 022; mkdir empty; mkdir -m 700 keys; ln -s lib.so.1 lib.so; ln -s keys k
   echo 1 > Makefile; echo 2 > makefile; echo 3 > lib.so.1; echo 4 > keys/id; echo "echo ran" > tool
   chmod 750 tool; chmod 600 keys/id; touch -t 200101010000 tool; ln -s /etc/passwd away; mkfifo pipe`;
-const look = `stat -c "%a %n" tool keys keys/id empty; cat Makefile makefile lib.so k/id
+const survey = `stat -c "%a %n" tool keys keys/id empty; cat Makefile makefile lib.so k/id
   if [ tool -ot Makefile ]; then echo older; fi`;
 const built = "750 tool\n700 keys\n600 keys/id\n755 empty\n1\n2\n3\n4\nolder\n";
-const lookIn = (cwd: string) => execFileSync("sh", ["-c", look], { cwd, encoding: "utf8" });
+const surveyIn = (cwd: string) => execFileSync("sh", ["-c", survey], { cwd, encoding: "utf8" });
 const shell = (name: string, script: string) =>
   defineCommand({ name, argv: ["sh", "-ec", script] });
 
@@ -147,7 +147,7 @@ test("--out brings modes, links, empty folders and names home, and names what it
   for (const folder of ["one", "one", "gang"]) {
     const gang = folder === "gang" ? "--gang 2 --needs cpu=0.1" : "";
     const { code, stderr } = await attempt(`run ${gang} --out ${at(folder)} -- sh -ec '${build}'`);
-    expect([code, lookIn(at(gang ? "gang/1" : folder))]).toEqual([0, built]);
+    expect([code, surveyIn(at(gang ? "gang/1" : folder))]).toEqual([0, built]);
     expect(stderr).toMatch(/away" was skipped, because it is a link to "\/etc\/passwd"/);
     expect(stderr).toMatch(/pipe" was skipped/);
   }
@@ -161,11 +161,11 @@ test("the same outputs reach skein data get, a program, and the next command", a
   await skein(`data get ${first.id} ${at("got")}`);
   const notes: string[] = [];
   await sdk.saveOutputs(result, at("saved"), { onNote: (text) => notes.push(text) });
-  expect([lookIn(at("got")), lookIn(at("saved")), notes.length]).toEqual([built, built, 2]);
+  expect([surveyIn(at("got")), surveyIn(at("saved")), notes.length]).toEqual([built, built, 2]);
   // The files of an input are read-only.
   const readOnly = built.replace("750", "550").replace("600", "400");
   for (const input of [first.output, result])
-    expect((await sdk.run(shell("look", look), input)).stdout).toBe(readOnly);
+    expect((await sdk.run(shell("look", survey), input)).stdout).toBe(readOnly);
   expect((await sdk.run(shell("run", "{}"), result.outputs["tool"])).stdout).toBe("ran\n");
 });
 

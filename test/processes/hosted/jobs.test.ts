@@ -243,18 +243,18 @@ describe("a hosted worker", () => {
     const tenant = new AsyncLocalStorage<string>();
     const { worker, jobs } = watched(await stage.newApp());
     const inherited = new Set<string | undefined>();
-    const look = () => void inherited.add(tenant.getStore());
+    const observe = () => void inherited.add(tenant.getStore());
     const enters = defineTask({
       name: "enters",
       setup: () => tenant.enterWith("setup"),
       run: async (_: unknown, { log }) => {
-        look();
+        observe();
         tenant.enterWith("job");
         await setImmediate();
         log.info("entered");
       },
     });
-    await tenant.run("request", () => worker.handle(enters).on("succeeded", look).start());
+    await tenant.run("request", () => worker.handle(enters).on("succeeded", observe).start());
     await Promise.all(Array.from({ length: 50 }, () => run(jobs, "enters")));
     tenant.disable();
     expect([...inherited]).toEqual([undefined]);

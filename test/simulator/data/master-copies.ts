@@ -8,7 +8,7 @@ import type { MasterLife } from "../master-life.ts";
 import type { SimData } from "../world.ts";
 import type { MasterMachine } from "./master-machine.ts";
 
-const lookMs = 100;
+const pollMs = 100;
 
 export class MasterCopies {
   readonly machine: MasterMachine;
@@ -36,11 +36,11 @@ export class MasterCopies {
     const until = clock.now() + limits.payloadSpreadMs;
     // No promise settles during a run, so the result is polled.
     this.spread.spread([hash]).catch(() => {});
-    const look = () => {
+    const poll = () => {
       if (this.spread.areSpread([hash]) || clock.now() >= until) done();
-      else clock.after(lookMs, look);
+      else clock.after(pollMs, poll);
     };
-    look();
+    poll();
   }
 
   /** Copies a blob from any other master that can be reached. */

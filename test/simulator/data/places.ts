@@ -20,7 +20,7 @@ const times = scalingTimes(
   "poolLostMs=2000,poolIdleMs=8000,poolShrinkMs=4000,poolLeaseMs=1000,poolWaitMs=1000",
 );
 /** The operator believes a status that has stayed the same for this many looks, a second apart. */
-const steadyLooks = 8;
+const steadyPolls = 8;
 
 export class SimPlaces {
   readonly counts = {
@@ -174,8 +174,8 @@ export class SimPlaces {
       this.#steady = [];
       return;
     }
-    this.#steady = [...this.#steady.slice(1 - steadyLooks), new Set(this.#used(2))];
-    if (this.#steady.length < steadyLooks) return;
+    this.#steady = [...this.#steady.slice(1 - steadyPolls), new Set(this.#used(2))];
+    if (this.#steady.length < steadyPolls) return;
     this.#isReplacing = false;
     for (const hash of this.#used(2)) {
       if (!this.#steady.every((used) => used.has(hash))) continue;

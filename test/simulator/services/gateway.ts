@@ -87,13 +87,13 @@ export class SimGateway {
     const until = clock.now() + limits.gatewayDrainMs;
     this.state = "stopping";
     this.#hurry();
-    const look = () => {
-      if (this.calls.size > 0 && clock.now() < until) return void clock.after(200, look);
+    const observe = () => {
+      if (this.calls.size > 0 && clock.now() < until) return void clock.after(200, observe);
       this.state = "gone";
       this.#heartbeat(0, () => {});
       this.kill();
     };
-    clock.after(0, look);
+    clock.after(0, observe);
   }
 
   // ── heartbeats ──────────────────────────────────────────────────────────────────────────────

@@ -41,7 +41,7 @@ function watched({ checker }: SimServices, loop: Loop): ServicesPorts["loop"] {
     get durableIndex() {
       return loop.durableIndex;
     },
-    peek: (look) => loop.peek(look),
+    peek: (observe) => loop.peek(observe),
     request(request, bytes, done) {
       for (const { job, task, attempt } of request.kind === "replicasIdle"
         ? request.replicas

@@ -37,16 +37,16 @@ export function ActionButton(
   props: Action & {
     /** The accessible name. It begins with the visible text, and tells the buttons of a list apart. */
     readonly label?: string;
-    readonly look?: "small" | "regular" | "primary" | undefined;
+    readonly appearance?: "small" | "regular" | "primary" | undefined;
     readonly children: ReactNode;
   },
 ) {
-  const { title, form, label, look = "small", children } = props;
+  const { title, form, label, appearance = "small", children } = props;
   const show = useContext(ActionContext);
   return (
     <button
       type="button"
-      className={`action ${look}`}
+      className={`action ${appearance}`}
       aria-haspopup="dialog"
       aria-label={label}
       onClick={() => show({ title, form })}

@@ -20,7 +20,7 @@ export function failureOf({ error, isBusy }: Pick<Sending<unknown>, "error" | "i
 export function ChangeButton(props: {
   readonly send: Send;
   readonly label?: string;
-  readonly look?: "primary";
+  readonly appearance?: "primary";
   readonly children: ReactNode;
 }) {
   const sending = useSending();
@@ -35,7 +35,7 @@ export function ChangeButton(props: {
       )}
       <button
         type="button"
-        className={props.look}
+        className={props.appearance}
         aria-label={props.label}
         aria-disabled={sending.isBusy}
         onClick={({ detail }) => detail > 1 || sending.send(props.send)}

@@ -95,7 +95,7 @@ function RefusedInput(
     onBack();
   };
   const next = (
-    <ChangeButton look="primary" send={correct}>
+    <ChangeButton appearance="primary" send={correct}>
       {isOwnId ? "Correct the input" : "Delete the job and correct the input"}
     </ChangeButton>
   );

@@ -28,7 +28,7 @@ const title = "Enqueue a job";
 export function EnqueueTask({ task }: { readonly task?: string }) {
   if (!useAccess().maySubmit || isMounted) return null;
   return task === undefined ? (
-    <ActionButton title={title} look="regular" form={<AnyTaskForm />}>
+    <ActionButton title={title} appearance="regular" form={<AnyTaskForm />}>
       Enqueue
     </ActionButton>
   ) : (
@@ -44,7 +44,7 @@ export function EnqueueAgain({ job }: { readonly job: JobView }) {
   if (!maySubmit || isMounted) return null;
   if (job.app === undefined || job.tasks !== 1 || job.undoOf) return null;
   return (
-    <ActionButton title={title} look="regular" form={<SameInputForm job={job} />}>
+    <ActionButton title={title} appearance="regular" form={<SameInputForm job={job} />}>
       Enqueue again
     </ActionButton>
   );

@@ -27,7 +27,7 @@ export function RetryButton(props: {
     });
   return (
     <>
-      <ChangeButton look="primary" send={send}>
+      <ChangeButton appearance="primary" send={send}>
         {children}
       </ChangeButton>
       <Dialog title={title} open={risk !== undefined} onClose={close}>

@@ -58,7 +58,7 @@ function StepsOfTask({ job, task }: { readonly job: JobView; readonly task: numb
   return (
     <ActionButton
       title={titleOf(job)}
-      look="regular"
+      appearance="regular"
       form={<RetryForm job={job} steps={steps} first={first.name} />}
     >
       Retry from a step

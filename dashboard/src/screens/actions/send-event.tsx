@@ -24,13 +24,13 @@ interface Target {
   readonly name: string;
 }
 
-export function SendEvent({ look, ...target }: Target & { readonly look?: "primary" }) {
+export function SendEvent({ appearance, ...target }: Target & { readonly appearance?: "primary" }) {
   const { maySubmit, mayOperate, mayChange } = useAccess();
   // An operator may change any job, so a list of jobs costs an operator no request.
   const job = useJobForAction(target.job, maySubmit && !mayOperate);
   if (job ? !mayChange(job) || job.ended !== null : !mayOperate) return null;
   return (
-    <ActionButton title="Send an event" look={look} form={<EventForm {...target} />}>
+    <ActionButton title="Send an event" appearance={appearance} form={<EventForm {...target} />}>
       Send <Name text={`“${target.name}”`} />
     </ActionButton>
   );

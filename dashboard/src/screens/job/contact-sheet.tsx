@@ -126,13 +126,13 @@ function Picture({ job, task }: TaskRef) {
     },
     [image],
   );
-  if (isDamaged) return <State state="damaged" look={warning} />;
+  if (isDamaged) return <State state="damaged" appearance={warning} />;
   if (image) return <img ref={show} alt="Result of task" onError={() => setDamaged(true)} />;
   if (!error) return image === null ? <State state="no image" /> : <span className="dim">…</span>;
   const mark = error instanceof SkeinError ? marks[error.code] : undefined;
   return (
     <span title={messageOf(error)}>
-      <State state={mark ?? "unavailable"} look={warning} />
+      <State state={mark ?? "unavailable"} appearance={warning} />
     </span>
   );
 }

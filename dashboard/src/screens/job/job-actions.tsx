@@ -53,7 +53,7 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   return (
     <span className="actions">
       {waitsForTime(job, now) ? (
-        <ChangeButton look="primary" send={runNow}>
+        <ChangeButton appearance="primary" send={runNow}>
           Run now
         </ChangeButton>
       ) : null}

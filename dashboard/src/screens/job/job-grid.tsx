@@ -9,7 +9,7 @@ import { pictureStates } from "../../../../src/protocol/chart-states.ts";
 import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
-import { lookOf } from "../../ui/states.tsx";
+import { appearanceOf } from "../../ui/states.tsx";
 import { stateWord, waitingWord } from "../../../../src/display/shown-states.ts";
 
 type States = TaskGrid["states"];
@@ -102,12 +102,12 @@ const legendOrder = [
 /** Such tasks have the color that they have in the job's bar. */
 const needsPerson = (state: string): boolean => state === "held" || state === "parked";
 const swatchOf = (state: string): string =>
-  needsPerson(state) || state === "assigned" ? `seg-${state}` : `bg-${lookOf(state).tone}`;
+  needsPerson(state) || state === "assigned" ? `seg-${state}` : `bg-${appearanceOf(state).tone}`;
 
 function colourOf(state: string): string {
   // It only waits for a slot, and must not be counted as running.
   if (state === "assigned") return themeColour("fill-assigned");
-  return themeColour(needsPerson(state) ? "tone-warn" : `fill-${lookOf(state).tone}`);
+  return themeColour(needsPerson(state) ? "tone-warn" : `fill-${appearanceOf(state).tone}`);
 }
 
 /** The largest cell size that keeps the grid about 480 pixels high. */
@@ -143,7 +143,7 @@ function drawSigns({ context }: Canvas, states: States, size: number, across: nu
     const [x, y] = [(at % across) * size, Math.floor(at / across) * size];
     const state = states[at] ?? "";
     if (needsPerson(state))
-      context.fillText(lookOf(state).sign, x + (size - 1) / 2, y + size * 0.78);
+      context.fillText(appearanceOf(state).sign, x + (size - 1) / 2, y + size * 0.78);
     if (state !== "failed") continue;
     const [low, high] = [size * 0.28, size * 0.62];
     context.moveTo(x + low, y + low);

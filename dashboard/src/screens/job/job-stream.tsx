@@ -11,7 +11,7 @@ import { client } from "../../api/client.ts";
 import { useTaskStream } from "../../api/queries.ts";
 import { useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, LoadError } from "../../ui/parts.tsx";
-import { lookOf } from "../../ui/states.tsx";
+import { appearanceOf } from "../../ui/states.tsx";
 import {
   axisPx,
   barAt,
@@ -75,19 +75,19 @@ const sightPx = 250;
 function useSight(element: RefObject<HTMLElement | null>): Range {
   const [sight, setSight] = useState<Range>({ from: 0, to: innerHeight });
   useEffect(() => {
-    const look = () => {
+    const update = () => {
       const above = -(element.current?.getBoundingClientRect().top ?? 0);
       const from = (Math.floor(above / sightPx) - 1) * sightPx;
       const to = (Math.ceil((above + innerHeight) / sightPx) + 1) * sightPx;
       setSight((before) => (before.from === from && before.to === to ? before : { from, to }));
     };
-    look();
+    update();
     // Capture the event, so that any scrolling ancestor counts.
-    document.addEventListener("scroll", look, { capture: true, passive: true });
-    addEventListener("resize", look);
+    document.addEventListener("scroll", update, { capture: true, passive: true });
+    addEventListener("resize", update);
     return () => {
-      document.removeEventListener("scroll", look, { capture: true });
-      removeEventListener("resize", look);
+      document.removeEventListener("scroll", update, { capture: true });
+      removeEventListener("resize", update);
     };
   }, [element]);
   return sight;
@@ -257,7 +257,7 @@ function Legend({ stream }: { readonly stream: StreamView }) {
     <ul className="legend">
       {states.map((state) => (
         <li key={state}>
-          <span className={`swatch bg-${lookOf(state).tone}`} aria-hidden="true" />{" "}
+          <span className={`swatch bg-${appearanceOf(state).tone}`} aria-hidden="true" />{" "}
           {stateWord(state)}
         </li>
       ))}

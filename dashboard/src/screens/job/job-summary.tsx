@@ -143,7 +143,7 @@ export function Reason({ job, task }: { readonly job: string; readonly task: num
         </p>
         <div className="row">
           {events.map((name) => (
-            <SendEvent key={name} job={job} task={task} name={name} look="primary" />
+            <SendEvent key={name} job={job} task={task} name={name} appearance="primary" />
           ))}
         </div>
       </>

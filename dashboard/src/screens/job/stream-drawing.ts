@@ -4,7 +4,7 @@ import type { StreamView } from "../../../../src/client/index.ts";
 import { latency } from "../../../../src/text/format.ts";
 import { pictureStates } from "../../../../src/protocol/chart-states.ts";
 import { themeColour, type Canvas } from "../../ui/canvas.ts";
-import { lookOf } from "../../ui/states.tsx";
+import { appearanceOf } from "../../ui/states.tsx";
 
 export const namesPx = 120;
 export const axisPx = 22;
@@ -20,7 +20,7 @@ export const ordered = ({ from, to }: Range): Range => ({
   to: Math.max(from, to),
 });
 
-const toneColour = (state: string): string => `fill-${lookOf(state).tone}`;
+const toneColour = (state: string): string => `fill-${appearanceOf(state).tone}`;
 
 export interface Scale {
   readonly range: Range;

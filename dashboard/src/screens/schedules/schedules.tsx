@@ -53,7 +53,8 @@ const columns: readonly Column<ScheduleView>[] = [
     cell: (schedule) => {
       const [time] = schedule.next;
       const state = scheduleState(schedule);
-      if (state === "stopped") return <State state={state} look={{ tone: "bad", sign: "■" }} />;
+      if (state === "stopped")
+        return <State state={state} appearance={{ tone: "bad", sign: "■" }} />;
       return time === undefined ? <State state={state} /> : <Until at={time} />;
     },
   },

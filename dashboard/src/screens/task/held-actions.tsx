@@ -25,7 +25,7 @@ export function HeldActions(props: {
   const title = `Cancel ${tasks.length === 1 ? "task" : "tasks"} ${numbers} of job ${shortId(job)}`;
   return (
     <span className="actions">
-      <ChangeButton look="primary" send={retry}>
+      <ChangeButton appearance="primary" send={retry}>
         Retry
       </ChangeButton>
       <ConfirmButton title={title} text="Cancel">

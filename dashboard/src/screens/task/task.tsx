@@ -20,7 +20,7 @@ import { clockTime, exactTime } from "../../ui/format.ts";
 import { GoneJob } from "../../ui/gone-job.tsx";
 import { LogView } from "../../ui/log-view.tsx";
 import { Card, Command, Copy, Fact, Loading, Name, OnlyNow, LoadError } from "../../ui/parts.tsx";
-import { lookOf, shownState, State, TaskState } from "../../ui/states.tsx";
+import { appearanceOf, shownState, State, TaskState } from "../../ui/states.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { WorkerLink } from "../../ui/worker-link.tsx";
 import { shownAttemptState } from "../../../../src/display/shown-states.ts";
@@ -287,7 +287,7 @@ function Attempts({ attempts, chosen, onChoose }: AttemptsProps) {
             </span>
             <span className="track" aria-hidden="true">
               <span
-                className={`bg-${lookOf(one.state).tone}`}
+                className={`bg-${appearanceOf(one.state).tone}`}
                 style={{
                   left: `${left}%`,
                   width: `${Math.max(0.6, ((end - start) / long) * 100)}%`,

@@ -6,7 +6,7 @@ import { countPermits } from "../../../../src/protocol/apps/permits.ts";
 import { tasksRunning } from "../../../../src/display/worker-text.ts";
 import { percent } from "../../ui/format.ts";
 import { Command, Empty } from "../../ui/parts.tsx";
-import { lookOf } from "../../ui/states.tsx";
+import { appearanceOf } from "../../ui/states.tsx";
 
 type WorkerTile = OverviewView["workers"]["items"][number];
 
@@ -49,7 +49,7 @@ function Tile({ worker, isDense }: { readonly worker: WorkerTile; readonly isDen
   const { id, state, running } = worker;
   const { used, total } = worker.places ?? worker;
   const load = total === 0 ? 0 : Math.min(1, used / total);
-  const { tone, sign } = lookOf(state);
+  const { tone, sign } = appearanceOf(state);
   const text = `${id}: ${state}, ${percent(load)} in use, ${running} running`;
   return (
     <li>

@@ -25,7 +25,7 @@ import { defaultDataDir } from "../../../sdk/locate.ts";
 import { parseDuration } from "../../../protocol/units/sizes.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
-import { hasLastCopies, lookAt, lookMs, soon } from "../../joining/last-copies.ts";
+import { hasLastCopies, fetchWorker, pollMs, soon } from "../../joining/last-copies.ts";
 import { chooseWorkerFile, renameHint } from "../../joining/own-worker.ts";
 import { workerRuns } from "../../joining/join-target.ts";
 import { clientAt } from "../../joining/redeem.ts";
@@ -172,9 +172,9 @@ async function drain(
   cli: Cli,
 ): Promise<void> {
   const runsHere = () => workerRuns(dirname(file), name);
-  const look = () => lookAt(client, name);
+  const poll = () => fetchWorker(client, name);
   if (!(await runsHere())) {
-    if (await soon(async () => !(await look())?.connected)) return;
+    if (await soon(async () => !(await poll())?.connected)) return;
     throw new SkeinError(
       "conflict",
       `Worker ${name} is connected, but it is not running here. This directory is a copy, and both share one token.`,
@@ -183,13 +183,13 @@ async function drain(
       },
     );
   }
-  let worker = await look();
+  let worker = await poll();
   if (!worker || worker.state === "lost" || worker.state === "gone") return;
   worker = await client.drainWorker(name, { deadlineMs, exit: true, reason: "skein leave" });
-  for (; worker?.state === "draining"; worker = await look()) {
+  for (; worker?.state === "draining"; worker = await poll()) {
     const blobs = worker.copying ? ` and ${plural(worker.copying.blobs, "blob")}` : "";
     cli.progress(`draining ${name}: ${plural(worker.assigned, "task")}${blobs} left`);
-    await delay(lookMs, cli.io.signal);
+    await delay(pollMs, cli.io.signal);
   }
   cli.progress("");
   // The worker still needs its token to push its last logs.

@@ -20,7 +20,7 @@ interface DryRunOptions extends ChangeOptions {
   readonly dryRun?: boolean;
 }
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 export function defineService(service: Command, cli: Cli): void {
   described(service, "Inspect and manage the services started by `skein serve`.", [
@@ -146,7 +146,7 @@ function defineRemove(remove: Command, cli: Cli): void {
       }
       let { done } = await client.removeService(name, {
         signal,
-        waitMs: options.detach ? 0 : lookMs,
+        waitMs: options.detach ? 0 : pollMs,
       });
       while (!done && !options.detach) {
         cli.progress(`${name} no longer receives calls. Waiting for its replicas to stop`);
@@ -161,7 +161,7 @@ function defineRemove(remove: Command, cli: Cli): void {
 
 /** It only reads, because a second removal could hit a new service of the same name. */
 async function isGone(client: Client, name: string, signal: AbortSignal): Promise<boolean> {
-  await delay(lookMs / 4, signal);
+  await delay(pollMs / 4, signal);
   const { items } = await client.services({ signal });
   return !items.some((one) => one.name === name && one.state === "removing");
 }

@@ -83,10 +83,10 @@ export class Wire<Sent, Received> {
     const socket = this.#socket;
     if (socket.readyState !== WebSocket.OPEN) return done(false);
     const number = ++this.#pings;
-    let lastLook: NodeJS.Immediate | undefined;
+    let finalCheck: NodeJS.Immediate | undefined;
     const end = (answered: boolean) => {
       cancel();
-      clearImmediate(lastLook);
+      clearImmediate(finalCheck);
       socket.off("pong", onPong).off("close", giveUp);
       done(answered);
     };
@@ -95,7 +95,7 @@ export class Wire<Sent, Received> {
       if (Number(data.toString()) >= number) end(true);
     };
     // If this process was stalled, the pong may be waiting. It is read before the immediate runs.
-    const cancel = this.#clock.after(withinMs, () => (lastLook = setImmediate(giveUp)));
+    const cancel = this.#clock.after(withinMs, () => (finalCheck = setImmediate(giveUp)));
     // Any number of clones may be waiting for this one answer.
     socket.setMaxListeners(0).on("pong", onPong).on("close", giveUp).ping(String(number));
   }

@@ -53,7 +53,7 @@ describe("the grid of a job", () => {
     expect(after.map((state) => state === "failed")).toEqual([0, 0, 1, 0, 0, 0].map(Boolean));
   });
 
-  test("shows of several tasks in a cell the one that needs a look most", async () => {
+  test("shows of several tasks in a cell the one that needs attention most", async () => {
     const { job } = await sixTasks();
     const { json } = await world.get(`/v1/jobs/${job}/grid?cells=2`);
     const { perCell, states } = gridSchema.parse(json);
@@ -170,8 +170,8 @@ describe("the overview", () => {
   });
 
   test("is made once for all who look at the same moment", async () => {
-    const looks = await Promise.all(Array.from({ length: 20 }, () => world.get("/v1/overview")));
-    expect(new Set(looks.map(({ text }) => text)).size).toBe(1);
+    const polls = await Promise.all(Array.from({ length: 20 }, () => world.get("/v1/overview")));
+    expect(new Set(polls.map(({ text }) => text)).size).toBe(1);
   });
 
   test("counts a worker that was lost until it is forgotten", async () => {

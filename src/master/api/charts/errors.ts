@@ -7,7 +7,7 @@ import { checkArchived, findJob } from "../jobs/lookup.ts";
 import { readLabel } from "../tasks/input-preview.ts";
 
 /** The most attempts that one request scans. They take the archive's thread tens of milliseconds. */
-const lookMax = 50_000;
+const scanMax = 50_000;
 
 export async function handleErrors(
   context: ApiContext,
@@ -16,7 +16,7 @@ export async function handleErrors(
   const job = await findJob(context, call.params.job);
   await checkArchived(context, job);
   const { groups, looked, complete } = await context.searches.run(() =>
-    context.master.archive.errors(job, lookMax),
+    context.master.archive.errors(job, scanMax),
   );
   const labelled = groups.map(async ({ first, ...group }) => {
     const { task, attempt, worker, at } = first;

@@ -17,7 +17,7 @@ import { notLeading } from "../http/not-leading.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { shownAlerts } from "../../health/alerts/health-checks.ts";
 
-const lookMs = 20;
+const pollMs = 20;
 
 export async function handleBeginDrill(
   { master, watch }: ApiContext,
@@ -75,11 +75,11 @@ async function successorOf(master: Master): Promise<string> {
     );
   }
   // A standby reports its progress only a few times a second, and needs a moment to dial a new leader.
-  for (let waited = 0; !isAlone && waited < limits.suspectAfterMs; waited += lookMs) {
+  for (let waited = 0; !isAlone && waited < limits.suspectAfterMs; waited += pollMs) {
     if (!master.loop.leads) throw notLeading(master);
     const standby = master.peers.live().find((one) => one.applied >= index && canTakeOver(one));
     if (standby) return standby.id;
-    await delay(lookMs);
+    await delay(pollMs);
   }
   throw new SkeinError(
     "conflict",

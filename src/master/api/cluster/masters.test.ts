@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
-import { lookMs } from "../../deciding/loop/read-gate.ts";
+import { pollMs } from "../../deciding/loop/read-gate.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 
@@ -177,14 +177,14 @@ describe("a read", () => {
   test("waits until the batch that it asks for is applied", async () => {
     const next = world.master.loop.durableIndex + 1;
     const waiting = world.get(`/v1/status?atLeast=${next}`);
-    await world.clock.timerSet(lookMs);
+    await world.clock.timerSet(pollMs);
     await world.submit([2]);
-    await world.pass(lookMs);
+    await world.pass(pollMs);
     const { status, json } = await waiting;
     expect(status).toBe(200);
     expect((json["journal"] as { index: number }).index).toBeGreaterThanOrEqual(next);
     const late = world.get("/v1/status?atLeast=1000000");
-    await world.clock.timerSet(lookMs);
+    await world.clock.timerSet(pollMs);
     await world.pass(limits.atLeastMs);
     const far = await late;
     expect([far.status, far.json["code"]]).toEqual([503, "stalled"]);

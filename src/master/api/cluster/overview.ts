@@ -37,7 +37,7 @@ const workersMax = 1_000;
 const runningMax = 20;
 const failingMax = 5;
 /** The number of newest jobs that are searched for failures. */
-const jobsLooked = 10_000;
+const jobsScannedMax = 10_000;
 
 interface CachedOverview {
   readonly view: OverviewView;
@@ -175,7 +175,7 @@ function failingJobs({ jobs, nextJob }: State) {
   const found: ScannedJob[] = [];
   // No packed job has a failed task.
   for (const job of jobs.scan({ newestFirst: true, packed: [] })) {
-    if (job.number < nextJob - jobsLooked || found.length === failingMax) break;
+    if (job.number < nextJob - jobsScannedMax || found.length === failingMax) break;
     if (failedIn(job.tasks) > 0) found.push(job);
   }
   const oldest = found.findLast(({ retriedBy }) => retriedBy === undefined);

@@ -80,11 +80,11 @@ async function copyArchive(
 async function sendBlobList(context: ApiContext, reply: FastifyReply): Promise<FastifyReply> {
   const { payloads, loop } = context.master;
   await streamResponse(context, { reply, type: "text/plain" }, async (body) => {
-    let [lines, looked] = ["", 0];
+    let [lines, scanned] = ["", 0];
     for (const hash of payloads.hashes()) {
       if (loop.peek((state) => isUsedBlob(state, hash)))
         lines += `${hash} ${payloads.size(hash)}\n`;
-      if (++looked % sliceHashes > 0) continue;
+      if (++scanned % sliceHashes > 0) continue;
       await body.write(Buffer.from(lines));
       lines = "";
       await new Promise((resolve) => setImmediate(resolve));

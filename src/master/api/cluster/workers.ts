@@ -171,7 +171,7 @@ async function drain(
 
 /** Gives the leader half a second to count the blobs that a draining worker must hand over. */
 async function blobsCounted({ blobs }: Master, number: number): Promise<void> {
-  for (let looks = 0; looks < 25; looks++) {
+  for (let polls = 0; polls < 25; polls++) {
     const facts = blobs.worker(number);
     if (!facts?.serves || facts.blobs === 0 || facts.owed.blobs > 0) return;
     await delay(20);

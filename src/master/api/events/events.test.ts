@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { EventView } from "../../../protocol/views.ts";
-import { lookMs } from "../../deciding/loop/read-gate.ts";
+import { pollMs } from "../../deciding/loop/read-gate.ts";
 import { ApiWorld, settled, token } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -267,7 +267,7 @@ describe("a position that cannot be gone on from", () => {
 
   test("beyond the last batch resets it when that batch does not come", async () => {
     const opening = open("/v1/events", { "last-event-id": "9000.1" });
-    await world.clock.timerSet(lookMs);
+    await world.clock.timerSet(pollMs);
     await world.pass(limits.atLeastMs);
     const stream = await opening;
     expect(await messagesUntil(stream, "reset")).toContain("Batch 9000 is not available");

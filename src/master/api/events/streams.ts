@@ -1,5 +1,5 @@
 // Pushes events to all readers at this master (docs/reference/events.md). Any number of readers share one archive read,
-// one look at the state and one encoded buffer. Writes go out in slices so that they do not block the loop.
+// one read of the state and one encoded buffer. Writes go out in slices so that they do not block the loop.
 
 import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";

@@ -6,7 +6,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { freshLeader, journalFailure } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 
 /**
  * Refuses a change that would wait for a rebuild or an election, neither of which can end while the server refuses
@@ -24,7 +24,7 @@ export function unlessJournalFails<T>(
   read: Promise<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = onInterval(master.clock, lookMs, () => {
+    const cancel = onInterval(master.clock, pollMs, () => {
       if (!journalFailure(master)) return;
       cancel();
       reject(stalled());

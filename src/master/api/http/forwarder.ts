@@ -33,7 +33,7 @@ const portHeader = "skein-forwarded-port";
 /** The leader's port must keep room for its workers. */
 const openMax = 1_024;
 const electionMs = 5_000;
-const lookMs = 20;
+const pollMs = 20;
 /** A master that has handed over gets at least this long to finish its responses. */
 const deposedMs = 1_000;
 
@@ -102,7 +102,7 @@ export class Forwarder {
   /** Waits for an election, unless the journal is away and none can take place. */
   async #leader(): Promise<string | undefined> {
     const master = this.#master;
-    for (const until = master.clock.now() + electionMs; ; await delay(lookMs)) {
+    for (const until = master.clock.now() + electionMs; ; await delay(pollMs)) {
       const address = freshLeader(master)?.addresses[0];
       if (address !== undefined) {
         if (!master.presence || isLinked(master)) return master.nearest(address);

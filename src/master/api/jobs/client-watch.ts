@@ -7,7 +7,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import type { Master } from "../../wiring/parts.ts";
 
-const looksPerSilence = 10;
+const pollsPerSilence = 10;
 
 export interface ClientWatchOptions {
   readonly master: Pick<Master, "loop" | "log">;
@@ -63,13 +63,13 @@ export class ClientWatch {
   }
 
   #schedule(): void {
-    this.#cancelTimer = this.#o.clock.after(this.#silenceMs / looksPerSilence, () => {
-      this.#look();
+    this.#cancelTimer = this.#o.clock.after(this.#silenceMs / pollsPerSilence, () => {
+      this.#poll();
       this.#schedule();
     });
   }
 
-  #look(): void {
+  #poll(): void {
     const { loop } = this.#o.master;
     if (loop.leads) loop.read(openJobs, (open) => this.#judge(open));
     // The times from this term would be stale when this master leads again.

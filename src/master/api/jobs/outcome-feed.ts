@@ -41,7 +41,7 @@ export class OutcomeFeed {
   #wake = () => {};
   #stopped = false;
   #isDeleted = false;
-  #looked = false;
+  #hasCheckedEnd = false;
 
   constructor(options: FeedOptions) {
     this.#o = options;
@@ -58,7 +58,7 @@ export class OutcomeFeed {
       onParking: () => this.#wake(),
       onMissed: () => {
         this.#dropped = true;
-        this.#looked = false;
+        this.#hasCheckedEnd = false;
         this.#wake();
       },
     });
@@ -67,7 +67,7 @@ export class OutcomeFeed {
   /** Returns the next item, or `idle` after `stop`. */
   async next(): Promise<FeedItem> {
     while (!this.#stopped) {
-      if (!this.#looked) await this.#lookForEnd();
+      if (!this.#hasCheckedEnd) await this.#checkForEnd();
       const behind = this.#behind;
       const blocks = behind ? await this.#readOn() : this.#live();
       if (blocks.length > 0) return { kind: "blocks", blocks };
@@ -91,8 +91,8 @@ export class OutcomeFeed {
   }
 
   /** Checks whether the job ended before this feed subscribed. The hub reports any later end. */
-  async #lookForEnd(): Promise<void> {
-    this.#looked = true;
+  async #checkForEnd(): Promise<void> {
+    this.#hasCheckedEnd = true;
     const [row] = await this.#o.master.archive.job(this.#o.job);
     if (!row) throw jobIsGone();
     if (row.state === null || row.endedIndex === null) return;

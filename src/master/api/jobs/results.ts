@@ -28,7 +28,7 @@ const pageBytes = 512 * 1024;
 /** The first page is short, because a client may want only one result. */
 const firstPage = 16;
 /** The shortest interval between a follower's reads. */
-const lookMs = 20;
+const pollMs = 20;
 const newline = Buffer.from("\n");
 const nothing = Buffer.from("null");
 
@@ -77,14 +77,14 @@ class Notifier {
     this.#notified = false;
   }
 
-  /** Waits until a notification has come since `arm`, and then for `lookMs`. */
+  /** Waits until a notification has come since `arm`, and then for `pollMs`. */
   async heard(): Promise<void> {
     if (!this.#notified && !this.#stopped) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
     }
-    if (!this.#stopped) await new Promise((resolve) => setTimeout(resolve, lookMs));
+    if (!this.#stopped) await new Promise((resolve) => setTimeout(resolve, pollMs));
   }
 
   stop(): void {
@@ -146,7 +146,7 @@ class ResultLines {
     const query = { from: first, count, bytesMax: pageBytes };
     const page = await this.#context.master.archive.results(this.#job, query);
     const found = new Map(page.items.map((item) => [item.task, item]));
-    // The job may have been deleted since the last look, and its tasks must not pass for unfinished.
+    // The job may have been deleted since the last poll, and its tasks must not pass for unfinished.
     if (ended && page.missing.length > 0) await this.#view();
     for (let task = first; task < page.next; task++) {
       const item = found.get(task);

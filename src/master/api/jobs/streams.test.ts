@@ -11,7 +11,7 @@ import {
 } from "../../../protocol/outcome-block.ts";
 import { formatPosition, RecordReader } from "../../../protocol/outcome-stream.ts";
 import type { OutcomeRecord } from "../../../protocol/outcome-stream.ts";
-import { lookMs } from "../../deciding/loop/read-gate.ts";
+import { pollMs } from "../../deciding/loop/read-gate.ts";
 import { jobEvent } from "../../storage/archive/job-events.fixture.ts";
 import { ApiWorld, fullItem, settled } from "../api-world.fixture.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
@@ -89,7 +89,7 @@ describe("the stream of outcomes", () => {
     await closed;
     const produced = vi.spyOn(world.master.hub, "listen");
     while (world.master.loop.durableIndex < next) await world.submit([1]);
-    await world.pass(lookMs);
+    await world.pass(pollMs);
     await expect.poll(() => produced.mock.calls.length).toBeGreaterThan(0);
     await expect.poll(() => world.master.hub.size).toBe(0);
   });

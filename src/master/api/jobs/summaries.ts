@@ -18,7 +18,7 @@ import { splitStates, statesByKind } from "./list.ts";
 import { lackingPart } from "./lookup.ts";
 
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
-const lookMax = 10_000;
+const scanMax = 10_000;
 const queuesMax = 200;
 /** Up to this many unfinished jobs are found by the archive instead of a scan. */
 const lookUpMax = 1_000;
@@ -97,7 +97,7 @@ export async function handleJobErrors(
   const { terms, states } = ofArchive(filter.terms, filter.states);
   if (!states.includes("failed")) return { groups: [], total: 0, looked: 0, partial: null };
   const { groups, total, looked, cancelled } = await context.searches.run(() =>
-    archive.jobErrors(terms, lookMax),
+    archive.jobErrors(terms, scanMax),
   );
   const grouped = groups.reduce((sum, group) => sum + group.count, 0);
   const partial = [

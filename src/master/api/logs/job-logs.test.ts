@@ -49,7 +49,7 @@ async function pushBody(bytes: Uint8Array, masters: readonly ApiWorld[]): Promis
   }
 }
 
-async function look(query = ""): Promise<JobLogsView> {
+async function observe(query = ""): Promise<JobLogsView> {
   const { status, json } = await world.get(`/v1/jobs/${job}/logs${query}`);
   expect(status).toBe(200);
   return json as unknown as JobLogsView;
@@ -63,14 +63,14 @@ test("the log of a job that has just ended waits for output that is on its way",
   const { keptLogs } = world.master;
   const lines = keptLogs.lines.bind(keptLogs);
   vi.spyOn(keptLogs, "lines").mockImplementationOnce((ask) => lines({ ...ask, grep: "not yet" }));
-  expect(textsOf(await world.expire(againMs, look()))).toEqual(["hello"]);
+  expect(textsOf(await world.expire(againMs, observe()))).toEqual(["hello"]);
 });
 
 describe("a follower, by cursor,", () => {
-  const next = ({ cursor }: JobLogsView) => look(`?cursor=${cursor}`);
+  const next = ({ cursor }: JobLogsView) => observe(`?cursor=${cursor}`);
 
   test("has every line once, though some were printed earlier and came later", async () => {
-    const none = await look();
+    const none = await observe();
     await push("at two\n", { at: 2_000 });
     const first = await next(none);
     await push("at one and a half\n", { task: 1, at: 1_500 });
@@ -82,10 +82,10 @@ describe("a follower, by cursor,", () => {
 
   test("has every line once when it comes between two pages", async () => {
     await push("a\nb\nc\n", { at: 2_000 });
-    const first = await look("?limit=2");
+    const first = await observe("?limit=2");
     await push("late\n", { task: 1, at: 1_000 });
     await push("new\n", { task: 2, at: 3_000 });
-    const second = await look(`?limit=2&cursor=${first.nextCursor}`);
+    const second = await observe(`?limit=2&cursor=${first.nextCursor}`);
     expect([first, second].map(textsOf)).toEqual([["a", "b"], ["c"]]);
     expect(second.nextCursor).toBeNull();
     expect(textsOf(await next(second))).toEqual(["late", "new"]);
@@ -93,7 +93,7 @@ describe("a follower, by cursor,", () => {
 
   test("has a line when it has an end, and the whole of it", async () => {
     await push("first\nhalf a", { at: 1_000 });
-    const first = await look();
+    const first = await observe();
     await push(" line\nthe rest", { from: 17, at: 2_000, flags: pieceFlags.midStdout });
     const second = await next(first);
     const ends = pieceFlags.midStdout | pieceFlags.ends;
@@ -118,7 +118,7 @@ describe("a follower, by cursor,", () => {
     world.others.addresses = ["http://127.0.0.1:1"];
     await push("here\n");
     await push("there only\n", { task: 1 }, [other]);
-    const first = await look();
+    const first = await observe();
     world.others.addresses = addresses ?? [];
     const second = await next(first);
     expect(textsOf(first)).toEqual(["here"]);
@@ -127,14 +127,14 @@ describe("a follower, by cursor,", () => {
 
   test("has a line once that comes to a second master later", async () => {
     const ends = pieceFlags.midStdout | pieceFlags.ends;
-    const pages = [await look()];
+    const pages = [await observe()];
     for (const master of [world, other]) {
       await push("a\nb", {}, [master]);
-      pages.push(await next(pages.at(-1) ?? (await look())));
+      pages.push(await next(pages.at(-1) ?? (await observe())));
     }
     for (const master of [other, world]) {
       await push("", { from: 8, flags: ends }, [master]);
-      pages.push(await next(pages.at(-1) ?? (await look())));
+      pages.push(await next(pages.at(-1) ?? (await observe())));
     }
     expect(pages.map(textsOf)).toEqual([[], ["a"], [], ["b"], []]);
   });
@@ -146,7 +146,7 @@ test("a line that two masters have in pieces cut otherwise is there once", async
   const both = Buffer.concat([stdout("a\n"), stdout("b\n")]);
   const body = { job, task: 0, attempt: 1, from: 0, at: 1_000, flags: pieceFlags.again };
   await pushBody(encodePiece({ ...body, bytes: both }, crc32), [world, other]);
-  expect(textsOf(await look())).toEqual(["a", "b"]);
+  expect(textsOf(await observe())).toEqual(["a", "b"]);
 });
 
 describe("a piece in which a bit has changed", () => {
@@ -165,7 +165,7 @@ describe("a piece in which a bit has changed", () => {
     rotten(world);
     await push("b\n", { from: 7 }, [other]);
     await push("c\n", { from: 14 });
-    const found = await look();
+    const found = await observe();
     expect(textsOf(found)).toEqual(["a", "b", "c"]);
     expect(found.partial).toBeUndefined();
   });
@@ -175,7 +175,7 @@ describe("a piece in which a bit has changed", () => {
     rotten(world);
     rotten(other);
     await push("c\n", { from: 14 });
-    const found = await look();
+    const found = await observe();
     expect(textsOf(found)).toEqual(["a", "c"]);
     expect(found.partial).toBe(
       "7 bytes of task 0, attempt 1, at offset 7 are corrupt, and no reachable master has an intact copy",

@@ -8,7 +8,7 @@ import { decodeCursor, encodeCursor, startOfLog } from "./job-logs-cursor.ts";
 import { pushPauseMs } from "./push-logs.ts";
 
 /** A request searches for at most this long, then returns a cursor. */
-const lookMs = 2_000;
+const pollMs = 2_000;
 /** Output reaches a master within this time, plus the workers' pause between pushes. */
 const lateMs = 2_000;
 /** The most missing parts that are named. The rest are counted. */
@@ -65,7 +65,7 @@ async function readPage(
   const missing = new Set<string>(unread === undefined ? [] : [unread]);
   let at = cursor === undefined ? startOfLog : decodeCursor(cursor, of);
   let more = true;
-  const until = clock.now() + lookMs;
+  const until = clock.now() + pollMs;
   while (more && items.size < limit) {
     const ask = { job, ...at, since, grep, stream, limit: limit - items.size };
     const page = await master.keptLogs.lines(ask);

@@ -75,12 +75,12 @@ export class StreamSender implements Disposable {
     let found = this.#known?.attempts.find(({ attempt }) => attempt >= number);
     while (!found && !this.#known?.end) {
       if (this.#known) await this.#watch.changed();
-      found = (await this.#look()).find(({ attempt }) => attempt >= number);
+      found = (await this.#poll()).find(({ attempt }) => attempt >= number);
     }
     return found;
   }
 
-  async #look(): Promise<readonly StreamedAttempt[]> {
+  async #poll(): Promise<readonly StreamedAttempt[]> {
     this.#known = await attemptsOfTask(this.#context, this.#job, this.#at.task);
     return this.#known.attempts;
   }
@@ -129,7 +129,7 @@ export class StreamSender implements Disposable {
     let ran = first;
     for (let ms = pollMs.first; !(await values.read(ran)); ms = Math.min(pollMs.max, 2 * ms)) {
       await this.#watch.changed(ms);
-      ran = (await this.#look()).find(({ attempt }) => attempt === first.attempt) ?? ran;
+      ran = (await this.#poll()).find(({ attempt }) => attempt === first.attempt) ?? ran;
     }
     if (resetsAll()) await this.#resetSilent(steps, first.attempt);
     // The code outside steps has no record that would show that it has run again.

@@ -26,7 +26,7 @@ export async function waitUntilDone<Seen extends { readonly done: boolean }>(
   response.on("close", end);
   try {
     for (;;) {
-      // Listening begins before the look, so that a change during it is not missed.
+      // Listening begins before the read, so that a change during it is not missed.
       const changed = new Promise<void>((resolve) => (wait.wake = resolve));
       const seen = await see();
       if (seen.done || wait.isOver || !master.services.term) return seen;

@@ -23,8 +23,8 @@ interface Target {
   readonly attempt: AttemptName;
 }
 
-const lookMs = 100;
-const looksMax = 100;
+const pollMs = 100;
+const pollsMax = 100;
 
 export async function handleAbandonTask(
   context: ApiContext,
@@ -60,14 +60,14 @@ function targetIn({ master }: ApiContext, state: State, job: Job, task: number) 
 /** The order is repeated until the attempt's end is durable, because it is lost with the worker's connection. */
 async function abandon({ master, clock }: ApiContext, target: Target): Promise<void> {
   const { name, worker: number, attempt } = target;
-  for (let looks = 0; looks < looksMax; looks++) {
+  for (let polls = 0; polls < pollsMax; polls++) {
     const order = await readState(master, (state) => {
       const worker = state.workers.get(number);
       return worker && jobRunningOn(state, worker, attempt) && abandonOrder(state, [attempt]);
     });
     if (!order) return;
     master.sessions.sendTo(number, order);
-    await new Promise<void>((resolve) => clock.after(lookMs, resolve));
+    await new Promise<void>((resolve) => clock.after(pollMs, resolve));
   }
   const message = `The worker of task ${name} has not confirmed that the attempt is abandoned.`;
   throw new SkeinError("stalled", message, { hint: "Try again, or restart its application." });

@@ -31,7 +31,7 @@ export interface MatchCount {
   /** False if the scan hit its limit, in which case `total` is a lower bound. */
   readonly isAll: boolean;
   /** The number of tasks scanned. */
-  readonly looked: number;
+  readonly scanned: number;
 }
 
 /** Whether all tasks in a state match, none do, or each one must be checked. */
@@ -156,19 +156,19 @@ export class TaskFilter {
     let total = 0;
     for (const byte of this.#statesThat("all")) total += counts[byte] ?? 0;
     const search = new StateSearch(job.tasks, this.#statesThat("some"));
-    let looked = 0;
+    let scanned = 0;
     for (let task = search.next(0); task < count; task = search.next(task + 1)) {
-      if (looked === most) return { total, isAll: false, looked };
-      looked++;
+      if (scanned === most) return { total, isAll: false, scanned };
+      scanned++;
       if (this.fits(job, task)) total++;
     }
-    return { total, isAll: true, looked };
+    return { total, isAll: true, scanned };
   }
 }
 
 /** Returns the `partial` note for a total that is a lower bound. */
-export function countedPart(looked: number): string {
-  return `The total may be higher: ${count(looked)} tasks were scanned.`;
+export function countedPart(scanned: number): string {
+  return `The total may be higher: ${count(scanned)} tasks were scanned.`;
 }
 
 export function isByWorker(terms: readonly Term[]): boolean {
@@ -206,12 +206,12 @@ export function liveTasks(
   const search = filter.search(job);
   const items: TaskView[] = [];
   let task = search.next(from);
-  for (let looked = 0; task < count && items.length < limit && looked < liveScanMax; looked++) {
+  for (let scanned = 0; task < count && items.length < limit && scanned < liveScanMax; scanned++) {
     if (filter.fits(job, task)) items.push(sight.view(state, job, task));
     task = search.next(task + 1);
   }
-  const { total, isAll, looked } = filter.count(job);
+  const { total, isAll, scanned } = filter.count(job);
   const complete = task >= count || (from === 0 && isAll && items.length === total);
-  const partial = isAll ? undefined : countedPart(looked);
+  const partial = isAll ? undefined : countedPart(scanned);
   return { items, next: complete ? undefined : task, total, partial };
 }

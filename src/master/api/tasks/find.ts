@@ -59,7 +59,7 @@ export function foundPage(sight: TaskSight, state: State, listing: Listing): Lis
   for (const job of jobs({ packed: [] })) {
     const counted = filter.count(job, left);
     total += counted.total;
-    left -= counted.looked;
+    left -= counted.scanned;
     if (counted.isAll) continue;
     said.push(countedPart(liveScanMax - left));
     break;
@@ -105,12 +105,12 @@ function itemsIn(
 ): Pick<ListPage<TaskView>, "items" | "nextCursor"> {
   const [fromJob = Infinity, fromTask = 0] = position?.split(".").map(Number) ?? [];
   const items: TaskView[] = [];
-  let looked = 0;
+  let scanned = 0;
   for (const job of jobs) {
     const search = filter.search(job);
     let task = search.next(job.number === fromJob ? fromTask : 0);
     for (; task < job.tasks.count; task = search.next(task + 1)) {
-      if (++looked > liveScanMax) return { items, nextCursor: next(`${job.number}.${task}`) };
+      if (++scanned > liveScanMax) return { items, nextCursor: next(`${job.number}.${task}`) };
       if (!filter.fits(job, task)) continue;
       if (items.length === limit) return { items, nextCursor: next(`${job.number}.${task}`) };
       items.push(sight.view(state, wholeJob(job), task));

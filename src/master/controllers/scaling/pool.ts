@@ -81,8 +81,11 @@ export class Pool {
     );
   }
 
-  hear(heartbeat: PoolHeartbeat, look: PoolContext): { orders: PoolOrders; requests: Request[] } {
-    const { state, time, actor } = look;
+  hear(
+    heartbeat: PoolHeartbeat,
+    context: PoolContext,
+  ): { orders: PoolOrders; requests: Request[] } {
+    const { state, time, actor } = context;
     this.heartbeat = heartbeat;
     const members = this.members(state, time);
     for (const member of members) this.#learn(member);
@@ -93,12 +96,12 @@ export class Pool {
       members.find((one) => one.machine === machine);
     const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
     const query = { shape: this.shape, up, max: heartbeat.max, time, times: this.#times };
-    const { wanted, drain, undrain } = this.#policy.look(time, {
+    const { wanted, drain, undrain } = this.#policy.evaluate(time, {
       min: heartbeat.min,
       max: heartbeat.max,
       members,
       coming: this.coming(members).length,
-      ...(look.isStopped
+      ...(context.isStopped
         ? { work: 0, blocked: 0 }
         : demandOf(state, { ...query, isBuilding: this.#isBuilding })),
       isUsed: this.#hasReported(members),

@@ -13,7 +13,7 @@ export function poolsOf(cluster: Cluster, times: ScalingTimes, isStopped = () =>
     loop: {
       leads: true,
       time: () => cluster.time,
-      read: (look, done) => done(look(cluster.state, cluster.time)),
+      read: (select, done) => done(select(cluster.state, cluster.time)),
       request: (request, _bytes, done) => done(cluster.ask(request)),
     },
   });

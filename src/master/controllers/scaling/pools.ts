@@ -101,12 +101,12 @@ export class Pools {
   #hear(
     name: string,
     heartbeat: PoolHeartbeat,
-    look: PoolContext,
+    context: PoolContext,
   ): { answer: HeartbeatAnswer; requests?: Request[] } {
-    const { state, time } = look;
+    const { state, time } = context;
     if (state.term !== this.#term) this.#known.clear();
     this.#term = state.term;
-    const known = this.#known.get(name) ?? this.#add(name, look);
+    const known = this.#known.get(name) ?? this.#add(name, context);
     if (!known) {
       const hint = "Stop `skein autoscale` for another pool.";
       return {
@@ -125,7 +125,7 @@ export class Pools {
     }
     const isSame = before?.heartbeat.command === heartbeat.command;
     known.pool = isSame ? before : new Pool(name, heartbeat, time, this.#ports);
-    const { orders, requests } = known.pool.hear(heartbeat, look);
+    const { orders, requests } = known.pool.hear(heartbeat, context);
     return { answer: { ok: true, answer: orders }, requests };
   }
 

@@ -128,7 +128,7 @@ describe("shrinking", () => {
   });
 });
 
-test("a waiting call wakes a service before the next look, but not one that is set to 0", () => {
+test("a waiting call wakes a service before the next poll, but not one that is set to 0", () => {
   const [sleeping, stopped] = [leader(range(0, 8)), leader(range(0, 0))];
   sleeping.pass(400);
   for (const { scaler } of [sleeping, stopped]) scaler.wake("web");

@@ -40,7 +40,7 @@ interface Followed {
 export class ReplicaScaler {
   readonly #ports: ScalerPorts;
   readonly #followed = new Map<string, Followed>();
-  #cancelLook: CancelTimer | undefined;
+  #cancelPoll: CancelTimer | undefined;
 
   constructor(ports: ScalerPorts) {
     this.#ports = ports;
@@ -50,16 +50,16 @@ export class ReplicaScaler {
   changed(): void {
     const { clock, loop, times } = this.#ports;
     if (!loop.leads || loop.halted) return this.#stop();
-    if (this.#cancelLook || !loop.peek(({ services }) => [...services.values()].some(hasRange)))
+    if (this.#cancelPoll || !loop.peek(({ services }) => [...services.values()].some(hasRange)))
       return;
-    this.#cancelLook = clock.after(times.scalingLookMs, () => {
-      this.#cancelLook = undefined;
-      if (loop.leads) loop.peek((state) => this.#look(state));
+    this.#cancelPoll = clock.after(times.scalingLookMs, () => {
+      this.#cancelPoll = undefined;
+      if (loop.leads) loop.peek((state) => this.#poll(state));
       this.changed();
     });
   }
 
-  /** A call waits for this service. If it sleeps, it starts now and not at the next look. */
+  /** A call waits for this service. If it sleeps, it starts now and not at the next poll. */
   wake(name: string): void {
     const { clock, loop } = this.#ports;
     const service = loop.peek(({ services }) => services.get(name));
@@ -69,12 +69,12 @@ export class ReplicaScaler {
   }
 
   #stop(): void {
-    this.#cancelLook?.();
-    this.#cancelLook = undefined;
+    this.#cancelPoll?.();
+    this.#cancelPoll = undefined;
     this.#followed.clear();
   }
 
-  #look(state: State): void {
+  #poll(state: State): void {
     const { clock, loop } = this.#ports;
     for (const name of this.#followed.keys()) {
       const service = state.services.get(name);
@@ -86,7 +86,7 @@ export class ReplicaScaler {
       const followed = this.#follow(name);
       const facts = this.#factsOf(state, service, followed);
       if (facts)
-        this.#ask(name, followed, followed.policy.look(clock.now(), { ...facts, isPartial }));
+        this.#ask(name, followed, followed.policy.evaluate(clock.now(), { ...facts, isPartial }));
     }
   }
 
@@ -130,7 +130,7 @@ export class ReplicaScaler {
     };
   }
 
-  /** After a refusal or a lost batch the state still has the old number, so a later look asks again. */
+  /** After a refusal or a lost batch the state still has the old number, so a later poll asks again. */
   #ask(name: string, followed: Followed, scaled: Scaled | undefined): void {
     if (!scaled || followed.isAsking) return;
     followed.isAsking = true;

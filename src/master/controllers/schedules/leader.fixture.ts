@@ -75,7 +75,7 @@ export class Leader {
           return leads();
         },
         rebuilding: false,
-        peek: (look) => look(this.state),
+        peek: (select) => select(this.state),
         request: (request, _bytes, done) => {
           if (this.#waiting.push({ request, done }) === 1) clock.after(0, () => this.#turn());
         },

@@ -3,7 +3,7 @@
 //
 // - Timers follow the monotonic clock, which misses a step of the wall clock and may stand still while a laptop
 //   sleeps. So the planner never waits longer than `scheduleLookMs`.
-// - It reads all schedules only when one of them may be due. Any other look compares two numbers.
+// - It reads all schedules only when one of them may be due. Any other poll compares two numbers.
 // - It asks for a few runs at a time, so that other requests get their turns when thousands are due at midnight.
 
 import { hasSteppedBack } from "../../../core/schedules/change.ts";
@@ -41,13 +41,13 @@ export class Planner {
   /** Call this when this master is elected, and when its state has been rebuilt. */
   start(): void {
     this.#bounds.nextWall = 0;
-    this.#lookIn(0);
+    this.#pollIn(0);
   }
 
   changed(name: string): void {
     const { nextWall } = this.#bounds;
     this.#ports.loop.peek((state) => this.#include(state, state.schedules.get(name)));
-    if (this.#bounds.nextWall < nextWall) this.#lookIn(0);
+    if (this.#bounds.nextWall < nextWall) this.#pollIn(0);
   }
 
   stop(): void {
@@ -55,22 +55,22 @@ export class Planner {
     this.#due = [];
   }
 
-  #lookIn(ms: number): void {
+  #pollIn(ms: number): void {
     this.#cancel();
     const { clock, loop } = this.#ports;
-    if (loop.leads && this.#inFlight === 0) this.#cancel = clock.after(ms, () => this.#look());
+    if (loop.leads && this.#inFlight === 0) this.#cancel = clock.after(ms, () => this.#poll());
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, loop } = this.#ports;
     if (!loop.leads) return;
-    if (loop.rebuilding || this.#ports.isFull()) return this.#lookIn(limits.scheduleLookMs);
+    if (loop.rebuilding || this.#ports.isFull()) return this.#pollIn(limits.scheduleLookMs);
     const wall = Math.floor(clock.wall());
     if (this.#due.length === 0 && this.#mayBeDue(wall))
       loop.peek((state) => this.#read(state, wall));
     if (this.#due.length > 0) return loop.peek((state) => this.#fire(state));
     const { nextWall } = this.#bounds;
-    if (nextWall < Infinity) this.#lookIn(Math.min(nextWall - wall, limits.scheduleLookMs));
+    if (nextWall < Infinity) this.#pollIn(Math.min(nextWall - wall, limits.scheduleLookMs));
   }
 
   #mayBeDue(wall: number): boolean {
@@ -101,7 +101,7 @@ export class Planner {
       if (!answer.ok) wasRefused = true;
       else if (answer.outcome !== "nothing") this.totals[answer.outcome]++;
       // A schedule whose request was refused is still due, and asking again at once would not help.
-      if (--this.#inFlight === 0) this.#lookIn(wasRefused ? limits.scheduleLookMs : 0);
+      if (--this.#inFlight === 0) this.#pollIn(wasRefused ? limits.scheduleLookMs : 0);
     };
     this.#inFlight = names.length;
     for (const name of names) {

@@ -61,7 +61,7 @@ export class Leader {
         get durableIndex() {
           return cluster.state.index;
         },
-        peek: (look) => look(cluster.state),
+        peek: (select) => select(cluster.state),
         request: (request, _bytes, done) => void this.#requests.push(() => done(this.ask(request))),
       },
       headTerm: (done) => done(this.headTerm),

@@ -44,15 +44,15 @@ export class Services {
   }
 
   /**
-   * Calls `look` whenever a service or a gateway may have changed, and when the term ends. Returns a function
+   * Calls `listener` whenever a service or a gateway may have changed, and when the term ends. Returns a function
    * that unsubscribes.
    */
-  watch(look: () => void): () => void {
-    this.#watchers.add(look);
-    return () => void this.#watchers.delete(look);
+  watch(listener: () => void): () => void {
+    this.#watchers.add(listener);
+    return () => void this.#watchers.delete(listener);
   }
 
   #tell(): void {
-    for (const look of [...this.#watchers]) look();
+    for (const listener of [...this.#watchers]) listener();
   }
 }

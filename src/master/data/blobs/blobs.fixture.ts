@@ -88,10 +88,10 @@ export class World {
       log: silentLog,
       loop: {
         time: () => 1_000 + clock.now(),
-        peek: (look) => look(core.state),
+        peek: (select) => select(core.state),
         poke: () => {},
-        read: (look, done) => {
-          const read = () => done(look(core.state, core.time));
+        read: (select, done) => {
+          const read = () => done(select(core.state, core.time));
           if (this.heldReads) this.heldReads.push(read);
           else read();
         },

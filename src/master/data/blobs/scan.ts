@@ -153,7 +153,7 @@ export class Scan {
     this.#slice(this.#walk);
   }
 
-  /** Yields "" for a payload that needs no look, so that a slice ends in time. */
+  /** Yields "" for a payload that need not be checked, so that a slice ends in time. */
   *#hashes(): Generator<string> {
     const { holders, ports } = this.#parts.locations;
     yield* holders.hashes();

@@ -63,9 +63,9 @@ test("bytes beyond the range are not passed on", async () => {
 });
 
 test("a download waits for a holder that restarts, but not for a reader that has left", async () => {
-  let looks = 0;
+  let polls = 0;
   const patient = { silenceMsMax: Infinity };
-  expect(await read(() => (looks++ < 1 ? [] : [source("a")]), patient)).toEqual({ got: bytes });
+  expect(await read(() => (polls++ < 1 ? [] : [source("a")]), patient)).toEqual({ got: bytes });
   const signal = AbortSignal.abort(new Error("left"));
   expect((await read(() => [], { ...patient, signal })).error).toBe("Error: left");
 });

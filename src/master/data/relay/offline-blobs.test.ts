@@ -30,48 +30,48 @@ async function stoppedWorker() {
     loop: { leads: true, peek: (see) => see(state) },
     blobs: { isReady: true, isNeeded, worker: () => undefined, facts: noBlobs, foundOffline() {} },
   });
-  const lookAfter = (ms: number) => {
+  const pollAfter = (ms: number) => {
     now += ms;
-    return leftovers.look();
+    return leftovers.poll();
   };
   const file = blobFile(join(dir, "blobs"), blob);
-  return { ...blob, dir, file, state, payloads, leftovers, lookAfter };
+  return { ...blob, dir, file, state, payloads, leftovers, pollAfter };
 }
 
 test("a needed leftover is linked once a restart is unlikely, and deleted when it is freed", async () => {
-  const { hash, dir, file, state, payloads, leftovers, lookAfter } = await stoppedWorker();
+  const { hash, dir, file, state, payloads, leftovers, pollAfter } = await stoppedWorker();
   state.payloads.set(hash, { uses: 1, freeSince: -1, bundle: false, copies: 2 });
-  await lookAfter(0);
+  await pollAfter(0);
   expect([leftovers.has(hash), payloads.has(hash)]).toEqual([true, false]);
-  await lookAfter(limits.repairAfterMs);
+  await pollAfter(limits.repairAfterMs);
   expect([payloads.has(hash), statSync(file).nlink]).toEqual([true, 2]);
 
   state.payloads.delete(hash);
   const running = takeFileLock(join(dir, "worker.lock"));
-  await lookAfter(60_000);
+  await pollAfter(60_000);
   if (running.taken) running.release();
   expect(existsSync(file)).toBe(true);
-  await lookAfter(60_000);
+  await pollAfter(60_000);
   expect([existsSync(file), leftovers.has(hash)]).toEqual([false, false]);
 });
 
 test("a blob that the journal never named stays while the worker's spool may still report it", async () => {
-  const { dir, file, lookAfter } = await stoppedWorker();
+  const { dir, file, pollAfter } = await stoppedWorker();
   writeFileSync(join(dir, "spool.skein"), "");
-  await lookAfter(0);
-  await lookAfter(2 * limits.uploadKeptMs);
+  await pollAfter(0);
+  await pollAfter(2 * limits.uploadKeptMs);
   expect(existsSync(file)).toBe(true);
-  await lookAfter(limits.lostWorkerMs);
+  await pollAfter(limits.lostWorkerMs);
   expect(existsSync(file)).toBe(false);
 });
 
 test("the blobs of a stopped worker of another cluster stay", async () => {
-  const { dir, file, lookAfter } = await stoppedWorker();
+  const { dir, file, pollAfter } = await stoppedWorker();
   writeFileSync(join(dir, "blobs-owner"), "another");
-  await lookAfter(0);
-  await lookAfter(2 * limits.uploadKeptMs);
+  await pollAfter(0);
+  await pollAfter(2 * limits.uploadKeptMs);
   expect(existsSync(file)).toBe(true);
   writeFileSync(join(dir, "blobs-owner"), "journal");
-  await lookAfter(60_000);
+  await pollAfter(60_000);
   expect(existsSync(file)).toBe(false);
 });

@@ -52,7 +52,7 @@ export class OfflineBlobs {
     this.#options = options;
   }
 
-  /** As of the last `look`. */
+  /** As of the last `poll`. */
   has(hash: string): boolean {
     for (const { sizes } of this.#folders.values()) if (sizes.has(hash)) return true;
     return false;
@@ -80,7 +80,7 @@ export class OfflineBlobs {
   }
 
   /** Notices which workers have stopped, and tidies their folders. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { loop, blobs, clock } = this.#options;
     const dirs = loop.leads ? await this.#dirs() : new Map<string, string>();
     for (const id of dirs.keys()) {

@@ -126,7 +126,7 @@ export class Relay {
         const { blocks, bavail, bsize } = statfsSync(this.#options.dir);
         this.#roomBytes = bavail * bsize - Math.min(blocks * bsize * reserveShare, reserveBytesMax);
         this.#askOtherMasters();
-        await this.leftovers.look();
+        await this.leftovers.poll();
       } catch (error) {
         const why = asError(error).message;
         if (why !== failure)

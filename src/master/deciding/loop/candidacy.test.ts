@@ -9,20 +9,20 @@ let place: OneBatch;
 let candidacy: Candidacy;
 let next: number;
 let ready: boolean;
-let looks: number;
+let polls: number;
 let composed: EncodedBatch[];
 let won: number[];
 let stuck: number;
 
 beforeEach(() => {
   place = new OneBatch();
-  [next, ready, looks, composed, won, stuck] = [5, true, 0, [], [], 0];
+  [next, ready, polls, composed, won, stuck] = [5, true, 0, [], [], 0];
   candidacy = new Candidacy({
     clock: place.clock,
     log: silentLog,
     append: place.append,
-    look(done) {
-      looks++;
+    poll(done) {
+      polls++;
       done();
     },
     next: () => next,
@@ -74,7 +74,7 @@ describe("a candidate", () => {
   test("appends the identical batch again while the index is empty and the answer was lost", () => {
     candidacy.campaign();
     place.answer(unknown);
-    expect([looks, place.inFlight]).toEqual([1, false]);
+    expect([polls, place.inFlight]).toEqual([1, false]);
     candidacy.go();
     expect(place.inFlight).toBe(false); // it waits its turn
     place.clock.pass(1_000);

@@ -17,7 +17,7 @@ export interface CandidacyPorts {
   readonly clock: Clock;
   readonly log: Log;
   append(expected: number, batch: EncodedBatch, done: (result: AppendResult) => void): void;
-  look(done: () => void): void;
+  poll(done: () => void): void;
   /** Index of the batch that would come next. */
   next(): number;
   /** False while this master leads, has halted, or is rebuilding its state. */
@@ -119,7 +119,7 @@ export class Candidacy {
   /** Follows the batch at the contested index. If there is none, tries again. */
   #retry(): void {
     this.#onItsWay = true;
-    this.#ports.look(() => {
+    this.#ports.poll(() => {
       const waitMs = exponentialMs(this.#tries, backoff);
       this.#ports.clock.after(waitMs, () => {
         this.#onItsWay = false;

@@ -82,7 +82,7 @@ export class Loop {
       log,
       append: (expected, batch, done) =>
         this.#append(expected, batch, (result) => (this.#halted ? undefined : done(result))),
-      look: (done) => ports.look(done),
+      poll: (done) => ports.poll(done),
       next: () => this.#state.index + 1,
       ready: () => !this.leads && !this.#halted && !this.#rebuilding,
       compose: (done) =>
@@ -204,31 +204,31 @@ export class Loop {
   }
 
   /**
-   * Reads the state and calls `done` once everything that was read is durable. `look` must not keep
+   * Reads the state and calls `done` once everything that was read is durable. `select` must not keep
    * references into the state. It is called again if a batch is lost.
    */
-  read<T>(look: (state: State, time: number) => T, done: (seen: T) => void): void {
-    if (this.hurry()) this.#ports.defer(() => this.read(look, done));
-    else this.readDecided(look, done);
+  read<T>(select: (state: State, time: number) => T, done: (seen: T) => void): void {
+    if (this.hurry()) this.#ports.defer(() => this.read(select, done));
+    else this.readDecided(select, done);
   }
 
   /** Like `read`, but leaves the delayed outcomes waiting (L12). Use it for frequent reads that they cannot affect. */
-  readDecided<T>(look: (state: State, time: number) => T, done: (seen: T) => void): void {
+  readDecided<T>(select: (state: State, time: number) => T, done: (seen: T) => void): void {
     if (this.#rebuilding) {
-      this.#afterRebuild.push(() => this.read(look, done));
+      this.#afterRebuild.push(() => this.read(select, done));
       return;
     }
-    const seen = this.peek((state) => look(state, this.time()));
+    const seen = this.peek((state) => select(state, this.time()));
     const { heldReads } = this.#turns;
     if (heldReads === undefined) done(seen);
-    else heldReads.push({ durable: () => done(seen), lost: () => this.read(look, done) });
+    else heldReads.push({ durable: () => done(seen), lost: () => this.read(select, done) });
   }
 
   /** Reads the state at once. Except while a batch is being performed, it may not be durable yet. */
-  peek<T>(look: (state: State) => T): T {
+  peek<T>(select: (state: State) => T): T {
     const { state } = this.#machine;
     try {
-      return state.jobs.read(look, state);
+      return state.jobs.read(select, state);
     } catch (error) {
       if (error instanceof SpillFailure) this.#ports.defer(() => this.#readFailed(state, error));
       throw error;
@@ -261,7 +261,7 @@ export class Loop {
     this.#candidacy.followed(loaded.state.index);
     if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();
     const held = this.#afterRebuild.splice(0);
-    for (const look of held) look();
+    for (const resume of held) resume();
     // The archive may have a gap now, so leadership.ts decides again whether to stand.
     this.#candidacy.withdraw();
     this.#turns.soon();

@@ -36,12 +36,12 @@ interface Waiting {
   readonly done: Done;
 }
 
-export const lookMs = 5;
+export const pollMs = 5;
 
 export class ReadGate {
   readonly #ports: ReadGatePorts;
   #waiting: Waiting[] = [];
-  #looking = false;
+  #isPolling = false;
   /** The reads that wait for the query in flight, and those that wait for the next one. */
   #asking: Done[] | null = null;
   #next: Done[] = [];
@@ -60,14 +60,14 @@ export class ReadGate {
   #applied(index: number, done: Done): void {
     if (index <= this.#ports.loop.durableIndex) return done();
     this.#waiting.push({ index, until: this.#ports.clock.now() + limits.atLeastMs, done });
-    this.#look();
+    this.#poll();
   }
 
-  #look(): void {
-    if (this.#looking) return;
-    this.#looking = true;
-    this.#ports.clock.after(lookMs, () => {
-      this.#looking = false;
+  #poll(): void {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    this.#ports.clock.after(pollMs, () => {
+      this.#isPolling = false;
       const { durableIndex: applied, halted } = this.#ports.loop;
       const now = this.#ports.clock.now();
       for (const one of this.#waiting.splice(0)) {
@@ -75,7 +75,7 @@ export class ReadGate {
         else if (!halted && now < one.until) this.#waiting.push(one);
         else one.done({ kind: "behind", index: one.index, applied });
       }
-      if (this.#waiting.length > 0) this.#look();
+      if (this.#waiting.length > 0) this.#poll();
     });
   }
 

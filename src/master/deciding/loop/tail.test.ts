@@ -101,7 +101,7 @@ test("a standby keeps polling until its leader says that it is idle", () => {
 test("a read that stops short of the head is followed by another", () => {
   const { journal, loop, tail } = master();
   journal.head = 3;
-  tail.look();
+  tail.poll();
   expect([loop.appliedIndex, journal.calls]).toEqual([3, 3]);
 });
 

@@ -78,7 +78,7 @@ export class JournalTail {
     const { clock, loop } = this.#ports;
     if (isIdle) this.#renewal = { index, overdueAt: clock.now() + limits.renewMs + jitterMs };
     else if (isIdle === false) this.resume();
-    if (index > loop.appliedIndex) this.look();
+    if (index > loop.appliedIndex) this.poll();
   }
 
   stop(): void {
@@ -101,7 +101,7 @@ export class JournalTail {
   }
 
   /** Calls `done` once everything now in the journal is folded in, or the read has failed. */
-  look(done: () => void = () => {}): void {
+  poll(done: () => void = () => {}): void {
     this.#again.push(done);
     this.#read();
   }
@@ -116,7 +116,7 @@ export class JournalTail {
     const renewal = this.#renewal;
     const leftMs = renewal?.index === loop.appliedIndex ? renewal.overdueAt - clock.now() : 0;
     this.#poll.within(leftMs > 0 ? leftMs : tailMs);
-    if (leftMs <= 0 && !this.#reading) this.look();
+    if (leftMs <= 0 && !this.#reading) this.poll();
   }
 
   #read(): void {

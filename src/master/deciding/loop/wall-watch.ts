@@ -37,6 +37,6 @@ export class WallWatch {
 }
 
 /** How long a leader may sleep if the next wait ends in `ms` by the wall clock. No timer notices a jump. */
-export function wallLookMs(ms: number): number {
+export function wallPollMs(ms: number): number {
   return ms <= 0 ? 500 : Math.min(ms, 5_000);
 }

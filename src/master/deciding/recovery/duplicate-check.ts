@@ -30,13 +30,13 @@ export interface DuplicateCheckOptions extends Asks {
   readonly journal: Pick<Journal, "head" | "fileId">;
   readonly loop: Pick<Loop, "appliedIndex" | "peek">;
   /** Makes the tail read the journal. */
-  readonly look: () => void;
+  readonly poll: () => void;
   /** Addresses to check in addition to those in the state. */
   readonly others: readonly string[];
 }
 
 const followMs = 5_000;
-const lookMs = 20;
+const pollMs = 20;
 const formerMs = 5_000;
 
 /** Returns the other masters that answered. @throws SkeinError `conflict`, which names the other master */
@@ -120,12 +120,12 @@ function positionInStatus({ journal, master }: Answering, loop: DuplicateCheckOp
 
 /** Whether this journal contains the position. */
 async function isOurs(position: JournalPosition, options: DuplicateCheckOptions): Promise<boolean> {
-  const { journal, loop, look } = options;
+  const { journal, loop, poll } = options;
   if ((await journal.head()).index < position.index) return false;
   const until = performance.now() + followMs;
   while (loop.appliedIndex < position.index && performance.now() < until) {
-    look();
-    await delay(lookMs);
+    poll();
+    await delay(pollMs);
   }
   return loop.peek((state: State) => containsPosition(state, position));
 }

@@ -146,12 +146,12 @@ async function* piecesOf({ body }: PeerAnswer, address: string): AsyncGenerator<
   }
 }
 
-export const lookAtMasters = "`skein master list` shows which masters are running.";
+export const masterListHint = "`skein master list` shows which masters are running.";
 
 function gone(address: string): (cause: unknown) => never {
   return (cause) => {
     if (cause instanceof SkeinError) throw cause;
     const message = `The master at ${address} is not responding: ${asError(cause).message}`;
-    throw new SkeinError("unreachable", message, { cause, hint: lookAtMasters });
+    throw new SkeinError("unreachable", message, { cause, hint: masterListHint });
   };
 }

@@ -173,20 +173,22 @@ export function aboutFailing(
   const error = isOnly ? facts?.blamed.errors[0]?.message : undefined;
   const what =
     error === undefined ? "its errors" : `its most common error, ${JSON.stringify(error)}`;
-  const look = say(`Check ${id}'s machine for the cause of ${what}.`);
+  const investigate = say(`Check ${id}'s machine for the cause of ${what}.`);
   if (state === "draining" || state === "drained") {
     return [
-      look,
+      investigate,
       say(`${id} is not accepting work. Once it is fixed:`, `skein worker uncordon ${id}`),
     ];
   }
-  if (state === "lost") return [look];
+  if (state === "lost") return [investigate];
   if (!isOngoing(finding))
-    return [say(`${look.text} The failures have stopped, so ${id} does not need to be cordoned.`)];
+    return [
+      say(`${investigate.text} The failures have stopped, so ${id} does not need to be cordoned.`),
+    ];
   const text = isUncomparable(finding)
     ? `Cordon ${id}. If the task then succeeds, ${id} was the cause.`
     : `Stop assigning tasks to ${id}.`;
-  return [say(text, `skein worker cordon ${id}`), look];
+  return [say(text, `skein worker cordon ${id}`), investigate];
 }
 
 /** The short id of the job with which a task began to fail. */

@@ -7,7 +7,7 @@ const count = 1_000;
 test.each(["WorkerLost", "JournalSlow"])(
   "%s that comes again and again is grouped without comparing all pairs, which would stall the leader",
   (kind) => {
-    let looks = 0;
+    let polls = 0;
     const findings = Array.from({ length: count }, (_, i): Finding => {
       const wall = i * 100_000;
       const times = { until: wall, began: [wall, wall], recorded: wall } as const;
@@ -16,7 +16,7 @@ test.each(["WorkerLost", "JournalSlow"])(
         about: ["a"],
         text: "",
         get since() {
-          looks++;
+          polls++;
           return wall;
         },
         ...times,
@@ -25,7 +25,7 @@ test.each(["WorkerLost", "JournalSlow"])(
       };
     });
     expect(incidentsOf(findings)).toHaveLength(count);
-    expect(looks).toBeGreaterThan(0);
-    expect(looks).toBeLessThan(50 * count);
+    expect(polls).toBeGreaterThan(0);
+    expect(polls).toBeLessThan(50 * count);
   },
 );

@@ -22,11 +22,11 @@ export interface AbsencesOptions {
   readonly excuseOf?: ((id: string) => "stopped" | "maybeStopped" | undefined) | undefined;
 }
 
-const lookMs = 10_000;
-const quickLookMs = 250;
+const pollMs = 10_000;
+const quickPollMs = 250;
 /** If each leader is replaced within a minute, the dead would crowd the living out of the lists of addresses. */
 const awayMax = 8;
-const workersPerLook = 1_000;
+const workersPerPoll = 1_000;
 
 export class AbsentMasters {
   readonly #options: AbsencesOptions;
@@ -37,23 +37,23 @@ export class AbsentMasters {
 
   constructor(options: AbsencesOptions) {
     this.#options = options;
-    this.#cancel = this.#lookLater();
+    this.#cancel = this.#pollLater();
   }
 
   stop(): void {
     this.#cancel();
   }
 
-  #lookLater(): CancelTimer {
+  #pollLater(): CancelTimer {
     const { clock, loop, excuseOf } = this.#options;
     const hasOthers = loop.leads && loop.peek(({ masters }) => masters.size > 1);
-    const periodMs = !excuseOf ? lookMs : hasOthers ? quickLookMs : restTickMs;
-    return onNextTick(clock, periodMs, () => this.#look());
+    const periodMs = !excuseOf ? pollMs : hasOthers ? quickPollMs : restTickMs;
+    return onNextTick(clock, periodMs, () => this.#poll());
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, loop, own, live, excuseOf } = this.#options;
-    this.#cancel = this.#lookLater();
+    this.#cancel = this.#pollLater();
     if (!loop.leads) return this.#since.clear();
     const standbys = live();
     if (!standbys) return;
@@ -74,7 +74,7 @@ export class AbsentMasters {
       if (known.includes(id)) continue;
       loop.request({ kind: "joinMaster", id, incarnation, addresses, levels }, 256, () => {});
     }
-    if (now - this.#workersSeenAt < lookMs) return;
+    if (now - this.#workersSeenAt < pollMs) return;
     this.#workersSeenAt = now;
     for (const worker of loop.peek((state) => vanishedWorkers(state, loop.time()))) {
       // The core refuses if the worker has returned, or may have the last copy of a blob.
@@ -82,12 +82,12 @@ export class AbsentMasters {
     }
   }
 
-  /** A master that has only handed over connects to the new leader within one look. */
+  /** A master that has only handed over connects to the new leader within one poll. */
   #graceMs(id: string, isOneOfMany: boolean): number {
     const { excuseOf } = this.#options;
     if (!excuseOf) return limits.masterForgottenMs;
     const excuse = excuseOf(id);
-    if (excuse === "stopped" || isOneOfMany) return quickLookMs;
+    if (excuse === "stopped" || isOneOfMany) return quickPollMs;
     return excuse ? limits.leaseMs : limits.vanishedMs;
   }
 }
@@ -99,6 +99,6 @@ function vanishedWorkers(state: State, time: number): number[] {
     .flatMap((number) => state.workers.get(number) ?? [])
     .filter((one) => time - one.lostTime >= limits.vanishedMs)
     .filter((one) => !one.cordoned && !joined.has(one.info.id))
-    .slice(-workersPerLook)
+    .slice(-workersPerPoll)
     .map(({ number }) => number);
 }

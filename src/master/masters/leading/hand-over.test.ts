@@ -21,7 +21,7 @@ function splitCluster(first: Id) {
   const masterOf = (id: Id) => {
     const loop = {
       leads: true,
-      peek: (look: (state: object) => unknown) => look({ term: cluster.term, leader: { id } }),
+      peek: (select: (state: object) => unknown) => select({ term: cluster.term, leader: { id } }),
       request: (_request: unknown, _bytes: number, done: () => void) => done(),
     };
     const stepDown = (to: Id, done: (answer: object) => void) => {

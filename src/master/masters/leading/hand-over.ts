@@ -18,7 +18,7 @@ type SteppingDown = Pick<Master, "leadership" | "database" | "presence"> & {
 
 /** The successor needs only one append. After this time, the standbys are left to notice by themselves. */
 const handOverMs = 2_000;
-const lookMs = 10;
+const pollMs = 10;
 
 /** Resolves once another master leads or none can. By then, held requests have been answered. */
 export async function handOver(master: Master): Promise<void> {
@@ -39,7 +39,7 @@ async function leave({ loop, leadership, peers }: Master): Promise<void> {
   if (!hasOthers) return;
   while (!loop.halted && performance.now() < until) {
     if (loop.peek(({ leader }) => leader !== null) && !loop.leads) return;
-    await delay(lookMs);
+    await delay(pollMs);
   }
 }
 

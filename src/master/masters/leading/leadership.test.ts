@@ -64,7 +64,7 @@ beforeEach(() => {
       resignedTo = to;
       done(true);
     },
-    peek: <T>(look: (seen: State) => T) => look(state),
+    peek: <T>(poll: (seen: State) => T) => poll(state),
   };
   ports = {
     gaps: () => gaps,
@@ -72,7 +72,7 @@ beforeEach(() => {
     log: silentLog,
     loop: loop as never, // only the members that Leadership uses
     identity,
-    look(done) {
+    poll(done) {
       for (const found of inJournal.splice(0)) found();
       done(journalAnswers);
     },

@@ -38,7 +38,7 @@ beforeEach(() => {
     isCandidate: () => isCandidate,
     ready: () => ready,
     silentMs: () => clock.now() - silentSince,
-    look(done) {
+    poll(done) {
       inJournal();
       done(journalAnswers);
     },
@@ -55,11 +55,11 @@ beforeEach(() => {
   });
 });
 
-const twoLooks = 2 * limits.stoppedLookMs;
+const twoPolls = 2 * limits.stoppedLookMs;
 
-test("a stopped master that holds the lock at two looks is killed, a lease after the last batch and not two", () => {
+test("a stopped master that holds the lock at two polls is killed, a lease after the last batch and not two", () => {
   writers.campaigning();
-  clock.pass(twoLooks - 1);
+  clock.pass(twoPolls - 1);
   expect(killed).toEqual([]);
   clock.pass(1);
   expect(killed).toEqual([m1.pid]);
@@ -69,11 +69,11 @@ test("a stopped master that holds the lock at two looks is killed, a lease after
 test("it is signalled once, and told of once when it may not be", () => {
   mayKill = false;
   writers.campaigning();
-  clock.pass(10 * twoLooks);
+  clock.pass(10 * twoPolls);
   expect(logged.filter((line) => line.includes("is not permitted to kill it"))).toHaveLength(1);
   stops.set(m1.pid, "another stop");
   mayKill = true;
-  clock.pass(twoLooks);
+  clock.pass(twoPolls);
   expect(killed).toEqual([m1.pid]);
 });
 
@@ -87,7 +87,7 @@ test("one that ran between the looks is left alone until it has not", () => {
   expect(killed).toEqual([m1.pid]);
 });
 
-test("two looks that are not in succession do not count", () => {
+test("two polls that are not in succession do not count", () => {
   writers.campaigning();
   clock.pass(limits.stoppedLookMs);
   stops.clear();
@@ -102,7 +102,7 @@ test("one that keeps a standby from reading is killed once it has held the lock 
   stops.set(m1.pid, "b");
   clock.pass(limits.leaseMs);
   expect(killed).toEqual([]);
-  clock.pass(twoLooks);
+  clock.pass(twoPolls);
   expect(killed).toEqual([m1.pid]);
 });
 
@@ -178,7 +178,7 @@ test("a master that may not lead as things are kills nobody", () => {
   clock.pass(60_000);
   expect(killed).toEqual([]);
   ready = true;
-  clock.pass(twoLooks);
+  clock.pass(twoPolls);
   expect(killed).toEqual([m1.pid]);
 });
 
@@ -196,12 +196,12 @@ test("one that stands again looks twice again", () => {
 });
 
 test("one that stands twice looks as often as one that stands once", () => {
-  let looks = 0;
-  inJournal = () => looks++;
+  let polls = 0;
+  inJournal = () => polls++;
   writers.campaigning();
   writers.campaigning();
   clock.pass(10 * limits.stoppedLookMs);
-  expect(looks).toBe(10);
+  expect(polls).toBe(10);
 });
 
 test("where the kernel does not tell who holds the lock, a stopped one dies after a lease without an answer", () => {

@@ -28,7 +28,7 @@ export interface StoppedWriterPorts {
   /** The time since the last batch, by this process's clock. */
   silentMs(): number;
   /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
-  look(done: (answered: boolean) => void): void;
+  poll(done: (answered: boolean) => void): void;
   /** The other masters whose process the journal names. */
   others(): readonly { readonly id: string; readonly process: ProcessName }[];
   /** The pids that hold the write lock, or undefined if the kernel does not report them. */
@@ -48,7 +48,7 @@ interface Stopped {
 
 export class StoppedWriters {
   readonly #ports: StoppedWriterPorts;
-  #looks = false;
+  #isPolling = false;
   /** The stop that the last check found. */
   #seen = "";
   /** The stop that held the lock during a read, and when it was first found. */
@@ -62,8 +62,8 @@ export class StoppedWriters {
 
   /** Starts checking, for as long as this master stands for election. */
   campaigning(): void {
-    if (this.#looks) return;
-    this.#looks = true;
+    if (this.#isPolling) return;
+    this.#isPolling = true;
     this.#seen = "";
     this.#later();
   }
@@ -101,7 +101,7 @@ export class StoppedWriters {
   #later(): void {
     this.#ports.clock.after(limits.stoppedLookMs, () => {
       if (!this.#stillStands()) return;
-      this.#ports.look((answered) => {
+      this.#ports.poll((answered) => {
         if (!this.#stillStands()) return;
         this.#judge(answered);
         this.#later();
@@ -110,8 +110,8 @@ export class StoppedWriters {
   }
 
   #stillStands(): boolean {
-    this.#looks = this.#ports.isCandidate();
-    return this.#looks;
+    this.#isPolling = this.#ports.isCandidate();
+    return this.#isPolling;
   }
 
   #judge(answered: boolean): void {

@@ -26,10 +26,10 @@ export async function pullBlobs(options: BlobPullOptions, pull: PayloadPull): Pr
   if (!blobs.exist()) return 0;
   const lists = options.others().map(async (from) => ({ from, list: await listOf(from, options) }));
   const lacking = new Set<string>();
-  let looked = 0;
+  let scanned = 0;
   for (const { from, list } of await Promise.all(lists)) {
     for (const [, hash = "", size] of list.matchAll(/^([0-9a-f]{64}) (\d+)$/gm)) {
-      if (++looked % sliceLines === 0) await new Promise((resolve) => setImmediate(resolve));
+      if (++scanned % sliceLines === 0) await new Promise((resolve) => setImmediate(resolve));
       if (payloads.has(hash) || !blobs.isUsed(hash)) continue;
       const isHere = blobs.hasRoom(Number(size)) && (await pull.pull(hash, { first: from }));
       if (isHere) lacking.delete(hash);

@@ -29,8 +29,8 @@ export interface PayloadCopiesOptions extends PeerAccess {
   readonly stored?: StoredPayloads | undefined;
 }
 
-/** The other masters' lists of blobs may be long, so only one look in this many asks for them. */
-const looksPerList = 12;
+/** The other masters' lists of blobs may be long, so only one poll in this many asks for them. */
+const pollsPerList = 12;
 
 export class PayloadCopies {
   readonly #options: PayloadCopiesOptions;
@@ -38,20 +38,20 @@ export class PayloadCopies {
   readonly #pull: PayloadPull;
   /** When each payload was last requested by a caller that may be about to name it in an entry. */
   readonly #wanted = new Map<string, number>();
-  #cancelLook: CancelTimer;
+  #cancelPoll: CancelTimer;
   #missing = 0;
-  #looksToList = 0;
+  #pollsUntilList = 0;
   #pullingBlobs: Promise<number> | undefined;
 
   constructor(options: PayloadCopiesOptions) {
     this.#options = options;
     this.#spread = new PayloadSpread(options);
     this.#pull = new PayloadPull(options);
-    this.#cancelLook = options.clock.after(limits.payloadLookMs, () => this.#look());
+    this.#cancelPoll = options.clock.after(limits.payloadLookMs, () => this.#poll());
   }
 
   stop(): void {
-    this.#cancelLook();
+    this.#cancelPoll();
     this.#spread.stop();
     this.#pull.stop();
   }
@@ -108,7 +108,7 @@ export class PayloadCopies {
   /** Called when this master starts to lead. */
   elected(): void {
     this.#spread.reset();
-    this.#looksToList = 0;
+    this.#pollsUntilList = 0;
   }
 
   // ── every master ───────────────────────────────────────────────────────────────────────
@@ -162,18 +162,18 @@ export class PayloadCopies {
     return (this.#pullingBlobs ??= pullBlobs(this.#options, this.#pull).finally(end));
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, log, others, stored } = this.#options;
     stored
       ?.evict(this.#wanted)
       .catch((error: unknown) => log.warn("failed to delete cached payloads", { error }));
     const again = (delayMs: number) => {
-      this.#cancelLook = clock.after(delayMs, () => this.#look());
+      this.#cancelPoll = clock.after(delayMs, () => this.#poll());
     };
     if (others().length === 0) return again(limits.payloadLookMs);
-    if (this.#looksToList-- <= 0) {
-      this.#looksToList = looksPerList;
-      // Large blobs take long, and must not hold up the next look.
+    if (this.#pollsUntilList-- <= 0) {
+      this.#pollsUntilList = pollsPerList;
+      // Large blobs take long, and must not hold up the next poll.
       this.pullBlobs().catch((error: unknown) => log.warn("failed to copy blobs", { error }));
     }
     this.pullNamed().then(

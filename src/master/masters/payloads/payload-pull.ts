@@ -26,12 +26,12 @@ const sliceHashes = 5_000;
 const sliceCopies = 32;
 /** A wrong guess at silence only costs a second copy, so the time is short. */
 const silentMs = 300;
-const lookMs = 25;
+const pollMs = 25;
 
 export class PayloadPull {
   readonly #options: PayloadPullOptions;
   readonly #sources = new Map<string, PayloadSource>();
-  #looking: Promise<number> | undefined;
+  #pulling: Promise<number> | undefined;
   readonly #stop = new AbortController();
 
   constructor(options: PayloadPullOptions) {
@@ -60,8 +60,8 @@ export class PayloadPull {
 
   /** Fetches the missing ones among these payloads, and resolves with the number still missing. */
   pullNamed(named: Iterable<string | undefined>): Promise<number> {
-    this.#looking ??= this.#pullAll(named).finally(() => (this.#looking = undefined));
-    return this.#looking;
+    this.#pulling ??= this.#pullAll(named).finally(() => (this.#pulling = undefined));
+    return this.#pulling;
   }
 
   stop(): void {
@@ -71,10 +71,10 @@ export class PayloadPull {
   async #pullAll(named: Iterable<string | undefined>): Promise<number> {
     const { payloads } = this.#options;
     const missing: string[] = [];
-    let looked = 0;
+    let scanned = 0;
     for (const hash of named) {
       if (hash !== undefined && !payloads.has(hash)) missing.push(hash);
-      if (++looked % sliceHashes === 0) await new Promise((resolve) => setImmediate(resolve));
+      if (++scanned % sliceHashes === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     let lacking = 0;
     for (let at = 0; at < missing.length; at += sliceCopies) {
@@ -104,11 +104,11 @@ export class PayloadPull {
 
 const isSilent = (source: PayloadSource): boolean => source.silentMs > silentMs;
 
-/** Waits until the work has ended or the condition holds. A master that is back can answer before the first look. */
+/** Waits until the work has ended or the condition holds. A master that is back can answer before the first poll. */
 async function settledOr(work: Promise<unknown>, holds: () => boolean): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const held = new Promise<void>((resolve) => {
-    timer = setInterval(() => holds() && resolve(), lookMs);
+    timer = setInterval(() => holds() && resolve(), pollMs);
   });
   await Promise.race([work, held]).finally(() => clearInterval(timer));
 }

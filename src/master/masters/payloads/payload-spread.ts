@@ -24,7 +24,7 @@ interface Waiting {
   readonly done: (error?: Error) => void;
 }
 
-const lookMs = 100;
+const pollMs = 100;
 const askAgainMs = 1_000;
 /** A caller that times out retries at once, so no timeout for this long means that nobody is waiting. */
 const noWaiterMs = 3 * limits.payloadSpreadMs;
@@ -38,7 +38,7 @@ export class PayloadSpread {
   readonly #asked = new Map<string, number>();
   /** A standby that has not applied this index may still hold freed payloads. */
   #freedIndex: number;
-  #cancelLook: CancelTimer | null = null;
+  #cancelPoll: CancelTimer | null = null;
   /** When the last wait timed out, and for how many payloads. */
   #vain = { at: -Infinity, hashes: 0 };
 
@@ -55,7 +55,7 @@ export class PayloadSpread {
       const until = this.#options.clock.now() + limits.payloadSpreadMs;
       const done = (error?: Error) => (error ? reject(error) : resolve());
       this.#waiting.add({ hashes: missing, until, done });
-      this.#look();
+      this.#poll();
     });
   }
 
@@ -99,7 +99,7 @@ export class PayloadSpread {
   }
 
   stop(): void {
-    this.#cancelLook?.();
+    this.#cancelPoll?.();
     for (const { done } of this.#waiting) done(stalled(0));
     this.#waiting.clear();
   }
@@ -118,15 +118,15 @@ export class PayloadSpread {
 
   /** Checks again after the messages that have just arrived are handled. */
   #soon(): void {
-    if (this.#waiting.size > 0) this.#lookIn(0);
+    if (this.#waiting.size > 0) this.#pollIn(0);
   }
 
-  #lookIn(ms: number): void {
-    this.#cancelLook?.();
-    this.#cancelLook = this.#options.clock.after(ms, () => this.#look());
+  #pollIn(ms: number): void {
+    this.#cancelPoll?.();
+    this.#cancelPoll = this.#options.clock.after(ms, () => this.#poll());
   }
 
-  #look(): void {
+  #poll(): void {
     const now = this.#options.clock.now();
     for (const waiting of this.#waiting) {
       waiting.hashes = this.#notSpread(waiting.hashes);
@@ -138,7 +138,7 @@ export class PayloadSpread {
     }
     if (this.#waiting.size === 0) return this.#forget();
     this.#ask(now);
-    this.#lookIn(lookMs);
+    this.#pollIn(pollMs);
   }
 
   /** Asks every standby. All will need the payload, and the first copy ends the wait. */

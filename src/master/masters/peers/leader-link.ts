@@ -36,7 +36,7 @@ interface Call {
 
 /** The first redial often reaches a dying process whose port is still open, and the election waits for the second. */
 const backoff = { firstMs: 5, maxMs: 500 };
-const lookAgainMs = 10;
+const pollAgainMs = 10;
 /** An explicit refusal is unlikely to change soon. */
 const refusedDelayMs = 5_000;
 
@@ -278,7 +278,7 @@ export class LeaderLink {
     if (this.#call !== call) return;
     if (this.#ports.standing().applied < message.after) {
       // The batch is already in the journal, so the wait is short.
-      this.#ports.clock.after(lookAgainMs, () => this.#fetch(call, message));
+      this.#ports.clock.after(pollAgainMs, () => this.#fetch(call, message));
       return;
     }
     for (const hash of message.hashes) {

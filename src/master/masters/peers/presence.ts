@@ -160,10 +160,10 @@ export class Presence {
   async #standBy(): Promise<void> {
     if (!this.#ports.isLinked()) await this.announce();
     else if (this.#hasRow) await this.#tried(this.#withdraw());
-    if (this.#namesake) await this.#tried(this.#lookFor(this.#namesake));
+    if (this.#namesake) await this.#tried(this.#probe(this.#namesake));
   }
 
-  async #lookFor({ askedAt, onAlive }: Namesake): Promise<void> {
+  async #probe({ askedAt, onAlive }: Namesake): Promise<void> {
     const { clock, table } = this.#ports;
     const askedMs = clock.now() - askedAt;
     if (askedMs > freshMs) this.#namesake = undefined;

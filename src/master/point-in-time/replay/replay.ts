@@ -34,7 +34,7 @@ export interface ReplayPlan {
 
 const tasksMax = 20_000;
 const nobody: ReadonlySet<number> = new Set();
-/** A replica without room would have the core look ten times a second, for the whole span. */
+/** A replica without room would have the core poll ten times a second, for the whole span. */
 const reconcileEveryMs = 1_000;
 /** Longer than any wait of the core's own, such as that for a reservation or for a new version. */
 const graceMs = 900_000;
@@ -101,8 +101,11 @@ export class Replay {
     if (turn.entries.length > 0) this.#follow(turn);
     if (this.#workers.hasReports) return time;
     if (isExpiring || placed.more) return time + 1;
-    const lookTime = Math.min(placed.lookAt, Math.max(servicesTime, time + reconcileEveryMs));
-    return Math.max(time + 1, Math.min(nextTimerAt(state.timers), isInGrace ? lookTime : Infinity));
+    const recheckTime = Math.min(placed.recheckAt, Math.max(servicesTime, time + reconcileEveryMs));
+    return Math.max(
+      time + 1,
+      Math.min(nextTimerAt(state.timers), isInGrace ? recheckTime : Infinity),
+    );
   }
 
   /** Shows a batch to the meter, to the clients and to the replicas. */

@@ -361,9 +361,9 @@ describe("bad input gets one sentence", () => {
   test("a replay may take replayMs, and then gives up", async () => {
     const { index } = lab.history.present;
     const taking = (ms: number) => {
-      let looks = 0;
+      let polls = 0;
       // The time passes just after the history has been read.
-      return whatIf(lab.history, {}, new Budget(() => (looks++ < index ? 0 : ms)));
+      return whatIf(lab.history, {}, new Budget(() => (polls++ < index ? 0 : ms)));
     };
     expect((await taking(pastLimits.replayMs)).really.tasks).toBeGreaterThan(0);
     await expect(taking(pastLimits.replayMs + 1)).rejects.toMatchObject({

@@ -91,8 +91,8 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   stream(job: JobNumber, query: StreamQuery): Promise<Uint8Array>;
   /** One byte for each task: the code of its end reason, or `noCode`. */
   codes(job: JobNumber, count: number): Promise<Uint8Array>;
-  /** Groups up to `lookMax` failures by their error. */
-  errors(job: JobNumber, lookMax: number): Promise<ErrorGroups>;
+  /** Groups up to `scanMax` failures by their error. */
+  errors(job: JobNumber, scanMax: number): Promise<ErrorGroups>;
   /** Up to `limit` timeline rows after a position. */
   timelineAfter(after: Position, limit: number): Promise<TimelineSpan>;
   timeline(query: TimelineQuery): Promise<TimelinePage>;
@@ -127,8 +127,8 @@ export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   jobCounts(terms: JobsQuery["terms"]): Promise<JobCounts>;
   /** One preview for each of these jobs, in their order. */
   jobPreviews(jobs: readonly JobNumber[]): Promise<readonly JobPreview[]>;
-  /** Groups the newest `lookMax` failed jobs that match by their first failure. */
-  jobErrors(terms: JobsQuery["terms"], lookMax: number): Promise<JobErrors>;
+  /** Groups the newest `scanMax` failed jobs that match by their first failure. */
+  jobErrors(terms: JobsQuery["terms"], scanMax: number): Promise<JobErrors>;
   queueActivity(query: ActivityQuery): Promise<QueueActivity[]>;
   usage(): Promise<ArchiveUsage>;
 }

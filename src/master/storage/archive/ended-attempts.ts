@@ -71,7 +71,7 @@ export interface AttemptSources {
 type Numbered = Pick<EndedAttempt, "attempt">;
 
 /** One page examines at most this many attempts, even if few of them match. */
-const lookedMax = 50_000;
+const scannedMax = 50_000;
 
 export const newestCursor: AttemptsCursor = {
   index: Number.MAX_SAFE_INTEGER,
@@ -87,8 +87,8 @@ export function pageOfAttempts(query: AttemptsQuery, sources: AttemptSources): E
   let cursor = before;
   let outcome = next(outcomes);
   let row = next(sources.rows);
-  for (let looked = 0; outcome !== undefined || row !== undefined; looked++) {
-    if (items.length >= limit || looked >= lookedMax) return { items, next: cursor };
+  for (let scanned = 0; outcome !== undefined || row !== undefined; scanned++) {
+    if (items.length >= limit || scanned >= scannedMax) return { items, next: cursor };
     const isRow = outcome === undefined || (row !== undefined && row.ended > outcome.item.ended);
     const item = isRow ? row : outcome?.item;
     if (isRow && row !== undefined) {

@@ -28,7 +28,7 @@ interface FailedTask extends DescribedError {
   readonly task: number;
 }
 
-const tasksLookedMax = 1_000;
+const tasksScannedMax = 1_000;
 
 /** The first failed task with each kind of error. */
 function failuresByKind(blocks: Blocks): FailedTask[] {
@@ -36,26 +36,26 @@ function failuresByKind(blocks: Blocks): FailedTask[] {
   let looked = 0;
   for (const { block } of blocks) {
     const columns = decodeOutcomes(block);
-    for (let index = 0; index < columns.count && looked < tasksLookedMax; index++) {
+    for (let index = 0; index < columns.count && looked < tasksScannedMax; index++) {
       if (bitOf(columns.codes[index] ?? 0) !== stateBit("failed")) continue;
       looked++;
       const { task, code, value } = outcomeItem(columns, index);
       const error = describeError(code, value);
       if (!kinds.has(error.kind)) kinds.set(error.kind, { task, ...error });
     }
-    if (looked === tasksLookedMax) break;
+    if (looked === tasksScannedMax) break;
   }
   return [...kinds.values()];
 }
 
 /** A lost worker can end any number of attempts without a charge, so the search is bounded. */
-const attemptsLookedMax = 100;
+const attemptsScannedMax = 100;
 
 function firstRetried(attempts: ReturnType<EndRows["attempts"]>): JobFailure | undefined {
   let looked = 0;
   for (const { task, code, charged, error } of attempts) {
     if (charged) return failureOf({ task, ...describeError(code, error) });
-    if (++looked === attemptsLookedMax) break;
+    if (++looked === attemptsScannedMax) break;
   }
   return undefined;
 }

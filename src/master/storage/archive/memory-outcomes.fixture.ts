@@ -176,8 +176,8 @@ export class MemoryOutcomes {
     return drawn(endsOf(this.ends(job)), codesChart(count));
   };
 
-  readonly errors = async (job: number, lookMax: number): Promise<ErrorGroups> => {
-    return errorsOf(this.ends(job), lookMax);
+  readonly errors = async (job: number, scanMax: number): Promise<ErrorGroups> => {
+    return errorsOf(this.ends(job), scanMax);
   };
 
   ends(job: number): EndRows {

@@ -15,7 +15,7 @@ import { version } from "../../../lib/version.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import type { IndexRange } from "../archive/archive.ts";
 import { inspectArchive } from "../archive/sqlite/sqlite-archive.ts";
-import { historyOf, lookAtMasters, PeerDownload } from "../../deciding/recovery/peer-download.ts";
+import { historyOf, masterListHint, PeerDownload } from "../../deciding/recovery/peer-download.ts";
 import type { HistoryFile } from "../../deciding/recovery/peer-files.ts";
 import { peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
 import { surveyArchives } from "../repair/peer-archives.ts";
@@ -87,7 +87,7 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   const [first] = failures;
   if (failures.length === 1 && first) throw first;
   const message = `No master could supply its files: ${failures.map(({ message }) => message).join("; ")}`;
-  throw new SkeinError("unreachable", message, { hint: lookAtMasters });
+  throw new SkeinError("unreachable", message, { hint: masterListHint });
 }
 
 async function mostCompleteFirst(options: BackupOptions): Promise<readonly string[]> {

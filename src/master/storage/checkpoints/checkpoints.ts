@@ -65,7 +65,7 @@ interface Leader {
   readonly onMemos: (memos: ReadonlyMap<string, string>) => void;
 }
 
-const lookMs = 250;
+const pollMs = 250;
 /** While the journal grows by less than this between two checks, they run only on the ticks of a resting master. */
 const calmBytesMax = 16 * 1024;
 const retryMs = { first: 1_000, max: 300_000 };
@@ -163,13 +163,13 @@ export class Checkpoints {
       const { snapshots, isEager } = this.#options;
       const isCalm = !isEager && snapshots.appendedBytes - appendedBytes < calmBytesMax;
       ({ appendedBytes } = snapshots);
-      const lookAt = nextTick(systemClock, isCalm ? restTickMs : lookMs);
-      await delay(Math.ceil(lookAt - systemClock.now()), signal);
+      const pollAt = nextTick(systemClock, isCalm ? restTickMs : pollMs);
+      await delay(Math.ceil(pollAt - systemClock.now()), signal);
       if (!loop.leads) [pauseMs, dueAt, this.#failure] = [retryMs.first, 0, undefined];
       if (systemClock.now() < dueAt) continue;
       try {
         await this.#shareMemos(leader);
-        if (loop.leads) await this.#inTurn(() => this.#look(leader));
+        if (loop.leads) await this.#inTurn(() => this.#poll(leader));
         pauseMs = retryMs.first;
       } catch (error) {
         signal.throwIfAborted();
@@ -197,7 +197,7 @@ export class Checkpoints {
     if (loop.leads) await writeMemo(database, "clock", JSON.stringify(retentionClock.saved()));
   }
 
-  async #look(leader: Leader): Promise<void> {
+  async #poll(leader: Leader): Promise<void> {
     const { snapshots, isEager, isCache } = this.#options;
     const [term, noted] = leader.loop.peek((state) => [state.term, state.snapshotIndex] as const);
     if (term !== this.#term) await this.#settle(leader, []);
@@ -267,7 +267,7 @@ export class Checkpoints {
       throw error;
     } finally {
       store.release(uploaded.map(({ key }) => key));
-      // The next look tries again, and the store's listing finds what is left over.
+      // The next poll tries again, and the store's listing finds what is left over.
       if (!signal.aborted) await this.#settle(leader, uploaded).catch(() => (this.#term = 0));
     }
   }

@@ -76,7 +76,7 @@ async function roomWith(given: Partial<typeof empty & typeof idle>, quota = 100)
   return { room, now, seen, pass, said: () => checkDatabase(room)[0] };
 }
 
-test("a trickle of jobs is measured every 10 s, and a burst at the next look", async () => {
+test("a trickle of jobs is measured every 10 s, and a burst at the next poll", async () => {
   const { now, seen, pass } = await roomWith({}, 10_000);
   await pass(30, () => (now.content += 0.001), 1_000);
   expect(seen.measures).toBe(4);

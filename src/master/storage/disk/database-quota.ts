@@ -52,9 +52,9 @@ interface Measurement {
   readonly backlogBytes: number;
 }
 
-const lookMs = { leader: 1_000, standby: 5_000, most: 10_000 };
+const pollMs = { leader: 1_000, standby: 5_000, most: 10_000 };
 /** The longest pause between measurements while neither the tables nor the content change. */
-const idleLookMs = 60_000;
+const idlePollMs = 60_000;
 /** The pause after a measurement is this many times as long as it took, so that many objects cost little. */
 const pauseFactor = 50;
 /** For this long after a checkpoint was due, there is no such pause, because the tables may be filling quickly. */
@@ -81,7 +81,7 @@ export class DatabaseQuota {
   #triedHistoryBytes = 0;
   #checkpointAt = -Infinity;
   readonly #measurements: IdleBackoff;
-  /** The sizes at the last look. They leave out the journal, which renewals grow even at rest. */
+  /** The sizes at the last poll. They leave out the journal, which renewals grow even at rest. */
   #sizes = "";
   /** The time and the sizes of the last measurement. */
   #measured = { at: -Infinity, jobBytes: 0, others: "" };
@@ -91,7 +91,7 @@ export class DatabaseQuota {
 
   constructor(ports: DatabaseRoomPorts) {
     this.#ports = ports;
-    this.#measurements = new IdleBackoff(ports.clock, idleLookMs);
+    this.#measurements = new IdleBackoff(ports.clock, idlePollMs);
   }
 
   /** Undefined before the first measurement. Work that has arrived since then counts too, because it may be a burst. */
@@ -139,11 +139,11 @@ export class DatabaseQuota {
     if (this.#isStopped) return;
     const isBusy = clock.now() - this.#checkpointAt < busyMs;
     const restMs = this.#hasFailed || isBusy ? 0 : (clock.now() - began) * pauseFactor;
-    const periodMs = leads() ? lookMs.leader : lookMs.standby;
+    const periodMs = leads() ? pollMs.leader : pollMs.standby;
     const again = () => void this.watch();
     this.#cancel =
       restMs > periodMs
-        ? clock.after(Math.min(restMs, lookMs.most), again)
+        ? clock.after(Math.min(restMs, pollMs.most), again)
         : onNextTick(clock, periodMs, again);
   }
 
@@ -167,7 +167,7 @@ export class DatabaseQuota {
   #isTrickling(): boolean {
     const { clock, bytesMax } = this.#ports;
     const [before, now] = [this.#measured, clock.now()];
-    if (now - before.at >= lookMs.most || now - this.#checkpointAt < busyMs) return false;
+    if (now - before.at >= pollMs.most || now - this.#checkpointAt < busyMs) return false;
     const { jobBytes, others } = this.#size();
     const change = Math.abs(jobBytes - before.jobBytes);
     const isSmall = change > 0 && change < bytesMax * trickle.changeShare;

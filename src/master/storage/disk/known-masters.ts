@@ -9,7 +9,7 @@ import { onEveryTick } from "../../../lib/deadline.ts";
 import { writeWholeSync } from "../../../lib/files/whole-file.ts";
 import type { Log } from "../../../lib/log.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 
 export function knownMasters(dir: string): readonly string[] {
   try {
@@ -31,7 +31,7 @@ export function keepKnownMasters(
   log: Log,
 ): () => void {
   let written = knownMasters(dir).join("\n");
-  return onEveryTick(systemClock, lookMs, () => {
+  return onEveryTick(systemClock, pollMs, () => {
     const text = addresses().join("\n");
     if (text === "" || text === written) return;
     written = text;

@@ -28,7 +28,7 @@ export interface OwnFolderOptions {
   readonly onDeleted?: (() => void) | undefined;
 }
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 export class OwnFolder {
   readonly #options: OwnFolderOptions;
@@ -40,10 +40,10 @@ export class OwnFolder {
 
   constructor(options: OwnFolderOptions) {
     this.#options = options;
-    this.#cancel = onEveryTick(systemClock, lookMs, () => this.look());
+    this.#cancel = onEveryTick(systemClock, pollMs, () => this.poll());
   }
 
-  look(): void {
+  poll(): void {
     const { dir, log, archive, halt } = this.#options;
     // A failed archive makes the master refuse submits, so no append would find out that the disk is read-only.
     if (archive.failure && isReadOnly(dir)) return halt(archive.failure);

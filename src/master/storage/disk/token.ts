@@ -26,7 +26,7 @@ export interface FoundToken {
 const tokenCharsMin = 32;
 /** Older versions created the file first and filled it afterward. */
 const fillMs = 1_000;
-const lookMs = 10;
+const pollMs = 10;
 
 /** A new file is written even for a given token, so that clients that read the directory are let in. */
 export async function ensureToken(
@@ -58,7 +58,7 @@ async function readFilled(file: string): Promise<string> {
   for (;;) {
     const text = textOf(file);
     if (text !== "" || performance.now() > end) return text;
-    await delay(lookMs);
+    await delay(pollMs);
   }
 }
 

@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { MemoryArchive } from "../archive/memory-archive.fixture.ts";
 import { EngineWarnings, stopsWork, UsageWatch, type LoadedParts } from "./usage-watch.ts";
 
-test("a warning of the journal's engine is logged when it begins and when it is over, not at each look", () => {
+test("a warning of the journal's engine is logged when it begins and when it is over, not at each poll", () => {
   const lines: string[] = [];
   const log = {
     warn: (text: string) => lines.push(text),
@@ -35,17 +35,17 @@ test.each([
   "on %s, new jobs leave room on the master's disk for snapshots of the backlog",
   async (_, database, copies) => {
     const gib = 2 ** 30;
-    const listeners = { onError: () => expect.unreachable(), onLook() {} };
+    const listeners = { onError: () => expect.unreachable(), onPoll() {} };
     const watch = new UsageWatch(await openMemoryJournal(), new MemoryArchive(), listeners);
     watch.stop();
     let freeBytes = (copies + 1) * gib;
     const parts = { database, stateBytes: () => gib, diskFree: async () => freeBytes };
     // The watch uses only these members of the quota, and can do without early trims.
     watch.include(parts as unknown as LoadedParts);
-    await watch.look();
+    await watch.poll();
     expect(watch.usage.share).toBeLessThan(limits.refuseSubmitsAt);
     freeBytes = copies * gib;
-    await watch.look();
+    await watch.poll();
     expect(watch.usage).toMatchObject({ share: limits.refuseSubmitsAt, shortage: { freeBytes } });
     expect(stopsWork(watch.usage)).toBe(false);
   },

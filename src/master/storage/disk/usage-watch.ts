@@ -74,7 +74,7 @@ export interface LoadedParts {
 export interface UsageListeners {
   readonly onError: (error: unknown) => void;
   /** Called after each poll, when the engine's warnings are up to date. */
-  readonly onLook: () => void;
+  readonly onPoll: () => void;
 }
 
 export class UsageWatch {
@@ -82,19 +82,19 @@ export class UsageWatch {
   readonly #journal: Journal;
   readonly #archive: Archive;
   readonly #cancel: CancelTimer;
-  readonly #onLook: () => void;
+  readonly #onPoll: () => void;
   /** The lowest dispatch limit handed out since the last poll. */
   #given = dispatchPerTurn;
   #onRoom = () => {};
   #loaded: LoadedParts | undefined;
 
-  constructor(journal: Journal, archive: Archive, { onError, onLook }: UsageListeners) {
+  constructor(journal: Journal, archive: Archive, { onError, onPoll }: UsageListeners) {
     this.#journal = journal;
     this.#archive = archive;
-    this.#onLook = onLook;
-    const look = () => void this.look().catch(onError);
-    this.#cancel = onEveryTick(systemClock, 1_000, look);
-    look();
+    this.#onPoll = onPoll;
+    const poll = () => void this.poll().catch(onError);
+    this.#cancel = onEveryTick(systemClock, 1_000, poll);
+    poll();
   }
 
   get usage(): Usage {
@@ -129,13 +129,13 @@ export class UsageWatch {
     this.#onRoom = listener;
   }
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const usage = await this.#measure().catch((error: unknown) => {
       // Nothing is appended while the engine is unavailable, so the last value still holds.
       if (error instanceof EngineUnavailable) return undefined;
       throw error;
     });
-    this.#onLook();
+    this.#onPoll();
     if (!usage) return;
     this.#usage = usage;
     const given = this.#given;

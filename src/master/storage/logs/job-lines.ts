@@ -18,7 +18,7 @@ import type { LogSegments } from "./log-segments.ts";
 import { linesOfPiece } from "./piece-lines.ts";
 
 /** Limits on the bytes that one call scans and returns, so that other calls get a turn. */
-const lookBytesMax = 8 * 1024 * 1024;
+const scanBytesMax = 8 * 1024 * 1024;
 const answerBytesMax = 4 * 1024 * 1024;
 /** One large piece can fill a page, so the first batch is small. */
 const batchPieces = { first: 2, max: 32 };
@@ -32,12 +32,12 @@ export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
   const wanted = { job, since, pieceIds: { ...query.pieceIds, upTo: came } };
   const text = Buffer.from(query.grep);
   const lines: LogLine[] = [];
-  let looked = 0;
+  let scanned = 0;
   let answered = 0;
   const damaged: DamagedRange[] = [];
   let upTo: LinePosition = after ?? begin;
   for (const piece of inOrder(segments, wanted, upTo)) {
-    looked += piece.bytes.length;
+    scanned += piece.bytes.length;
     if (!piece.sound) {
       const { task, attempt, start, bytes } = piece;
       damaged.push({ task, attempt, from: start, length: bytes.length });
@@ -56,7 +56,7 @@ export function jobLines(segments: LogSegments, query: LinesQuery): LinesPage {
       if (lines.length >= limit || answered > answerBytesMax) return { lines, upTo, damaged, came };
     }
     upTo = afterPiece(piece);
-    if (looked > lookBytesMax) return { lines, upTo, damaged, came };
+    if (scanned > scanBytesMax) return { lines, upTo, damaged, came };
   }
   return { lines, upTo: null, damaged, came };
 }

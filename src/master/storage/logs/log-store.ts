@@ -81,7 +81,7 @@ async function openThread(options: LogStoreOptions): Promise<LogThread> {
 
 /** Logs are refused below this much free disk space, which is reserved for outcomes and the journal. */
 const diskReserve = 256 * 1024 * 1024;
-const lookMs = 2_000;
+const pollMs = 2_000;
 const comeBackSeconds = 10;
 const noUsage: LogUsage = { segments: 0, bytes: 0 };
 
@@ -89,9 +89,9 @@ class ThreadLogStore implements LogStore {
   readonly #o: LogStoreOptions;
   #thread: Promise<LogThread> | undefined;
   #isClosed = false;
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  #polledAt = Number.NEGATIVE_INFINITY;
   #hasRoom = true;
-  #sinceLook = 0;
+  #bytesSinceCheck = 0;
   waitingBytes = 0;
 
   constructor(options: LogStoreOptions) {
@@ -120,8 +120,9 @@ class ThreadLogStore implements LogStore {
     try {
       const added = await this.#call("add", body, this.#wall());
       // A small push still writes a whole page, and a segment's size includes its write-ahead log.
-      this.#sinceLook += Math.max(body.length, pageBytes);
-      if (this.#sinceLook > (this.#o.segmentBytes ?? limits.logSegmentBytes)) await this.prune();
+      this.#bytesSinceCheck += Math.max(body.length, pageBytes);
+      if (this.#bytesSinceCheck > (this.#o.segmentBytes ?? limits.logSegmentBytes))
+        await this.prune();
       return added;
     } finally {
       this.waitingBytes -= body.length;
@@ -150,7 +151,7 @@ class ThreadLogStore implements LogStore {
 
   async prune(): Promise<LogUsage> {
     if (!this.#thread) return noUsage;
-    this.#sinceLook = 0;
+    this.#bytesSinceCheck = 0;
     const { ms, bytes } = this.#o.retain ?? { ms: limits.logsMs, bytes: limits.logsBytesMax };
     const before = (this.#o.retentionClock?.wall() ?? this.#wall()) - ms;
     const pruned = await this.#call("prune", { before, bytesMax: bytes });
@@ -174,8 +175,8 @@ class ThreadLogStore implements LogStore {
   }
 
   async #room(): Promise<boolean> {
-    if (performance.now() - this.#lookedAt < lookMs) return this.#hasRoom;
-    this.#lookedAt = performance.now();
+    if (performance.now() - this.#polledAt < pollMs) return this.#hasRoom;
+    this.#polledAt = performance.now();
     const disk = await statfs(this.#o.dir).catch(() => undefined);
     const had = this.#hasRoom;
     this.#hasRoom = disk === undefined || disk.bavail * disk.bsize > diskReserve;

@@ -25,7 +25,7 @@ beforeEach(() => {
   loop = { leads: false, rebuilding: false };
   const masters = new Map(["m1", "m2", "m3"].map((id) => [id, {}]));
   const methods = {
-    peek: (look: (state: object) => unknown) => look({ masters }),
+    peek: (select: (state: object) => unknown) => select({ masters }),
     overtaken: () => (loop.rebuilding = true),
   };
   repair = new ArchiveRepair({

@@ -58,13 +58,13 @@ export class MonitoredStore implements LocationCalls {
   }
 
   exists(key: string, done: Done<boolean>): void {
-    const look = async () => {
+    const poll = async () => {
       const chunks = await this.get(key, {});
       // Leaving the loop closes the response.
       for await (const _ of chunks ?? []) break;
       return chunks !== undefined;
     };
-    settle(look(), done);
+    settle(poll(), done);
   }
 
   list(prefix: string, done: Done<ReadonlySet<string>>): void {

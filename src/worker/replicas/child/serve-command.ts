@@ -19,7 +19,7 @@ import type { ReplicaHost } from "./replica-host.ts";
 
 type Command = Extract<SlotCode, { kind: "command" }>;
 
-const lookMs = 25;
+const pollMs = 25;
 const cookie = process.env[cookieName] ?? "";
 const work = join(slotFolder, "work");
 
@@ -98,6 +98,6 @@ function stopAll(group: number, before: ReadonlySet<string>, done: () => void): 
   terminateAll(group, cookie, before);
   // On Linux a group may consist of zombies that nobody collects.
   const isGone = () => (isLinux ? processesOf(cookie, before).length === 0 : !hasGroup(group));
-  const look = () => void (isGone() ? done() : setTimeout(look, lookMs));
-  setTimeout(look, 1);
+  const poll = () => void (isGone() ? done() : setTimeout(poll, pollMs));
+  setTimeout(poll, 1);
 }

@@ -5,7 +5,7 @@ import { type CpuReading, CpuWatch } from "./cpu-watch.ts";
 function busyAt(read: (second: number) => CpuReading | undefined): number[] {
   const watch = new CpuWatch();
   const seconds = Array.from({ length: 61 }, (_, second) => second);
-  return seconds.filter((second) => watch.look(second * 1_000, () => read(second)));
+  return seconds.filter((second) => watch.poll(second * 1_000, () => read(second)));
 }
 
 const using =

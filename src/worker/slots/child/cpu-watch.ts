@@ -1,7 +1,7 @@
 // Decides, in a slot's watchdog thread, whether the running attempt uses the CPU. That counts as progress.
 //
 // An attempt uses the CPU if its processes take a few percent of a core, which is more than timers and polling loops
-// do. A busy machine may give it less than that, so it also counts while one of its threads is runnable at every look.
+// do. A busy machine may give it less than that, so it also counts while one of its threads is runnable at every poll.
 // Skein's own work is left out: this thread, and the slot of a command unless it is moving the command's files.
 //
 // Without Linux's /proc, the attempt always counts as using the CPU, because a false alarm is worse than none.
@@ -10,12 +10,12 @@ import { ownThreadId, statFields } from "../../../lib/proc.ts";
 import { threadsOf, treeOf } from "../common/process-tree.ts";
 import { tickMs } from "../common/process-use.ts";
 
-const lookMs = 2_000;
+const pollMs = 2_000;
 /** Using this much CPU time within the window is work. It is 3% of a core. */
 const workMs = 180;
 const windowMs = 6_000;
-/** On a busy machine, even a polling loop is runnable at some looks. */
-const runnableLooksMin = 5;
+/** On a busy machine, even a polling loop is runnable at some polls. */
+const runnablePollsMin = 5;
 
 export interface CpuReading {
   /** The CPU time of each process, including its children that have ended. */
@@ -25,29 +25,29 @@ export interface CpuReading {
 
 /** Judges the readings of one attempt. */
 export class CpuWatch {
-  #lookedMs = 0;
+  #polledMs = 0;
   #before: CpuReading["cpuMs"] | undefined;
   #windowFromMs = 0;
   #usedMs = 0;
-  #runnableLooks = 0;
+  #runnablePolls = 0;
 
   /** Call this often, with the attempt's age. Returns true if it has used the CPU lately. */
-  look(ageMs: number, read: () => CpuReading | undefined): boolean {
-    if (ageMs < this.#lookedMs + lookMs) return false;
-    this.#lookedMs = ageMs;
+  poll(ageMs: number, read: () => CpuReading | undefined): boolean {
+    if (ageMs < this.#polledMs + pollMs) return false;
+    this.#polledMs = ageMs;
     const reading = read();
     if (!reading) return true;
     const before = this.#before;
     this.#before = reading.cpuMs;
     for (const [pid, ms] of before ? reading.cpuMs : [])
       this.#usedMs += Math.max(0, ms - (before?.get(pid) ?? 0));
-    this.#runnableLooks = reading.isRunnable ? this.#runnableLooks + 1 : 0;
+    this.#runnablePolls = reading.isRunnable ? this.#runnablePolls + 1 : 0;
     const hasWorked = this.#usedMs >= workMs;
     if (hasWorked || !before || ageMs >= this.#windowFromMs + windowMs) {
       this.#windowFromMs = ageMs;
       this.#usedMs = 0;
     }
-    return hasWorked || this.#runnableLooks >= runnableLooksMin;
+    return hasWorked || this.#runnablePolls >= runnablePollsMin;
   }
 }
 

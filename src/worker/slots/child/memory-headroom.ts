@@ -47,7 +47,7 @@ export class MemoryHeadroom {
     const resident = this.#memory.resident();
     const left = this.#limit - resident;
     const usual = this.#limit * growthShare;
-    // Near the limit, the usual step would pass it before the next look. Beyond it, it is only the heap's limit.
+    // Near the limit, the usual step would pass it before the next poll. Beyond it, it is only the heap's limit.
     const step = left > 0 ? Math.min(usual, left / 4) : usual;
     this.#collectAt = Math.max(this.#line, resident + step);
     return kept > this.#line;

@@ -82,7 +82,7 @@ export class PeakSampler {
   }
 
   /** Call this often, with the running attempt and its age. */
-  look(seq: number, ageMs: number): void {
+  poll(seq: number, ageMs: number): void {
     const cells = this.#cells;
     const isNew = Atomics.load(cells, cell.peakSeq) !== seq;
     if (this.#isSampling || ageMs < (isNew ? sampleMs.least : this.#dueMs)) return;

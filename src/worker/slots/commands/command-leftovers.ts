@@ -29,7 +29,7 @@ export interface LeftoverWait {
   readonly say: (notice: string) => void;
 }
 
-const lookMsMax = 100;
+const pollMsMax = 100;
 /** A command that has failed waits only this long, for the last lines of its log. */
 const briefMs = 1_000;
 
@@ -41,7 +41,7 @@ export function awaitLeftovers(
   const exitedAt = clock.now();
   const graceMs = hasSucceeded ? limits.leftoversMs : briefMs;
   let isSaid = false;
-  const look = (pauseMs: number) => {
+  const poll = (pauseMs: number) => {
     const left = find();
     if (!left) return done(left);
     const endAt = killAt() ?? exitedAt + (left.names.length > 0 ? graceMs : 0);
@@ -52,9 +52,9 @@ export function awaitLeftovers(
         `The command has exited. Waiting up to ${duration(graceMs)} for what it left running: ${listed(left.names)}.`,
       );
     }
-    clock.after(pauseMs, () => look(Math.min(lookMsMax, 2 * pauseMs)));
+    clock.after(pauseMs, () => poll(Math.min(pollMsMax, 2 * pauseMs)));
   };
-  look(2);
+  poll(2);
 }
 
 /** The error of a command that has exited with 0, but whose processes had to be killed. */

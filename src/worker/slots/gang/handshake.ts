@@ -93,15 +93,15 @@ async function expectProof(socket: Socket, expected: Buffer): Promise<void> {
 /** Reads exactly `count` bytes, and leaves the rest in the socket. */
 function read(socket: Socket, count: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const look = () => {
+    const poll = () => {
       // Without an encoding, a socket yields Buffers.
       const bytes = socket.read(count) as Buffer | null;
       if (bytes === null && !socket.destroyed) return;
-      socket.off("readable", look).off("close", look);
+      socket.off("readable", poll).off("close", poll);
       if (bytes?.length === count) resolve(bytes);
       else reject(socket.errored ?? new Error("the peer closed the connection"));
     };
-    socket.on("readable", look).on("close", look);
-    look();
+    socket.on("readable", poll).on("close", poll);
+    poll();
   });
 }

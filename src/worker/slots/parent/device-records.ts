@@ -15,7 +15,7 @@ import type { SlotSupport } from "./slot-support.ts";
 
 type RecordContext = Pick<SlotSupport, "dataDir" | "clock" | "log">;
 
-const lookMs = { first: 10, max: 1_000 };
+const pollMs = { first: 10, max: 1_000 };
 
 /** Call it before the slot runs anything. */
 export function recordDevices(
@@ -36,8 +36,8 @@ export async function vacate(
   lease?: DeviceLease,
 ): Promise<void> {
   lease?.ending();
-  for (let ms = lookMs.first; (await killStraysGently(cookie)) && lease; ms *= 2) {
-    await new Promise<void>((resolve) => context.clock.after(Math.min(ms, lookMs.max), resolve));
+  for (let ms = pollMs.first; (await killStraysGently(cookie)) && lease; ms *= 2) {
+    await new Promise<void>((resolve) => context.clock.after(Math.min(ms, pollMs.max), resolve));
   }
   if (!lease) return;
   lease.release();

@@ -17,7 +17,7 @@ const readingsAhead = 10;
 const bytesPerMs = 2 * mib;
 /** If everything else in the container uses less than this share, it has left a task all the room that it could expect. */
 const othersShare = 0.25;
-const lookMs = { least: 50, most: 500 };
+const pollMs = { least: 50, most: 500 };
 
 export interface SlotMemory {
   readonly bytes: number;
@@ -25,9 +25,9 @@ export interface SlotMemory {
 }
 
 /** The nearer the limit, the sooner the next reading. */
-export function nextLookMs(now: ContainerMemory): number {
+export function nextPollMs(now: ContainerMemory): number {
   const ms = Math.floor((now.leftBytes - marginOf(now)) / bytesPerMs);
-  return Math.min(lookMs.most, Math.max(lookMs.least, ms));
+  return Math.min(pollMs.most, Math.max(pollMs.least, ms));
 }
 
 /** Use that falls is never critical, because a killed process takes time to free its memory. */

@@ -11,9 +11,9 @@ import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons, type EndReason } from "../../../protocol/model.ts";
 import { memoryOf, restFactor } from "../common/process-memory.ts";
 import { listPids, sliceSize, StrayFinder, treeOf } from "../common/process-tree.ts";
-import { hasOutgrown, isCritical, nextLookMs, slotToEnd } from "./memory-pressure.ts";
+import { hasOutgrown, isCritical, nextPollMs, slotToEnd } from "./memory-pressure.ts";
 
-const lookMs = 500;
+const pollMs = 500;
 const mib = 1_048_576;
 /** A process that the kernel has killed has exited, and its memory is free, within this time. */
 const killMs = 2_000;
@@ -48,7 +48,7 @@ export class MemoryWatch {
   /** When each slot may be measured again. A slot that takes long to measure must not delay the others. */
   readonly #dueAt = new WeakMap<WatchedSlot, number>();
   readonly #strays = new StrayFinder();
-  #looking = false;
+  #isPolling = false;
   #hasWarned = false;
   /** Set while the container is being watched. */
   #cancelCheck: CancelTimer | undefined;
@@ -68,7 +68,7 @@ export class MemoryWatch {
     if (watched.limitMiB === undefined) return;
     if (!isLinux) return this.#warnOnce();
     this.#limited.add(watched);
-    this.#lookLater();
+    this.#pollLater();
   }
 
   remove(watched: WatchedSlot): void {
@@ -87,18 +87,18 @@ export class MemoryWatch {
     );
   }
 
-  #lookLater(): void {
-    if (this.#looking || this.#limited.size === 0) return;
-    this.#looking = true;
-    this.#clock.after(lookMs, () => {
-      void this.#look().then(() => {
-        this.#looking = false;
-        this.#lookLater();
+  #pollLater(): void {
+    if (this.#isPolling || this.#limited.size === 0) return;
+    this.#isPolling = true;
+    this.#clock.after(pollMs, () => {
+      void this.#poll().then(() => {
+        this.#isPolling = false;
+        this.#pollLater();
       });
     });
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     await this.#strays.scan();
     const table = await readProcessTable();
     for (const watched of this.#limited) {
@@ -171,9 +171,9 @@ export class MemoryWatch {
       // The last slot has gone meanwhile, and a later one may have begun another series of checks.
       if (this.#cancelCheck !== cancel) return;
       const busyMs = this.#clock.now() - startedAt;
-      this.#checkLater(now, hasEnded ? lookMs : busyMs * restFactor);
+      this.#checkLater(now, hasEnded ? pollMs : busyMs * restFactor);
     };
-    const cancel = this.#clock.after(Math.max(restMs, nextLookMs(before)), () => void check());
+    const cancel = this.#clock.after(Math.max(restMs, nextPollMs(before)), () => void check());
     this.#cancelCheck = cancel;
   }
 

@@ -8,19 +8,19 @@ test.skipIf(process.platform !== "linux")(
   async () => {
     const clock = new HandClock();
     const watch = new UseWatch(clock);
-    let [attempts, looks] = [0, 0];
+    let [attempts, polls] = [0, 0];
     watch.add(process.pid, "app", () => {
-      looks++;
+      polls++;
       return attempts;
     });
     watch.start({ ownsProcess: false, hasAttempts: () => attempts > 0, onSamples() {} });
     const looksIn = async (seconds: number) => {
-      looks = 0;
+      polls = 0;
       for (let second = 0; second < seconds; second++) {
         clock.pass(1_000);
         for (let turns = 0; turns < 3; turns++) await settled();
       }
-      return looks;
+      return polls;
     };
     await looksIn(60);
     expect(await looksIn(60)).toBe(3);

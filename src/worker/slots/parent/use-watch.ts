@@ -11,8 +11,8 @@ import { memoryOf, PeakMeter, restFactor } from "../common/process-memory.ts";
 import { readProc, treeOf } from "../common/process-tree.ts";
 import { childrenCpuMs, cpuMsOf } from "../common/process-use.ts";
 
-/** A look takes up to half a millisecond for each slot, so many slots are looked at less often. */
-const lookMs = { least: 2_000, perSlot: 50, idle: 20_000 };
+/** A poll takes up to half a millisecond for each slot, so many slots are polled less often. */
+const pollMs = { least: 2_000, perSlot: 50, idle: 20_000 };
 /** A worker without attempts is idle if its slots use less than this, in thousandths of a core. */
 const idleCpuMax = 20;
 const childrenFile = `${process.pid}/task/${process.pid}/children`;
@@ -49,11 +49,11 @@ export class UseWatch {
   }
 
   start({ ownsProcess, hasAttempts, onSamples }: UseWatchOptions): void {
-    const backoff = new IdleBackoff(this.#clock, lookMs.idle);
-    const look = async () => {
+    const backoff = new IdleBackoff(this.#clock, pollMs.idle);
+    const poll = async () => {
       if (hasAttempts() || (this.#measured?.cpu ?? 0) >= idleCpuMax) backoff.reset();
       if (!backoff.isDue) {
-        this.#timer = onNextTick(this.#clock, lookMs.least, () => void look());
+        this.#timer = onNextTick(this.#clock, pollMs.least, () => void poll());
         return;
       }
       backoff.polled();
@@ -66,10 +66,10 @@ export class UseWatch {
       if (!this.#timer) return;
       if (this.#samples.size > 0) onSamples();
       const restMs = (this.#clock.now() - startedAt) * restFactor;
-      const ms = Math.max(lookMs.least, children().length * lookMs.perSlot, restMs);
-      this.#timer = this.#clock.after(ms, () => void look());
+      const ms = Math.max(pollMs.least, children().length * pollMs.perSlot, restMs);
+      this.#timer = this.#clock.after(ms, () => void poll());
     };
-    if (existsSync(`/proc/${childrenFile}`)) this.#timer = this.#clock.after(0, () => void look());
+    if (existsSync(`/proc/${childrenFile}`)) this.#timer = this.#clock.after(0, () => void poll());
   }
 
   stop(): void {

@@ -41,7 +41,7 @@ export function Track({ row, scale }: { readonly row: Row; readonly scale: TimeS
   const width = scale.at(row.to) - left;
   const bands = scale.breaks.filter((one) => one.width >= bandShareMin);
   const cut = scale.breaks.find(({ from, to }) => from >= row.from && to <= row.to);
-  const look = `flow-${isFailure(row) ? "failure" : row.kind}`;
+  const appearance = `flow-${isFailure(row) ? "failure" : row.kind}`;
   const isMoment = row.ms === undefined || row.step?.inherited === true;
   const hasArrived = row.kind === "event" && row.state === "done";
   return (
@@ -51,13 +51,13 @@ export function Track({ row, scale }: { readonly row: Row; readonly scale: TimeS
       ))}
       {isMoment ? null : (
         <span
-          className={`flow-bar ${look}${row.isOpen ? " open" : ""}`}
+          className={`flow-bar ${appearance}${row.isOpen ? " open" : ""}`}
           style={positionOf({ left, width })}
         />
       )}
       {cut ? <span className="flow-cut" style={{ left: share(cut.left + cut.width / 2) }} /> : null}
       {isMoment || hasArrived ? (
-        <span className={`flow-moment ${look}`} style={{ left: share(left + width) }} />
+        <span className={`flow-moment ${appearance}`} style={{ left: share(left + width) }} />
       ) : null}
     </span>
   );

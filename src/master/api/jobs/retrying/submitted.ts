@@ -51,9 +51,9 @@ export function submitWithRuns(
       const { lookUp } = answer;
       const found = await earlierRuns(master, decision, lookUp);
       // A manual retry of the child must not begin between the lookup and the decision.
-      const lookAgain = async () => ask(await earlierRuns(master, decision, lookUp));
+      const recheck = async () => ask(await earlierRuns(master, decision, lookUp));
       answer = found.spec
-        ? await idLocks.holding(await locksOfLine(context, found.run), lookAgain)
+        ? await idLocks.holding(await locksOfLine(context, found.run), recheck)
         : await ask(found);
     }
     return answer;

@@ -32,14 +32,14 @@ export function codesChart(count: number): ChartBuilder<Uint8Array> {
 const groupsMax = 200;
 
 /** Groups failed and lost attempts by error, including those that were retried. */
-export function errorsOf(rows: EndRows, lookMax: number): ErrorGroups {
+export function errorsOf(rows: EndRows, scanMax: number): ErrorGroups {
   const groups = new Map<string, ErrorGroup & { count: number }>();
   let looked = 0;
   const take = (code: number, value: Uint8Array | null, first: ErrorGroup["first"]): boolean => {
     const state = attemptStateOf(plain(code));
     // Canceled and returned attempts are not errors.
     if (state !== "failed" && state !== "lost") return true;
-    if (looked === lookMax) return false;
+    if (looked === scanMax) return false;
     looked++;
     const { reason, detailed: message, kind } = describeError(code, value);
     const fingerprint = groups.has(kind) || groups.size < groupsMax ? kind : `${reason}: (others)`;
@@ -51,7 +51,7 @@ export function errorsOf(rows: EndRows, lookMax: number): ErrorGroups {
   const done = () => ({
     groups: [...groups.values()].sort((a, b) => b.count - a.count),
     looked,
-    complete: looked < lookMax,
+    complete: looked < scanMax,
   });
   for (const { wall, worker, block } of rows.blocks()) {
     const columns = decodeOutcomes(block);

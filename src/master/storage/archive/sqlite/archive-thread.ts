@@ -146,7 +146,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   ranTasks: (job, tasks) => readable().reads.ranTasks(job, tasks),
   stream: (job, query) => readable().ends.draw(job, () => taskStreamChart(query)),
   codes: (job, count) => readable().ends.draw(job, () => codesChart(count)),
-  errors: (job, lookMax) => errorsOf(readable().reads.failures(job), lookMax),
+  errors: (job, scanMax) => errorsOf(readable().reads.failures(job), scanMax),
   timelineAfter(after, limit) {
     const { timeline, added } = readable().store;
     return timeline.after(after, limit, added);
@@ -209,9 +209,9 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { reads } = readable();
     return jobs.map((job) => previewOf(reads.inputs(job, 0, 1), reads.failures(job)));
   },
-  async jobErrors(terms, lookMax) {
+  async jobErrors(terms, scanMax) {
     const { lists, reads } = await withAllJobs();
-    const query = { terms, limit: lookMax, order: "newest", states: ["failed"] } as const;
+    const query = { terms, limit: scanMax, order: "newest", states: ["failed"] } as const;
     const { items, total } = await lists.page(query, (numbers) => lists.errors(numbers));
     return jobErrorsOf(items, total, (job) => reads.failures(job));
   },
