@@ -34,8 +34,8 @@ function ordersOf(cluster: StepCluster, job: Job, attempt = attemptOf(job.tasks,
 function historiesFrom(orders: readonly object[], change: object = {}): boolean[] {
   const world = new World({ amounts: { cpu: 4_000, memory: 1e9 } });
   const { term } = orders[0] as { term: number };
-  world.tell(1, { kind: "lead", term }, { kind: "verdict", term, kill: [], recorded: 0 });
-  world.tell(1, ...decodeFrame(encode([1, 0, orders]))[2]);
+  world.deliver(1, { kind: "lead", term }, { kind: "verdict", term, kill: [], recorded: 0 });
+  world.deliver(1, ...decodeFrame(encode([1, 0, orders]))[2]);
   world.turn();
   const attempts = world.slots.flatMap(({ queue }) => {
     const sent = queue.map((given, seq) => ({

@@ -330,7 +330,7 @@ export class Caller {
       : refusalIn(response, await response.text(), request.path);
     const check = this.#versions?.afterResponse(from, request, response);
     if (check) await check;
-    this.#see(response);
+    this.#observe(response);
     request.inspect?.(from, response);
     if (refusal) return this.#refused(from, refusal);
     if (!request.isText || Number(response.header("content-length")) > duplicateBytesMax)
@@ -362,7 +362,7 @@ export class Caller {
     return headers;
   }
 
-  #see(response: TransportResponse): void {
+  #observe(response: TransportResponse): void {
     const index = Number(response.header("skein-index")) || 0;
     // A master that refuses to serve has not checked the position, so that must be kept for the leader.
     if (index < this.#seen || response.status >= 500) return;

@@ -55,12 +55,12 @@ export class LivenessMonitor {
     // Time without a waiting call does not count as silence. But a new call must not void the probe in flight.
     if (waiting.size === 0 && !found.asking) found.heardAt = performance.now();
     // Wrap the callback, because two callers may pass the same function.
-    const tell = () => lost();
-    waiting.add(tell);
+    const notify = () => lost();
+    waiting.add(notify);
     this.#timer ??= setInterval(() => this.#poll(), tickMs);
     return {
       heard: () => void (found.heardAt = performance.now()),
-      end: () => void waiting.delete(tell),
+      end: () => void waiting.delete(notify),
     };
   }
 
@@ -104,7 +104,7 @@ export class LivenessMonitor {
       if (watched.heardAt > asked) return;
       const waiting = [...watched.waiting];
       watched.waiting.clear();
-      for (const tell of waiting) tell();
+      for (const notify of waiting) notify();
     } finally {
       clearTimeout(timer);
       for (const other of others) other.abort();

@@ -108,13 +108,13 @@ async function askAnyMaster<T>(
       // The call comes back to a master that has refused if the others cannot be reached.
       const isRoundOver = refusals.has(master);
       refusals.set(master, error);
-      if (isRoundOver || refusals.size >= caller.masters) throw mostTelling(refusals) ?? error;
+      if (isRoundOver || refusals.size >= caller.masters) throw mostInformative(refusals) ?? error;
       caller.leave(master);
     }
   }
 }
 
-function mostTelling(refusals: ReadonlyMap<string, SkeinError>): SkeinError | undefined {
+function mostInformative(refusals: ReadonlyMap<string, SkeinError>): SkeinError | undefined {
   const rank = ({ code }: SkeinError) => ofOneMaster.indexOf(code);
   return [...refusals.values()].toSorted((a, b) => rank(a) - rank(b))[0];
 }

@@ -108,12 +108,12 @@ export function onAbort(signal: AbortSignal, act: () => void): () => void {
 function listenTo(signal: AbortSignal): Set<() => void> {
   const all = new Set<() => void>();
   acts.set(signal, all);
-  const tell = () => {
+  const notify = () => {
     const now = [...all];
     all.clear();
     for (const act of now) act();
   };
-  signal.addEventListener("abort", tell, { once: true });
+  signal.addEventListener("abort", notify, { once: true });
   return all;
 }
 

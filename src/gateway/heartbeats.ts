@@ -51,7 +51,7 @@ export class Heartbeats {
   /** Sends a heartbeat now. News that comes meanwhile shares the next one. */
   hurry(): void {
     this.#hasNews = true;
-    this.#news ??= this.#tellNews();
+    this.#news ??= this.#sendNews();
   }
 
   /** Sends a last heartbeat, so that the leader need not wait for this gateway's confirmations. */
@@ -73,7 +73,7 @@ export class Heartbeats {
     }
   }
 
-  async #tellNews(): Promise<void> {
+  async #sendNews(): Promise<void> {
     // The balancer is in the middle of a change when it has news.
     await Promise.resolve();
     while (this.#hasNews && !this.#stop.signal.aborted) {

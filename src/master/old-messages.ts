@@ -48,7 +48,7 @@ function delayIn(text: string): { usualMs?: number } {
 }
 
 /** Returns an alert's text without the counts of its moment, and in the past tense if it is over. */
-export function retellOldAlert(text: string, isOver: boolean): string {
+export function rewordOldAlert(text: string, isOver: boolean): string {
   const told = text.replace(/ [\d,]+ (?:of [\d,]+ attempts failed|tasks? waits?)\.$/, "");
   if (!isOver) return told;
   return told

@@ -159,19 +159,19 @@ export function hasOnlyInlineSuccesses(block: Uint8Array): boolean {
  */
 export function countEnds(
   block: Uint8Array,
-  see: (code: number, micros: number, times: number) => void,
+  visit: (code: number, micros: number, times: number) => void,
 ): void {
   const { reader, count, hasCodes } = atCodes(block);
   if (hasCodes) {
     const codes = reader.bytes(count);
-    for (let i = 0; i < count; i++) see(codes[i] ?? 0, reader.varint(), 1);
+    for (let i = 0; i < count; i++) visit(codes[i] ?? 0, reader.varint(), 1);
     return;
   }
   const shown = Math.min(count, endsShown);
   for (let i = 0, left = count; i < shown; i++) {
     const times = Math.floor(left / (shown - i));
     left -= times;
-    see(0, reader.varint(), times);
+    visit(0, reader.varint(), times);
   }
 }
 

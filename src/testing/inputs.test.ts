@@ -15,16 +15,16 @@ async function seenBy(schema: z.ZodType, given: unknown) {
   const [inputs, warnings]: [string[], string[]] = [[], []];
   const spy = vi.spyOn(console, "error").mockImplementation((line) => warnings.push(line));
   onTestFinished(() => spy.mockRestore());
-  const see = (input: unknown) => void inputs.push(inspect(input, complete));
+  const record = (input: unknown) => void inputs.push(inspect(input, complete));
   const task = defineTask({
     name: "flow",
     input: schema,
     async run(input, ctx) {
-      see(input);
+      record(input);
       await ctx.sleep("night", "1d");
       throw new Error("the end");
     },
-    undo: see,
+    undo: record,
   });
   await expect(runTask(task, given)).rejects.toThrow("the end");
   expect(inputs).toHaveLength(3);

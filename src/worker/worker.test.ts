@@ -94,14 +94,14 @@ const jobNamed = (number: number, task: string): JobDescriptor => ({
   featureLevel: 11,
 });
 
-function tell(message: MasterMessage): void {
+function deliver(message: MasterMessage): void {
   if (!socket) throw new Error("no session");
   master.send(socket, message);
 }
 
 const ends = (): string[] => endsIn(master.ofKind("report"));
 const recordAll = (): void =>
-  tell({
+  deliver({
     kind: "recorded",
     term,
     index: 1,
@@ -124,7 +124,7 @@ test("a worker that follows another leader disconnects from one that still assig
   await using _worker = await start({ masters: [master.url, other.url] });
   await other.until(() => other.ofKind("register").length > 0);
   await master.until(() => master.ofKind("hello").length > 0);
-  tell({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 1)] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 1)] });
   await master.until(() => master.ofKind("hello").length > 1);
   expect(master.ofKind("hello").at(-1)).toMatchObject({ term: 2 });
 });
@@ -136,7 +136,7 @@ test("a worker registers, runs what it is told and reports every end once", asyn
     term: 1,
     info: { id: "w1", amounts: { cpu: 2_000 } },
   });
-  tell({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 5_000)] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 5_000)] });
   await master.until(() => ends().length >= 5_000);
   expect(new Set(ends()).size).toBe(5_000);
   recordAll();
@@ -146,7 +146,7 @@ test("a worker registers, runs what it is told and reports every end once", asyn
 test("a worker with a relative data directory runs functions", async () => {
   await using _worker = await start({ dataDir: `${relative(".", dataDir)}/` });
   await master.until(() => master.ofKind("register").length > 0);
-  tell({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 1)] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "noop")], ranges: [rangeOf(1, 0, 1)] });
   await master.until(() => ends().length > 0);
   expect(ends()).toEqual(["1/0#1 0"]);
   recordAll();
@@ -156,7 +156,7 @@ test("a busy loop in user code does not delay pings", async () => {
   await using _worker = await start();
   await master.until(() => master.ofKind("register").length > 0);
   const range = { ...rangeOf(1, 0, 1), inputs: new TextEncoder().encode("3000\n") };
-  tell({ kind: "start", term, jobs: [jobNamed(1, "spin")], ranges: [range] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "spin")], ranges: [range] });
   await master.until(() => master.ofKind("progress").some(({ started }) => started.length > 0));
   const pings = (): number => master.frames.filter(([, , messages]) => !messages.length).length;
   const before = pings();
@@ -169,7 +169,7 @@ test("a large result is stored before its outcome is told", async () => {
   await using _worker = await start();
   await master.until(() => master.ofKind("register").length > 0);
   const range = { ...rangeOf(1, 0, 1), inputs: new TextEncoder().encode("200000\n") };
-  tell({ kind: "start", term, jobs: [jobNamed(1, "big")], ranges: [range] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "big")], ranges: [range] });
   await master.until(() => ends().length === 1);
   expect(ends()).toEqual(["1/0#1 128"]);
   expect(stored.length).toBeGreaterThan(0);
@@ -194,7 +194,7 @@ test("its last output reaches a leader that has closed the session after the goo
   };
   await using worker = await start();
   await master.until(() => master.ofKind("register").length > 0);
-  tell({ kind: "start", term, jobs: [jobNamed(1, "say")], ranges: [rangeOf(1, 0, 1)] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "say")], ranges: [rangeOf(1, 0, 1)] });
   await master.until(() => ends().length === 1);
   recordAll();
   await worker[Symbol.asyncDispose]();
@@ -207,7 +207,7 @@ test("drained, it says goodbye and ends with code 0", async () => {
   const file = join(dataDir, "go");
   const inputs = new TextEncoder().encode(`${JSON.stringify(file)}\n`);
   const range = { ...rangeOf(1, 0, 1), inputs };
-  tell({ kind: "start", term, jobs: [jobNamed(1, "gate")], ranges: [range] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "gate")], ranges: [range] });
   await master.until(() => master.ofKind("progress").some(({ started }) => started.length > 0));
   worker.drain();
   await writeFile(file, "");
@@ -223,7 +223,7 @@ test("told to end together with all processes of its service, it gives back a co
   const file = join(dataDir, "pids");
   const script = `echo $PPID $$ > draft; mv draft ${file}; exec sleep 1000`;
   const code = { kind: "command", argv: ["sh", "-c", script], env: {}, stdin: "none" } as const;
-  tell({ kind: "start", term, jobs: [{ ...jobOf(1), code }], ranges: [rangeOf(1, 0, 1)] });
+  deliver({ kind: "start", term, jobs: [{ ...jobOf(1), code }], ranges: [rangeOf(1, 0, 1)] });
   await master.until(() => existsSync(file));
   worker.drain();
   for (const pid of readFileSync(file, "utf8").split(" ")) process.kill(Number(pid), "SIGTERM");
@@ -235,7 +235,7 @@ test("outcomes that no master took are told by the next run of the worker", asyn
   const first = await start();
   await master.until(() => master.ofKind("register").length > 0);
   const range = { ...rangeOf(1, 0, 1), inputs: new TextEncoder().encode("100\n") };
-  tell({ kind: "start", term, jobs: [jobNamed(1, "wait")], ranges: [range] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "wait")], ranges: [range] });
   await master.until(() => ends().length === 1);
   const { incarnation } = first.info;
   first.agent.end();
@@ -245,7 +245,7 @@ test("outcomes that no master took are told by the next run of the worker", asyn
   const again = master.ofKind("register")[1];
   expect(again?.info.incarnation).not.toBe(incarnation);
   expect(endsIn(again?.reports ?? ([] as WorkerReport[]))).toEqual(["1/0#1 0"]);
-  tell({ kind: "recorded", term, index: 1, n: 1 });
+  deliver({ kind: "recorded", term, index: 1, n: 1 });
   await master.until(() => second.agent.unrecorded.length === 0);
 });
 
@@ -291,7 +291,7 @@ test("after a new election on another master it registers there with what it hol
   await using _worker = await start({ masters: [master.url, other.url] });
   await master.until(() => master.ofKind("register").length > 0);
   const range = { ...rangeOf(1, 0, 1), inputs: new TextEncoder().encode("60000\n") };
-  tell({ kind: "start", term, jobs: [jobNamed(1, "wait")], ranges: [range] });
+  deliver({ kind: "start", term, jobs: [jobNamed(1, "wait")], ranges: [range] });
   await master.until(() => master.ofKind("progress").some(({ started }) => started.length > 0));
   await other.until(() => other.sockets.length > 0 && other.received.length > 0);
   const [standby] = other.sockets;

@@ -80,7 +80,7 @@ describe.skipIf(chromiumFound === undefined)(
       expect(new Set(seen).size).toBe(seen.length);
     });
 
-    test("the page of jobs says how many there are, takes less than a megabyte, and draws what is in sight", async () => {
+    test("the page of jobs says how many there are, takes less than a megabyte, and draws what is in view", async () => {
       const page = await dashboard.page();
       const received = await countBytes(page);
       await page.goto(`${dashboard.cluster.url}/jobs`);

@@ -34,11 +34,11 @@ for (let seed = Number(values.seed); sum.rounds === 0 || performance.now() < end
   const engine = engineOf(seed);
   const names = namesOf(seed, engine);
   const seconds = Number(values["round-seconds"]);
-  const tell = values.trace ? (line: string) => console.log(`${clock()}  ${line}`) : undefined;
+  const trace = values.trace ? (line: string) => console.log(`${clock()}  ${line}`) : undefined;
   const more = `--engine ${engine} --nemesis ${names.join(",")} --round-seconds ${seconds}`;
   const again = `  again: npm run chaos -- --seed ${seed} --masters ${masters} ${more}${values.nginx ? " --nginx" : ""}`;
   sum.rounds++;
-  const asked = { seed, engine, nemeses: names, seconds, masters, producer, tell } as const;
+  const asked = { seed, engine, nemeses: names, seconds, masters, producer, trace } as const;
   const round = await runRound(asked).catch((error: unknown) => {
     // Print only the stack, because an error object may reference sockets and processes.
     const text = error instanceof Error ? error.stack : String(error);

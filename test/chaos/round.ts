@@ -33,7 +33,7 @@ export interface RoundOptions {
   /** Adds a producer whose links are cut in the middle of their frames. It passes nginx, or only the relay. */
   readonly producer?: "relay" | "nginx" | undefined;
   /** Receives progress messages. */
-  readonly tell?: ((line: string) => void) | undefined;
+  readonly trace?: ((line: string) => void) | undefined;
 }
 
 export interface RoundResult {
@@ -50,7 +50,7 @@ export interface RoundResult {
 const settleMs = 60_000;
 
 export async function runRound(options: RoundOptions): Promise<RoundResult> {
-  const { seed, engine = "sqlite", masters = 3, workers = 3, tell = () => {} } = options;
+  const { seed, engine = "sqlite", masters = 3, workers = 3, trace = () => {} } = options;
   const random = new Random(`chaos ${seed}`);
   const needs: readonly Nemesis[] = options.nemeses.map((name) => nemeses[name]);
   const gated = needs.some(({ gates }) => gates);
@@ -64,8 +64,8 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const nginx = options.producer === "nginx";
   await using front =
     options.producer && (await openFront({ masters, random: new Random(`front ${seed}`), nginx }));
-  await using world = await World.start({ ...size, env, tell, ...(front && withApp(front)) });
-  tell(`a cluster of ${masters} masters in ${world.cluster.dir}`);
+  await using world = await World.start({ ...size, env, trace, ...(front && withApp(front)) });
+  trace(`a cluster of ${masters} masters in ${world.cluster.dir}`);
   const recorder = new Recorder();
   const log = join(world.cluster.dir, "runs");
   const clients = new Clients({
@@ -87,9 +87,9 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     return 0;
   });
   await world.heal();
-  tell(front ? `healed; the proxy saw ${front.summary()}` : "healed");
+  trace(front ? `healed; the proxy saw ${front.summary()}` : "healed");
   const settled = await settle(world, clients, faults);
-  for (const fault of faults) tell(fault);
+  for (const fault of faults) trace(fault);
   const history: History = {
     seed,
     nemesis: options.nemeses.join(","),
@@ -126,7 +126,7 @@ async function strike(world: World, random: Random, options: RoundOptions): Prom
     const name = options.nemeses[strikes++ % options.nemeses.length];
     if (name === undefined) break;
     const nemesis: Nemesis = nemeses[name];
-    options.tell?.(`${name}: ${nemesis.text}`);
+    options.trace?.(`${name}: ${nemesis.text}`);
     await nemesis.strike(world, random, (ms) => sleep(ms));
   }
   return strikes;

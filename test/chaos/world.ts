@@ -39,7 +39,7 @@ export interface WorldOptions {
   /** Leaves the journal to the masters, so that their disk can be unmounted. */
   readonly unwatched?: boolean;
   /** Receives progress messages. */
-  readonly tell: (line: string) => void;
+  readonly trace: (line: string) => void;
 }
 
 /** A terminated worker waits up to 10 s for its tasks, and then up to 30 s for a leader to take its reports. */
@@ -182,7 +182,7 @@ export class World implements AsyncDisposable {
 
   #noted(harm: Harm): void {
     this.harms.push(harm);
-    this.#options.tell(`${harm.kind} ${harm.name} ${harm.flows ?? ""}`);
+    this.#options.trace(`${harm.kind} ${harm.name} ${harm.flows ?? ""}`);
   }
 
   // ── masters ──────────────────────────────────────────────────────────────────────────────

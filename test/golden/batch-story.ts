@@ -9,7 +9,7 @@ import { decide, openTurn } from "../../src/core/machine.ts";
 import type { State } from "../../src/core/state.ts";
 import { emit, type Turn } from "../../src/core/turn.ts";
 
-export function tellOfBatches(state: State, keep: (turn: Turn) => void): void {
+export function playBatches(state: State, keep: (turn: Turn) => void): void {
   const [other] = state.workers.values();
   const manifest = manifestOf([{ name: "embed", batch: { size: 2, waitMs: 1_000 } }], "v1", "rag");
   const job = state.nextJob;

@@ -12,7 +12,7 @@ import { decide, openTurn } from "../../src/core/machine.ts";
 import type { State } from "../../src/core/state.ts";
 import { emit, type Turn } from "../../src/core/turn.ts";
 
-export function tellOfHosted(state: State, keep: (turn: Turn) => void): void {
+export function playHosted(state: State, keep: (turn: Turn) => void): void {
   const [other] = state.workers.values();
   const manifest = manifestOf(["send"], "v1", "site");
   const job = state.nextJob;

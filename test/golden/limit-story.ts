@@ -14,7 +14,7 @@ const tokens = { name: "tokens", rate: { count: 100, perMs: 100 } };
 const host = { name: "host", concurrency: 1, per: "key" } as const;
 
 /** It ends with a hold, a pause and a step that waits. */
-export function tellOfLimits(cluster: GangCluster): void {
+export function playLimits(cluster: GangCluster): void {
   cluster.host("caller", 4, { labels, protocol: 7 });
   const paid = cluster.ask({
     kind: "submit",

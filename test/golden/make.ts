@@ -17,10 +17,10 @@ import { digestOf } from "../simulator/check-state.ts";
 import { releases } from "../released/releases.ts";
 import { runScript } from "../scenarios/run-script.ts";
 import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
-import { tellOfBatches } from "./batch-story.ts";
-import { tellOfHosted } from "./hosted-story.ts";
-import { tellOfServices } from "./service-story.ts";
-import { tellOfWork } from "./work-story.ts";
+import { playBatches } from "./batch-story.ts";
+import { playHosted } from "./hosted-story.ts";
+import { playServices } from "./service-story.ts";
+import { playWork } from "./work-story.ts";
 import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
 import { fireHooks } from "../../src/core/hooks/fire.ts";
 import { reusedOutcome } from "./reused-outcome.ts";
@@ -69,8 +69,8 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
     keep(turn);
   };
   const { term } = state;
-  for (const tell of [tellOfServices, tellOfWork])
-    tell(state, (entries) => made.push(encodeTurn(made.at(-1) ?? last, { ...state, entries })));
+  for (const play of [playServices, playWork])
+    play(state, (entries) => made.push(encodeTurn(made.at(-1) ?? last, { ...state, entries })));
   const lost = [...state.workers.values()].find((worker) => worker.state === "lost");
   add(term, { kind: "masterJoined", v: 1, id: "m2", incarnation: "1", addresses });
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
@@ -80,7 +80,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
   for (const entry of [...failedBuilds(state), keptLonger(state)]) add(term, entry);
-  tellOfStore((entry) => add(term, entry));
+  playStore((entry) => add(term, entry));
   const added = { name: "v1", announced: "v1", tasks: JSON.stringify(manifestOf(["order"]).tasks) };
   add(term, { kind: "appSet", v: 1, app: "shop", added, dropped: [], live: ["v1"], current: "v1" });
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
@@ -112,7 +112,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const kept = { name: "kept", namespace: "default", by: "token", paused: false, pausedReason: "" };
   add(term, { kind: "queueSet", v: 3, ...kept, settings });
   add(term, { kind: "queueSet", v: 4, ...kept, settings: { ...settings, stallAfterMs: 120_000 } });
-  for (const tell of [tellOfHosted, tellOfBatches]) tell(state, keep);
+  for (const play of [playHosted, playBatches]) play(state, keep);
   add(term, { kind: "storageSeen", v: 1, identity: { inode: "4243540", birth: "1799177226676" } });
   add(term, { kind: "sessionEnded", v: 1, id: "q0fX", untilWall: state.wall + 9, throughWall: 1 });
   for (const tenant of ["acme", "globex"]) add(term, erasureOf(tenant, state));
@@ -215,7 +215,7 @@ function laterTokens(): Entry[] {
   ];
 }
 
-function tellOfStore(add: (entry: Entry) => void): void {
+function playStore(add: (entry: Entry) => void): void {
   add({ kind: "bucketSet", v: 1, address: "s3://skein/shop" });
   for (const hash of ["a1", "b2"])
     add({ kind: "objectStored", v: 1, hash, place: "bucket", key: `j/${hash}-0`, size: 9 });

@@ -11,7 +11,7 @@ import { endReasons, prepareLabel } from "../../src/protocol/model.ts";
 import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
 
 /** Changes the state, and calls `append` after each turn that has entries. */
-export function tellOfServices(state: State, append: (entries: readonly Entry[]) => void): void {
+export function playServices(state: State, append: (entries: readonly Entry[]) => void): void {
   const cluster = new (class extends ServiceCluster {
     override ask<R extends Request>(request: R): AnswerOf<R> {
       const answer = super.ask(request);

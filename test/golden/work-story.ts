@@ -14,7 +14,7 @@ import type { ReportRequest } from "../../src/core/jobs/report.ts";
 import { encodeOutcomes } from "../../src/protocol/outcome-block.ts";
 import { unlimitedAttempts } from "../../src/protocol/model/unlimited-attempts.ts";
 import { appWorker, enqueue, manifestOf } from "../../src/core/apps/apps.fixture.ts";
-import { tellOfLimits } from "./limit-story.ts";
+import { playLimits } from "./limit-story.ts";
 
 const labels = { story: "work" };
 /** Keeps these jobs off the workers of the other stories. */
@@ -22,7 +22,7 @@ const here = { needs: { amounts: { cpu: 1_000 }, required: labels, preferred: {}
 const error = endReasons.error.code;
 
 /** Changes the state, and calls `append` after each turn that has entries. */
-export function tellOfWork(state: State, append: (entries: readonly Entry[]) => void): void {
+export function playWork(state: State, append: (entries: readonly Entry[]) => void): void {
   const cluster = new (class extends GangCluster {
     override ask<R extends Request>(request: R): AnswerOf<R> {
       const answer = super.ask(request);
@@ -34,26 +34,26 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   cluster.time = state.time + 500;
   cluster.ids = 0x5000;
   cluster.host("workhorse", 4, { labels });
-  tellOfFlows(cluster);
-  tellOfGangs(cluster);
-  tellOfUse(cluster);
-  tellOfSharing(cluster);
-  tellOfSteps(cluster);
-  tellOfWithdrawal(cluster);
-  tellOfRelease(cluster);
-  tellOfLoss(cluster);
-  tellOfSuspensions(cluster);
-  tellOfUndos(cluster);
-  tellOfOrderedKeys(cluster);
-  tellOfUndoRetries(cluster);
-  tellOfSchedules(cluster);
-  tellOfParking(cluster);
-  tellOfLimits(cluster);
-  tellOfRegrouping(cluster);
+  playFlows(cluster);
+  playGangs(cluster);
+  playUse(cluster);
+  playSharing(cluster);
+  playSteps(cluster);
+  playWithdrawal(cluster);
+  playRelease(cluster);
+  playLoss(cluster);
+  playSuspensions(cluster);
+  playUndos(cluster);
+  playOrderedKeys(cluster);
+  playUndoRetries(cluster);
+  playSchedules(cluster);
+  playParking(cluster);
+  playLimits(cluster);
+  playRegrouping(cluster);
 }
 
 /** A version returns to a backlog that is too large for one entry. */
-function tellOfRegrouping(cluster: GangCluster): void {
+function playRegrouping(cluster: GangCluster): void {
   const start = () =>
     appWorker(cluster, "returner", manifestOf(["piled"], "v1", "regrouping"), {
       incarnation: `returner-${cluster.state.nextWorker}`,
@@ -65,7 +65,7 @@ function tellOfRegrouping(cluster: GangCluster): void {
 }
 
 /** One job is released, tried by a new version, and stays parked. */
-function tellOfParking(cluster: GangCluster): void {
+function playParking(cluster: GangCluster): void {
   const deploy = (version: string) =>
     appWorker(cluster, "parker", manifestOf(["fragile"], version, "parking"), {
       labels: { story: "parking" },
@@ -79,7 +79,7 @@ function tellOfParking(cluster: GangCluster): void {
   cluster.end(job, endReasons.parked.code);
 }
 
-function tellOfFlows(cluster: GangCluster): void {
+function playFlows(cluster: GangCluster): void {
   const parent = cluster.submit({ spec: { ...here, onFailure: "ask" } });
   cluster.end(cluster.child(parent, { spec: here }));
   cluster.child(parent, { spec: here, body: "parts", open: true });
@@ -96,7 +96,7 @@ function tellOfFlows(cluster: GangCluster): void {
 }
 
 /** A `once` step reports that its try had no effect. */
-function tellOfWithdrawal(cluster: GangCluster): void {
+function playWithdrawal(cluster: GangCluster): void {
   const job = cluster.submit({ spec: here });
   const call = { code: "c0de", after: 0, cause: "" };
   const from = { kind: "recordSteps", job: job.number, task: 0, attempt: 1, payloads: [] } as const;
@@ -110,7 +110,7 @@ function tellOfWithdrawal(cluster: GangCluster): void {
 }
 
 /** A retry releases a claim, and stays suspended in the backoff of a step. */
-function tellOfRelease(cluster: GangCluster): void {
+function playRelease(cluster: GangCluster): void {
   const original = cluster.submit({ spec: here });
   cluster.end(original, endReasons.finalError.code);
   const releases = { batch: cluster.state.index, steps: ["wire"] };
@@ -131,7 +131,7 @@ function tellOfRelease(cluster: GangCluster): void {
 }
 
 /** A loss withholds the start of a `once` step until it is acknowledged. */
-function tellOfLoss(cluster: GangCluster): void {
+function playLoss(cluster: GangCluster): void {
   const job = cluster.submit({ spec: here });
   const { wall: since } = cluster.state;
   const facts = { witness: "a client", leader: "", untilWall: since };
@@ -150,7 +150,7 @@ function tellOfLoss(cluster: GangCluster): void {
 }
 
 /** A step fails, and of two provisional suspensions one is woken by a late call and the other stays. */
-function tellOfSuspensions(cluster: GangCluster): void {
+function playSuspensions(cluster: GangCluster): void {
   const job = cluster.submit({ spec: here });
   const call = { code: "c0de", after: 0, cause: "" };
   const asks = [
@@ -182,7 +182,7 @@ function tellOfSuspensions(cluster: GangCluster): void {
 }
 
 /** One job has a step, an early event and a timeout. Another stays suspended. */
-function tellOfSteps(cluster: GangCluster): void {
+function playSteps(cluster: GangCluster): void {
   const job = cluster.submit({ spec: here });
   const attempt = { job: job.number, task: 0, attempt: 1 };
   const asks = [
@@ -208,7 +208,7 @@ function tellOfSteps(cluster: GangCluster): void {
 }
 
 /** It leaves a failed undo in the state. Another task had not started, and a third job is about to be deleted. */
-function tellOfUndos(cluster: GangCluster): void {
+function playUndos(cluster: GangCluster): void {
   const spec = { ...here, task: "trip", undo: true };
   const job = cluster.submit({ spec, tasks: 2 });
   cluster.cancel(job);
@@ -222,7 +222,7 @@ function tellOfUndos(cluster: GangCluster): void {
 }
 
 /** It leaves an ordered key whose line has a retried undo, and a successor that waits for that again. */
-function tellOfOrderedKeys(cluster: GangCluster): void {
+function playOrderedKeys(cluster: GangCluster): void {
   const concurrency = { key: "seat", limit: 1, hold: true };
   const spec = { ...here, task: "trip", undo: true, unique: "seat", concurrency };
   const job = cluster.submit({ spec });
@@ -234,7 +234,7 @@ function tellOfOrderedKeys(cluster: GangCluster): void {
 }
 
 /** It leaves an undo with unlimited attempts that is failing. */
-function tellOfUndoRetries(cluster: GangCluster): void {
+function playUndoRetries(cluster: GangCluster): void {
   const backoffMs = limits.stepWaitMaxMs;
   const undoRetry = {
     attempts: unlimitedAttempts,
@@ -247,7 +247,7 @@ function tellOfUndoRetries(cluster: GangCluster): void {
   cluster.end(cluster.job(job.number + 1), error);
 }
 
-function tellOfGangs(cluster: GangCluster): void {
+function playGangs(cluster: GangCluster): void {
   const blocker = cluster.submit({ spec: here });
   const gang = cluster.gang(4, { ...here, ...attempts(2) });
   cluster.wait(limits.reserveAfterMs);
@@ -258,7 +258,7 @@ function tellOfGangs(cluster: GangCluster): void {
   cluster.endAll(gang);
 }
 
-function tellOfUse(cluster: GangCluster): void {
+function playUse(cluster: GangCluster): void {
   const facts = { use: { runMs: 200, cpuMs: 190, peakBytes: 2 ** 33 } };
   const spec = { ...here, ...attempts(2) };
   for (const job of [cluster.submit({ spec, tasks: 2 }), cluster.gang(2, spec)])
@@ -267,7 +267,7 @@ function tellOfUse(cluster: GangCluster): void {
 }
 
 /** A shared slot dies with two attempts. It leaves one of them running again, as a suspect. */
-function tellOfSharing(cluster: GangCluster): void {
+function playSharing(cluster: GangCluster): void {
   const job = cluster.submit({ spec: { ...here, perSlot: 200 }, tasks: 3 });
   const attempt = { job: job.number, task: 0, attempt: 1 };
   cluster.ask({ kind: "resultsWait", worker: workerOf(job.tasks, 0), attempts: [attempt] });
@@ -279,7 +279,7 @@ function tellOfSharing(cluster: GangCluster): void {
 }
 
 /** It leaves a sleeping parent, a held task, a rate and a schedule in the state. */
-function tellOfSchedules(cluster: GangCluster): void {
+function playSchedules(cluster: GangCluster): void {
   const timing = { kind: "every", everyMs: 60_000 } as const;
   const run = { spec: { ...plainSpec, ...here }, input: lines(1), fingerprint: "1" };
   const settings = { timing, missed: "last", overlap: "follow", ...run } as const;

@@ -88,7 +88,7 @@ function startWorld(setup: Setup, { folder, disk, cli }: Places): Promise<World>
   const workerArgs = ["--data", join(folder, "workers"), ...(setup.workerArgs ?? [])];
   const dir = disk && { dir: mkdtempSync(join(disk.path, "data-")) };
   return World.start({
-    ...{ masters, workers, whims, env: {}, tell: () => {} },
+    ...{ masters, workers, whims, env: {}, trace: () => {} },
     engine: etcd ? "etcd" : setup.postgres ? "postgres" : "sqlite",
     gated: gates,
     unwatched: true,

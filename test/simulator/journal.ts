@@ -221,7 +221,7 @@ export class SimJournal {
     const name = `journal ${label}`;
     const began = timeline.now;
     let over = false;
-    const tell = (answer: T | Error) => {
+    const notify = (answer: T | Error) => {
       if (over) return;
       over = true;
       done(answer);
@@ -229,7 +229,7 @@ export class SimJournal {
     const giveUp = () => {
       const ms = Math.max(0, began + knobs.engineTimeoutMs - timeline.now);
       this.#process.later(ms, `${name} timeout`, () => {
-        tell(new EngineUnavailable(`${label}: no answer`));
+        notify(new EngineUnavailable(`${label}: no answer`));
       });
     };
     const requestMs = knobs.appendMs * (0.5 + random.journal.float());
@@ -244,7 +244,7 @@ export class SimJournal {
       const answerMs = moreMs + random.journal.float();
       const late = Math.max(blockedUntil, timeline.now) + answerMs - began;
       if (late > knobs.engineTimeoutMs) return giveUp();
-      const tells = () => this.#process.later(answerMs, `${name} answer`, () => tell(given));
+      const tells = () => this.#process.later(answerMs, `${name} answer`, () => notify(given));
       this.#at(blockedUntil, name, tells);
     };
     this.#at(openAt, name, () => {

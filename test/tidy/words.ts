@@ -15,7 +15,7 @@ export const checkMachinePaths: Rule = (sources) =>
   }));
 
 const paraphrase =
-  /\b([Gg]o(es|ing)? on|went on|for good|anew|in vain|goes before|[Mm]end(s|ed)?)\b/g;
+  /\b([Gg]o(es|ing)? on|went on|for good|anew|in vain|(next|last|each|every) look(?![ -]up)|goes before|[Mm]end(s|ed)?)\b/g;
 /** These quote test titles, or messages that released versions wrote. */
 const quoting = /^(docs\/internals\/(style|behaviours)\.md|src\/master\/old-messages\.ts)$/;
 

@@ -48,7 +48,7 @@ export function refetchMsOfHistory(data: unknown): number {
 
 const refetchMsPerRow = 1;
 
-/** Whether new jobs push the others out of sight faster than anybody can read them. */
+/** Whether new jobs push the others out of view faster than anybody can read them. */
 export function isHighChurn(newestFirst: readonly JobView[]): boolean {
   const job = newestFirst[rushJobs];
   return job !== undefined && masterNow() - Date.parse(job.created) < rushMs;

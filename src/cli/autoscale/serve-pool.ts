@@ -91,11 +91,11 @@ export class PoolServer {
         answer.on === null
           ? "The leader has changed, and another autoscaler may be managing"
           : `An autoscaler on ${answer.on} is managing`;
-      this.#tell([], [`${other} pool ${pool}. This one is on standby.`]);
+      this.#report([], [`${other} pool ${pool}. This one is on standby.`]);
     } catch (error) {
       if (signal.aborted) return;
       if (!(error instanceof SkeinError) || finalErrors.includes(error.code)) throw error;
-      this.#tell([], [`No leader is reachable, so pool ${pool} is left unchanged.`]);
+      this.#report([], [`No leader is reachable, so pool ${pool} is left unchanged.`]);
     }
   }
 
@@ -142,7 +142,7 @@ export class PoolServer {
     const states = orders.workers.map(
       ({ machine, state }) => `${machineName(pool, machine)} ${news[state]}.`,
     );
-    this.#tell(states, orders.warnings);
+    this.#report(states, orders.warnings);
     for (const script of tenure.keeper.follow(now, orders)) {
       const run = this.#run(script, tenure).finally(() => tenure.running.delete(run));
       tenure.running.add(run);
@@ -203,7 +203,7 @@ export class PoolServer {
   }
 
   /** Logs each sentence once, for as long as it stays true. */
-  #tell(facts: readonly string[], warnings: readonly string[]): void {
+  #report(facts: readonly string[], warnings: readonly string[]): void {
     const { log } = this.#options;
     for (const text of facts) if (!this.#said.has(text)) log.info(text);
     for (const text of warnings) if (!this.#said.has(text)) log.warn(text);

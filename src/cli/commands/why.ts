@@ -67,14 +67,14 @@ export function defineWhy(why: Command, cli: Cli): void {
       const job = await client.job(name.job, { signal });
       if (job.closedBySilence) cli.say(`${cli.err.symbols.warn} ${closedBySilenceText(job)}`);
       if (job.incomplete) cli.say(incompleteText(job, cli.err));
-      const telling = await mostRelevantTask(client, job, { signal });
-      if (!telling) {
+      const relevant = await mostRelevantTask(client, job, { signal });
+      if (!relevant) {
         if (options.json) return cli.json({ job: job.id, state: job.state, reasons: [] });
         return void cli.print(noTasksText(job));
       }
-      number = telling.task.task;
+      number = relevant.task.task;
       if (job.tasks > 1) {
-        const { task, like } = telling;
+        const { task, like } = relevant;
         const word = shownState(task);
         const [is, are] =
           word === "succeeded" || word === "failed" ? ["has", "have"] : ["is", "are"];

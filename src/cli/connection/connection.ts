@@ -270,7 +270,7 @@ function reportingFailures(
   return async (request) => {
     const begin = performance.now();
     const { url, alarm, silenceMs } = request;
-    const tell = (why: string) => {
+    const notify = (why: string) => {
       if (!told)
         say(`${new URL(url).host} is not responding (${why}); retrying for ${timeSpan(retryMs)}.`);
       told = true;
@@ -278,7 +278,7 @@ function reportingFailures(
     // A short request stays open for the whole call, so its failure would come too late for a notice.
     const lateMs = (alarm?.ms ?? Infinity) + frozenMs;
     const isShort = lateMs < silenceMs && silenceMs <= retryMs;
-    const timer = isShort ? setTimeout(tell, lateMs, "timed out") : undefined;
+    const timer = isShort ? setTimeout(notify, lateMs, "timed out") : undefined;
     try {
       const response = await transport(request).finally(() => clearTimeout(timer));
       if (told) say("The master is responding again.");
@@ -307,7 +307,7 @@ function reportingFailures(
         if (cluster.dataDir) throw await explainLocally(cluster.dataDir, message, cause);
         throw new SkeinError("unreachable", message, { cause, hint: cluster.hint });
       }
-      if (spentMs >= quietMs) tell(why);
+      if (spentMs >= quietMs) notify(why);
       throw cause;
     }
   };

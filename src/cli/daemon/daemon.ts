@@ -84,7 +84,7 @@ export function listenForShutdown(
   const stops = [cli.io.onInterrupt(owned ? () => {} : told), cli.io.onTerminate(terminated)];
   if (!owned) stops.push(watchNpx(cli.io.env, terminated));
   if (owned) void obeyOwner(cli.io.stdin, told).then(() => asked.resolve("owner"));
-  void asked.promise.then(tellOthers);
+  void asked.promise.then(notifyOthers);
   return {
     asked: asked.promise,
     insisted: insisted.promise,
@@ -96,7 +96,7 @@ export function listenForShutdown(
 function obeyOwner(stdin: Cli["io"]["stdin"], onTerminate: () => void): Promise<void> {
   let partial = "";
   return drained(stdin, (chunk) => {
-    void tellOthers();
+    void notifyOthers();
     const lines = (partial + Buffer.from(chunk).toString()).split("\n");
     partial = lines.pop() ?? "";
     for (const line of lines) if (`${line}\n` === ownerLines.terminate) onTerminate();
@@ -104,7 +104,7 @@ function obeyOwner(stdin: Cli["io"]["stdin"], onTerminate: () => void): Promise<
 }
 
 /** Marks our locks as about to be released, so that a process starting in the same directory waits for them. */
-async function tellOthers(): Promise<void> {
+async function notifyOthers(): Promise<void> {
   // Imported lazily for `--help`. A process that holds a lock has already loaded the module.
   const { sayEnding } = await import("../../lib/files/file-lock.ts");
   sayEnding();

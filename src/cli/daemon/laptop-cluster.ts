@@ -57,7 +57,7 @@ const registeredMs = 15_000;
 const electedMs = 10_000;
 /** The timeout for asking a local master whether it leads. */
 const askMs = 1_000;
-const tellMs = 500;
+const notifyMs = 500;
 const pollMs = 20;
 const mib = 1024 * 1024;
 const memoryShare = 0.8;
@@ -234,9 +234,9 @@ export class LaptopCluster {
   async end(): Promise<void> {
     await endAll(this.workers, this.graceMs + reportMs);
     // The gateway has told the leader when the replicas had no more calls. Those that remain have no replica.
-    await endAll(this.#gateways, tellMs);
+    await endAll(this.#gateways, notifyMs);
     // Give waiting clients time to receive the last outcomes.
-    await delay(tellMs);
+    await delay(notifyMs);
     const leader = await this.leader();
     await endAll(
       this.masters.filter((master) => master !== leader),

@@ -223,7 +223,7 @@ class Up {
     const cluster = this.#cluster;
     await cluster.mastersReady();
     const shutOut = (await cluster.masters[0]?.child.ready)?.shutOut;
-    this.#tellMasters((await cluster.leader())?.id);
+    this.#printMasters((await cluster.leader())?.id);
     const { symbols } = this.#cli.err;
     const journal = this.#options.journal ?? readJournalUrl(this.#dataDir) ?? "";
     if (isPostgresUrl(journal)) {
@@ -241,8 +241,8 @@ class Up {
       ]);
     }
     if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);
-    if (this.#options.listen !== undefined && !this.#options.json) await this.#tellHowToJoin();
-    await this.#tellReady(ready[0]?.app?.name);
+    if (this.#options.listen !== undefined && !this.#options.json) await this.#printHowToJoin();
+    await this.#printReady(ready[0]?.app?.name);
     void this.#keepGateway();
   }
 
@@ -265,7 +265,7 @@ class Up {
   }
 
   /** An invitation is a secret, so it is printed only to a terminal and never to a log. */
-  async #tellHowToJoin(): Promise<void> {
+  async #printHowToJoin(): Promise<void> {
     const { data } = this.#options;
     const later = `Add a machine:  skein invite${data === undefined ? "" : ` --data ${this.#dataDir}`}`;
     if (!this.#cli.io.stderr.isTTY) return this.#note(later);
@@ -282,7 +282,7 @@ class Up {
     }
   }
 
-  #tellMasters(leader: string | undefined): void {
+  #printMasters(leader: string | undefined): void {
     const { masters } = this.#cluster;
     const { symbols } = this.#cli.err;
     const dataNote = `(data: ${homePath(this.#dataDir, this.#cli.io.env["HOME"])})`;
@@ -312,7 +312,7 @@ class Up {
     }
   }
 
-  async #tellReady(app: string | undefined): Promise<void> {
+  async #printReady(app: string | undefined): Promise<void> {
     const cluster = this.#cluster;
     if (!this.#options.json) {
       const first = await firstJob(cluster.client, app);

@@ -41,17 +41,17 @@ function pathWords(flag: string, paths: string | readonly string[]): string[] {
 export function chooseWords(
   given: readonly string[],
   before: readonly string[] | undefined,
-  tell: (text: string) => void,
+  notify: (text: string) => void,
 ): readonly string[] {
   if (!before?.length || given.join() === before.join()) return given;
   const earlier = before.map(shellWord).join(" ");
   if (given.length === 0) {
-    tell(`Using the worker's saved options: ${earlier}`);
+    notify(`Using the worker's saved options: ${earlier}`);
     return before;
   }
-  tell(`The new options replace all of the worker's saved options: ${earlier}`);
+  notify(`The new options replace all of the worker's saved options: ${earlier}`);
   if (before.includes("--sandbox") && !given.includes("--sandbox"))
-    tell("Tasks now run without a sandbox. To keep it, add --sandbox.");
+    notify("Tasks now run without a sandbox. To keep it, add --sandbox.");
   return given;
 }
 
@@ -60,14 +60,14 @@ export async function rememberedFlags(
   joined: Joined,
   command: Command,
   cli: Cli,
-  tell: (text: string) => void,
+  notify: (text: string) => void,
 ): Promise<WorkerFlags> {
   const options = command.opts<WorkerFlags>();
   if (await workerRuns(options.data ?? defaultDataDir(cli.io.env), joined.name)) return options;
   await checkWorkerFlags({ ...options, id: joined.name }, cli);
   await checkWorkerAddress(options);
   const given = wordsExcept(command, processFlags);
-  const workerWords = chooseWords(given, joined.workerWords, tell);
+  const workerWords = chooseWords(given, joined.workerWords, notify);
   if (given.length === 0) command.parseOptions([...workerWords]);
   else if (given.join() !== joined.workerWords?.join()) writeJoined({ ...joined, workerWords });
   return command.opts<WorkerFlags>();

@@ -27,7 +27,7 @@ export function isMarked({ mode }: Stats): boolean {
  */
 export async function* borrowPipe(isFed: boolean, onTaken: () => void): AsyncGenerator<Uint8Array> {
   let isTold = false;
-  const tell = () => {
+  const notify = () => {
     if (!isTold) onTaken();
     isTold = true;
   };
@@ -37,13 +37,13 @@ export async function* borrowPipe(isFed: boolean, onTaken: () => void): AsyncGen
     if (size === 0 && !succeeds(mark)) held = undefined;
     size += chunk.length;
     if (size > limits.stdinPieceBytes) held = undefined;
-    if (isFed || !held) tell();
+    if (isFed || !held) notify();
     held?.push(chunk);
     yield chunk;
   }
   if (!held || size === 0) return;
   const bytes = Buffer.concat(held);
-  if (!succeeds(() => putBack(bytes))) tell();
+  if (!succeeds(() => putBack(bytes))) notify();
 }
 
 function mark(): void {

@@ -28,11 +28,11 @@ export async function showServiceWhy(
   );
   // Replicas that are simply ready explain nothing, unless they were asked about.
   const isAsked = name.version !== undefined || name.replica !== undefined;
-  const telling = replicas.filter((one) => isAsked || one.state !== "ready" || one.ends > 0);
+  const relevant = replicas.filter((one) => isAsked || one.state !== "ready" || one.ends > 0);
   const parts = [
     version ? linesOf(versionSentence(service, version), style) : "",
     [why.verdict, ...why.reasons].map((text) => linesOf(text, style)).join(""),
-    replicaTable(telling, cli),
+    replicaTable(relevant, cli),
     why.change.map((one) => adviceText(one, style)).join(""),
   ];
   cli.print(parts.filter((part) => part !== "").join("\n"));

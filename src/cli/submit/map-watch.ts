@@ -84,7 +84,7 @@ export class MapWatch {
         // The first failure is reported immediately, because the rest of the job may take hours.
         if (outcome.state === "failed" && this.tally.failed === 0) {
           const address = addressOf(outcome, job.id);
-          this.#tellFailure(outcome, address, await watched.labelOf(address));
+          this.#reportFailure(outcome, address, await watched.labelOf(address));
         }
         this.#take(outcome, watched.show);
         if (this.#readyChars >= flushCharsMin) await flush();
@@ -120,7 +120,7 @@ export class MapWatch {
     return ready;
   }
 
-  #tellFailure(outcome: Outcome<unknown>, { job, task }: TaskAddress, input?: string): void {
+  #reportFailure(outcome: Outcome<unknown>, { job, task }: TaskAddress, input?: string): void {
     if (outcome.state === "succeeded") return;
     const { error, reason, attempt } = outcome;
     const name = `${shortId(job)}/${task}`;

@@ -24,7 +24,7 @@ export interface StdinOptions {
 /** How long to wait for the first byte from a socket. */
 const socketMs = 10_000;
 /** After this long, a message explains the wait. */
-const tellMs = 3_000;
+const noticeMs = 3_000;
 
 const unknownPipe: StdinSource = { kind: "data", isSocket: false, shared: false };
 
@@ -88,7 +88,7 @@ async function told<T>(
   storing: Promise<T>,
   stop: AbortController,
 ): Promise<T> {
-  delay(tellMs, AbortSignal.any([signal, stop.signal])).then(
+  delay(noticeMs, AbortSignal.any([signal, stop.signal])).then(
     () =>
       cli.say(
         "Waiting for stdin: the command starts when it is closed. Use -n to start without it.",

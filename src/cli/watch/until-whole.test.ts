@@ -9,16 +9,16 @@ type Worker = MemberSnapshot["workers"][number];
 const m1: Master = { id: "m1", incarnation: "a", state: "leading", applied: 10 };
 const m2: Master = { ...m1, id: "m2", state: "standing by" };
 const w1: Worker = { id: "w1", incarnation: "a", state: "active", connected: true };
-const sight = (items = [m1, m2], workers = [w1], term = 1): MemberSnapshot => ({
+const snapshot = (items = [m1, m2], workers = [w1], term = 1): MemberSnapshot => ({
   masters: { term, items },
   workers,
 });
 
 /** Looks once a second for a minute. Returns the second at which the cluster is whole, or what is missing. */
-function watch(sightAt: (second: number) => MemberSnapshot | undefined): number | string {
+function watch(snapshotAt: (second: number) => MemberSnapshot | undefined): number | string {
   const roll = new MemberTracker(1);
   for (let second = 0; second < 60; second++) {
-    const seen = sightAt(second);
+    const seen = snapshotAt(second);
     if (seen) roll.saw(seen, second * 1_000);
     else roll.sawNoLeader("Nobody answers.");
     if (roll.isWhole) return second;
@@ -28,37 +28,39 @@ function watch(sightAt: (second: number) => MemberSnapshot | undefined): number 
 
 test("a cluster is whole only after the leader has had time to notice a loss", () => {
   expect(pastLimits.statusSteadyMs).toBeGreaterThan(limits.suspectAfterMs);
-  expect(watch(() => sight())).toBe(4);
+  expect(watch(() => snapshot())).toBe(4);
 });
 
 test.each<[string, MemberSnapshot | undefined, MemberSnapshot]>([
   [
     "a master restarts",
-    sight([m1, { ...m2, incarnation: "b" }]),
-    sight([m1, { ...m2, incarnation: "b" }]),
+    snapshot([m1, { ...m2, incarnation: "b" }]),
+    snapshot([m1, { ...m2, incarnation: "b" }]),
   ],
   [
     "a worker restarts",
-    sight(undefined, [{ ...w1, incarnation: "b" }]),
-    sight(undefined, [{ ...w1, incarnation: "b" }]),
+    snapshot(undefined, [{ ...w1, incarnation: "b" }]),
+    snapshot(undefined, [{ ...w1, incarnation: "b" }]),
   ],
-  ["another term begins", sight(undefined, undefined, 2), sight(undefined, undefined, 2)],
+  ["another term begins", snapshot(undefined, undefined, 2), snapshot(undefined, undefined, 2)],
 ])("the timer restarts when %s", (_, then, later) => {
-  expect(watch((second) => (second < 3 ? sight() : second === 3 ? then : later))).toBe(7);
+  expect(watch((second) => (second < 3 ? snapshot() : second === 3 ? then : later))).toBe(7);
 });
 
 test("the timer restarts after no leader has answered", () => {
-  expect(watch((second) => (second === 3 ? undefined : sight()))).toBe(8);
+  expect(watch((second) => (second === 3 ? undefined : snapshot()))).toBe(8);
 });
 
 test("a master that the leader has forgotten meanwhile is still missing", () => {
-  const away = sight([m1, { ...m2, state: "away" }]);
-  expect(watch((second) => (second < 10 ? away : sight([m1])))).toBe("Master m2 is unreachable.");
+  const away = snapshot([m1, { ...m2, state: "away" }]);
+  expect(watch((second) => (second < 10 ? away : snapshot([m1])))).toBe(
+    "Master m2 is unreachable.",
+  );
 });
 
 test("a standby under load may lack the newest batches, but not older ones", () => {
   const lagging = (lag: number) => (second: number) =>
-    sight([
+    snapshot([
       { ...m1, applied: 1_000 + 100 * second },
       { ...m2, applied: 1_000 + 100 * second - lag },
     ]);
@@ -71,7 +73,7 @@ test("workers without a session, draining ones, and those of drills do not count
     { ...w1, id: "w2", state: "draining" },
     { ...w1, id: ":drill-a-1" },
   ];
-  expect(watch(() => sight(undefined, workers))).toBe(
+  expect(watch(() => snapshot(undefined, workers))).toBe(
     "Active workers: 0 of 1 (w1 is not connected, w2 is draining).",
   );
 });
@@ -79,7 +81,7 @@ test("workers without a session, draining ones, and those of drills do not count
 test("a master is awaited until its archive is repaired, unless that is impossible", () => {
   const missing = [{ first: 5, last: 9 }];
   const withRepair = (repair: "running" | "impossible") => () =>
-    sight([m1, { ...m2, gaps: { missing, repair } }]);
+    snapshot([m1, { ...m2, gaps: { missing, repair } }]);
   expect(watch(withRepair("running"))).toBe("Master m2 has not repaired its archive yet.");
   expect(watch(withRepair("impossible"))).toBe(4);
 });

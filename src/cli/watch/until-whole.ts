@@ -53,13 +53,13 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
   let said = "";
   for (;;) {
     try {
-      const found = await firstSight(
+      const found = await firstSnapshot(
         client ? [client] : await clientsOf(options, cli),
         workers > 0,
         cli,
       );
       ({ client } = found);
-      roll.saw(found.sight, performance.now());
+      roll.saw(found.snapshot, performance.now());
     } catch (error) {
       if (!isTransient(error)) throw error;
       // A master that restarts may come back at another address.
@@ -98,14 +98,14 @@ async function clientsOf(options: WaitOptions, cli: Cli): Promise<Client[]> {
   );
 }
 
-async function firstSight(clients: readonly Client[], withWorkers: boolean, cli: Cli) {
+async function firstSnapshot(clients: readonly Client[], withWorkers: boolean, cli: Cli) {
   const over = linkAbortController(cli.io.signal);
   const late = () =>
     new SkeinError("unreachable", `No leader has responded for ${duration(answerMs)}.`);
   const timer = setTimeout(() => over.abort(late()), answerMs);
   const poll = async (client: Client) => ({
     client,
-    sight: await sightOf(client, withWorkers, over.signal),
+    snapshot: await snapshotOf(client, withWorkers, over.signal),
   });
   try {
     return await Promise.any(clients.map(poll));
@@ -118,7 +118,7 @@ async function firstSight(clients: readonly Client[], withWorkers: boolean, cli:
   }
 }
 
-async function sightOf(
+async function snapshotOf(
   client: Client,
   withWorkers: boolean,
   signal: AbortSignal,
@@ -131,9 +131,9 @@ async function sightOf(
   return { masters, workers: items };
 }
 
-/** Follows who is present, from one sight to the next. */
+/** Follows who is present, from one snapshot to the next. */
 export class MemberTracker {
-  /** Sentences about what the last sight lacked. */
+  /** Sentences about what the last snapshot lacked. */
   missing: readonly string[] = [];
   isWhole = false;
   readonly #workersWanted: number;
@@ -141,7 +141,7 @@ export class MemberTracker {
   readonly #masters = new Set<string>();
   /** Since when each process has been present. */
   #since = new Map<string, number>();
-  /** The leader's last batch at each recent sight. */
+  /** The leader's last batch at each recent snapshot. */
   #batches: { readonly at: number; readonly index: number }[] = [];
 
   constructor(workersWanted: number) {

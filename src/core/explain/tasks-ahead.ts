@@ -161,25 +161,25 @@ class Walk {
     own: TaskClass,
     sharesKey: boolean,
     isAhead: (other: Position) => boolean,
-    see: (other: Position) => void,
+    onJob: (other: Position) => void,
   ): void {
-    const seeJob = (other: Position) => other.number !== this.#job.number && see(other);
+    const visitJob = (other: Position) => other.number !== this.#job.number && onJob(other);
     // A wait queue of inputs that may be batched together has only its first job in the other wait queues.
-    const seeOther = (other: Position) => {
+    const visitOther = (other: Position) => {
       const batched = this.#byBatchFront.get(other.number);
-      return batched ? visitWhile(batched, isAhead, seeJob) : seeJob(other);
+      return batched ? visitWhile(batched, isAhead, visitJob) : visitJob(other);
     };
     const ownWaitQueues = this.#ownWaitQueues.filter((waitQueue) => waitQueue.own === own);
     if (sharesKey) {
-      for (const waitQueue of ownWaitQueues) visitWhile(waitQueue, isAhead, seeOther);
+      for (const waitQueue of ownWaitQueues) visitWhile(waitQueue, isAhead, visitOther);
       return;
     }
     const ownFronts = ownWaitQueues.map(firstOf);
     visitWhile(own.open, isAhead, (front) => {
       if (ownFronts.includes(front.number)) return;
       const behind = own.open.size < own.size && this.#waitQueueBehind(front.number);
-      if (behind) visitWhile(behind, isAhead, seeOther);
-      else seeOther(front);
+      if (behind) visitWhile(behind, isAhead, visitOther);
+      else visitOther(front);
     });
   }
 
@@ -200,14 +200,14 @@ class Walk {
 function visitWhile(
   { blocks, tickets }: WaitQueue,
   isAhead: (other: Position) => boolean,
-  see: (other: Position) => void,
+  onJob: (other: Position) => void,
 ): void {
   for (const [at, block] of blocks.entries()) {
     const own = tickets?.[at];
     for (let i = 0; i < block.length; i++) {
       const position = { number: block[i] ?? 0, ticket: own?.[i] ?? 0 };
       if (!isAhead(position)) return;
-      see(position);
+      onJob(position);
     }
   }
 }

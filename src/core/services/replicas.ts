@@ -51,7 +51,7 @@ export function replicasOf(state: State, service: Service): Replica[] {
   return replicas;
 }
 
-/** Replicas that took calls when their worker was lost. They may still do so, out of the leader's sight (G1). */
+/** Replicas that took calls when their worker was lost. They may still do so, without the leader's knowledge (G1). */
 export function lastResortsOf(state: State, service: Service): ReplicaRecord[] {
   return [...service.replicas.values()].filter((record) => {
     const job = state.jobs.get(record.job);

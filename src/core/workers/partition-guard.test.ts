@@ -20,7 +20,7 @@ function zoneOf(places: readonly Labels[] = [b, b, b]) {
     worker,
     incarnation: cluster.workerOf(worker).info.incarnation,
   });
-  const tell = (news: "silent" | "heard", some = workers) => {
+  const notify = (news: "silent" | "heard", some = workers) => {
     for (const worker of some) cluster.ask({ kind: "workerNews", ...of(worker), news });
   };
   const timeOut = (some = workers) => {
@@ -28,11 +28,11 @@ function zoneOf(places: readonly Labels[] = [b, b, b]) {
     for (const worker of some) cluster.ask({ kind: "loseWorker", ...of(worker), ...how });
   };
   const cut = () => {
-    tell("silent");
+    notify("silent");
     cluster.wait(limits.lostAfterMs);
     timeOut();
   };
-  return { cluster, workers, job, register, tell, timeOut, cut };
+  return { cluster, workers, job, register, notify, timeOut, cut };
 }
 
 describe("the partition guard says where the silent workers are", () => {
@@ -58,12 +58,12 @@ describe("a zone", () => {
   it.each([1, 20, 32, 60])(
     "that is cut off for 30 s three times, %i s apart, loses nothing",
     (s) => {
-      const { cluster, job, cut, tell, timeOut } = zoneOf();
+      const { cluster, job, cut, notify, timeOut } = zoneOf();
       for (let round = 0; round < 3; round++) {
         cut();
         cluster.wait(30_000 - limits.lostAfterMs);
         timeOut();
-        tell("heard");
+        notify("heard");
         cluster.ask({ kind: "releasePartitionGuard" });
         cluster.wait(s * 1_000);
       }
@@ -93,9 +93,9 @@ describe("a zone", () => {
 
 describe("the release of the partition guard", () => {
   it("lets a single silent worker be lost and charged as usual", () => {
-    const { cluster, job, workers, cut, tell, timeOut } = zoneOf();
+    const { cluster, job, workers, cut, notify, timeOut } = zoneOf();
     cut();
-    tell("heard");
+    notify("heard");
     cluster.ask({ kind: "releasePartitionGuard" });
     expect(cluster.effects).toEqual([]);
     timeOut(workers.slice(0, 1));
@@ -103,15 +103,15 @@ describe("the release of the partition guard", () => {
   });
 
   it("is written once, when no worker is silent", () => {
-    const { cluster, workers, cut, tell } = zoneOf();
+    const { cluster, workers, cut, notify } = zoneOf();
     const written = () => {
       cluster.ask({ kind: "releasePartitionGuard" });
       return cluster.entries.length;
     };
     cut();
-    tell("heard", workers.slice(1));
+    notify("heard", workers.slice(1));
     expect(written()).toBe(0);
-    tell("heard");
+    notify("heard");
     expect(partitionGuardText(cluster.state, cluster.time)).toBeUndefined();
     expect([written(), written()]).toEqual([1, 0]);
   });

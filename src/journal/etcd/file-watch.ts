@@ -13,7 +13,7 @@ import type { Status } from "./messages.ts";
 import { readMetrics } from "./metrics.ts";
 
 /** The share of the quota at which an operator should defragment. */
-const tellAt = 0.8;
+const warnAt = 0.8;
 /** How often all members are polled. The connected member is checked on every `poll`. */
 const everyMs = 60_000;
 /** How often they are polled while one has not answered. */
@@ -45,7 +45,7 @@ export class FileWatch {
     this.#isRefusing = status.errors.some((one) => one.includes("NOSPACE"));
     const { endpoint } = this.#client;
     const known = this.#files.find((one) => one.endpoint === endpoint)?.share ?? 0;
-    const hasChanged = known >= tellAt !== status.bytes / quota >= tellAt;
+    const hasChanged = known >= warnAt !== status.bytes / quota >= warnAt;
     const now = this.#clock.now();
     const waitMs = this.#missed.length > 0 ? soonMs : everyMs;
     if (now - this.#polledAt < waitMs && !(hasChanged && status.leader !== hiddenLeader)) return;
@@ -64,7 +64,7 @@ export class FileWatch {
   }
 
   get warnings(): readonly EngineWarning[] {
-    const full = this.#files.filter(({ share }) => share >= tellAt);
+    const full = this.#files.filter(({ share }) => share >= warnAt);
     const hosts = (full.length > 0 ? full : this.#files).map(({ endpoint }) => hostOf(endpoint));
     const defragment = `etcdctl --endpoints=${hosts.join()} defrag`;
     if (this.#isRefusing) {

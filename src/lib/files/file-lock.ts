@@ -71,7 +71,7 @@ export function allowRemoval(lock: FileLock): void {
 
 /** Marks all locks of this process as about to be released. */
 export function sayEnding(): void {
-  for (const file of held.values()) tell(file, " ending");
+  for (const file of held.values()) writeOwner(file, " ending");
 }
 
 export function takeFileLock(file: string): FileLock | LockHeld {
@@ -85,7 +85,7 @@ export function takeFileLock(file: string): FileLock | LockHeld {
     return { taken: false, ...holderIn(file) };
   }
   held.set(db, file);
-  tell(file);
+  writeOwner(file);
   return {
     taken: true,
     release() {
@@ -112,7 +112,7 @@ function open(path: string): DatabaseSync {
   }
 }
 
-function tell(file: string, more = ""): void {
+function writeOwner(file: string, more = ""): void {
   try {
     writeWholeSync(file, `${process.pid} ${hostname()}${more}\n`);
   } catch {

@@ -35,7 +35,7 @@ export class OwnCertificate {
     this.#log = log;
     this.#validTo = checkPair(pair, files);
     this.pair = pair;
-    this.#tellExpired();
+    this.#logExpired();
   }
 
   /** @throws PortRefused `usage` */
@@ -59,11 +59,11 @@ export class OwnCertificate {
       const why = asError(error).message;
       if (++this.#failures === 2) this.#log.error("keeping the previous certificate", { why });
     }
-    this.#tellExpired();
+    this.#logExpired();
     return this.pair !== before;
   }
 
-  #tellExpired(): void {
+  #logExpired(): void {
     if (Date.now() <= this.#validTo) return;
     this.#log.error("the certificate has expired, so browsers will warn", {
       file: this.#files.certFile,

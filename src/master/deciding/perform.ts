@@ -161,11 +161,11 @@ function housekeep(
 /** Trims the journal and logs the engine's new notes. If the engine is unavailable, the next trim catches up. */
 function trim({ journal, log }: PerformingParts, below: number, halt: (why: Error) => void): void {
   const known = journal.notes ?? [];
-  const tell = () => {
+  const notify = () => {
     const news = journal.notes?.filter((note) => !known.includes(note)) ?? [];
     for (const note of news) log.warn("journal engine warning", { note });
   };
-  journal.trim(below).then(tell, (error: unknown) => {
+  journal.trim(below).then(notify, (error: unknown) => {
     if (!(error instanceof EngineUnavailable)) halt(asError(error));
   });
 }

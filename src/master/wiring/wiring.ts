@@ -89,7 +89,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     planner: wirePlanner(wiring),
     // Health, point-in-time queries and access
     metrics,
-    series: new Series({ clock, peek: (see) => loop.peek(see) }),
+    series: new Series({ clock, peek: (select) => loop.peek(select) }),
     workerEnds: new WorkerEnds(clock),
     health: wireHealth(wiring),
     lostCommits: wireLostCommits(wiring),

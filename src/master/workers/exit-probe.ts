@@ -47,13 +47,13 @@ const answersMax = 8;
 function refuses(host: string, port: number, done: (refused: boolean) => void): void {
   const socket = connect({ host, port });
   let told = false;
-  const tell = (refused: boolean) => {
+  const settle = (refused: boolean) => {
     if (told) return;
     told = true;
     socket.destroy();
     done(refused);
   };
-  socket.setTimeout(limits.exitDialMs, () => tell(false));
-  socket.on("connect", () => tell(false));
-  socket.on("error", (error: NodeJS.ErrnoException) => tell(error.code === "ECONNREFUSED"));
+  socket.setTimeout(limits.exitDialMs, () => settle(false));
+  socket.on("connect", () => settle(false));
+  socket.on("error", (error: NodeJS.ErrnoException) => settle(error.code === "ECONNREFUSED"));
 }

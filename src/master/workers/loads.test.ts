@@ -14,7 +14,7 @@ const spec = { code: { kind: "app", app: "shop" }, needs, perSlot: 200 } as cons
 function leader() {
   const [clock, cluster] = [new HandClock(0), new Cluster()];
   const loads = new Loads(clock);
-  const tell = (attempts: number, more?: Partial<SlotSample>) => {
+  const notify = (attempts: number, more?: Partial<SlotSample>) => {
     const used = { cores: 0.7, bytes: 410 * mib, peakBytes: 410 * mib, ranOutOfMemory: false };
     loads.take(1, "a", { ...load, shared: [{ key: sampleKey(spec), attempts, ...used, ...more }] });
   };
@@ -22,16 +22,16 @@ function leader() {
     clock,
     cluster,
     loads,
-    tell,
+    notify,
     use: (more = {}) => sharedUse(loads, cluster.state, { ...spec, ...more }),
   };
 }
 
 test("the fullest slot of the last hour speaks for tasks with the same code and needs", () => {
-  const { clock, tell, use } = leader();
-  tell(180);
+  const { clock, notify, use } = leader();
+  notify(180);
   clock.pass(50 * 60_000);
-  tell(20, { cores: 1 });
+  notify(20, { cores: 1 });
   expect(slotText(use()?.slot)).toBe(
     "One slot with 180 of 200 attempts used 0.7 cores and 410 MiB.",
   );
@@ -43,14 +43,14 @@ test("the fullest slot of the last hour speaks for tasks with the same code and 
 });
 
 test("advice needs a half full slot, and allows for a full one, the largest peak and a kill", () => {
-  const { tell, use } = leader();
-  tell(99);
+  const { notify, use } = leader();
+  notify(99);
   expect(use()?.advice).toBeUndefined();
-  tell(100);
+  notify(100);
   expect(use()?.advice?.amounts).toEqual({ cpu: 1, memory: 1_088 });
-  tell(3, { peakBytes: 1_024 * mib });
+  notify(3, { peakBytes: 1_024 * mib });
   expect(use()?.advice?.amounts).toEqual({ cpu: 1, memory: 1_280 });
-  tell(0, { ranOutOfMemory: true });
+  notify(0, { ranOutOfMemory: true });
   expect(use()?.advice?.amounts).toEqual({ cpu: 1, memory: 4_096 });
 });
 

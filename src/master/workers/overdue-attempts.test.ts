@@ -14,7 +14,7 @@ test("the leader records an overdue attempt once, and abandons one that it has r
   const { number: job } = enqueue(cluster, "send");
   const [asked, abandoned]: [string[], AttemptRange[]] = [[], []];
   const loop = {
-    read: <T>(see: (state: State) => T, done: (seen: T) => void) => done(see(cluster.state)),
+    read: <T>(select: (state: State) => T, done: (seen: T) => void) => done(select(cluster.state)),
     request: (request: Request) => void (asked.push(request.kind), cluster.ask(request)),
   };
   const overdue = [{ job, task: 0, attempt: 1, reason: endReasons.runTimeout.code, ms: 30_000 }];

@@ -6,13 +6,13 @@ class Watched extends World {
     super({ amounts: { cpu: 2_000 } });
     this.lead(1);
     const range = { ...rangeOf(1, 0, 1), ...(input && { inputs: Buffer.from(`${input}\n`) }) };
-    this.tell(1, startOf(1, [{ ...jobOf(1), ...(perSlot && { perSlot }) }], range));
+    this.deliver(1, startOf(1, [{ ...jobOf(1), ...(perSlot && { perSlot }) }], range));
     this.turn();
     this.slots[0]?.begin();
   }
 
   lead(term: number): void {
-    this.tell(term, { kind: "lead", term }, { kind: "verdict", term, kill: [], recorded: 0 });
+    this.deliver(term, { kind: "lead", term }, { kind: "verdict", term, kill: [], recorded: 0 });
   }
 
   /** The attempts that the leader is told of in the next period. */

@@ -17,8 +17,8 @@ function keeping(): World {
       return () => {};
     },
   });
-  world.tell(1, { kind: "lead", term: 1 });
-  world.tell(1, {
+  world.deliver(1, { kind: "lead", term: 1 });
+  world.deliver(1, {
     kind: "verdict",
     term: 1,
     kill: [],
@@ -36,7 +36,7 @@ test("a leader hears of claims before the registration, and gets the list after 
 
 test.for([1, 2])("while a result is copied, a task of job %i runs and is reported (N2)", (job) => {
   const world = keeping();
-  world.tell(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, 1), rangeOf(job, 1, 1)));
+  world.deliver(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, 1), rangeOf(job, 1, 1)));
   world.turn();
   const secured = world.slots[0]?.runUntilCopy();
   // A real slot does not exit before its outcomes.
@@ -45,10 +45,10 @@ test.for([1, 2])("while a result is copied, a task of job %i runs and is reporte
   world.slots.at(-1)?.finish();
   world.turn();
   expect(endsIn(world.reports())).toEqual([`${job}/1#1 0`]);
-  world.tell(2, { kind: "lead", term: 2 });
+  world.deliver(2, { kind: "lead", term: 2 });
   expect(namesIn(world.registrations()[1]?.held ?? [])).toEqual(["1/0#1"]);
   const reason = endReasons.superseded.code;
-  world.tell(2, { kind: "cancel", term: 2, ranges: [rangeOf(1, 0, 1)], reason });
+  world.deliver(2, { kind: "cancel", term: 2, ranges: [rangeOf(1, 0, 1)], reason });
   expect(world.cancels).toMatchObject([{ task: 0 }]);
   secured?.();
   world.turn();
@@ -57,7 +57,7 @@ test.for([1, 2])("while a result is copied, a task of job %i runs and is reporte
 
 test("a job does not wait in a slot that is full of another job's results", () => {
   const world = keeping();
-  world.tell(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, uploadsMax), rangeOf(2, 0, 1)));
+  world.deliver(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, uploadsMax), rangeOf(2, 0, 1)));
   world.turn();
   const [first] = world.slots;
   // A real slot does not exit before its outcomes.
@@ -71,7 +71,7 @@ test("a job does not wait in a slot that is full of another job's results", () =
 
 test("an input that is away ends the attempt with no_input, and names the blob (B10)", () => {
   const world = keeping();
-  world.tell(1, startOf(1, [jobOf(1)], { ...rangeOf(1, 0, 1), inputs: Buffer.from("@{}\n") }));
+  world.deliver(1, startOf(1, [jobOf(1)], { ...rangeOf(1, 0, 1), inputs: Buffer.from("@{}\n") }));
   world.turn();
   expect(endsIn(world.reports())).toEqual([`1/0#1 ${endReasons.noInput.code}`]);
   const text = new TextDecoder().decode(world.reports()[0]?.blocks[0]?.bytes);
@@ -79,7 +79,7 @@ test("an input that is away ends the attempt with no_input, and names the blob (
 });
 
 const ends = {
-  "the leader relieves it": (world: World) => world.tell(1, { kind: "relieved", term: 1 }),
+  "the leader relieves it": (world: World) => world.deliver(1, { kind: "relieved", term: 1 }),
   "its deadline": (world: World) => world.clock.pass(1_000),
   "a second signal": (world: World) => world.agent.stop(),
 };
@@ -87,8 +87,8 @@ const ends = {
 test.for(Object.entries(ends))("a drained worker with blobs stays until %s (B11)", ([, end]) => {
   const world = keeping();
   // This answered an earlier drain, which was undone.
-  world.tell(1, { kind: "relieved", term: 1 });
-  world.tell(1, { kind: "drain", term: 1, on: true, exit: true, deadlineMs: 60_000 });
+  world.deliver(1, { kind: "relieved", term: 1 });
+  world.deliver(1, { kind: "drain", term: 1, on: true, exit: true, deadlineMs: 60_000 });
   world.clock.pass(59_000);
   expect(world.exit).toBeUndefined();
   end(world);
@@ -115,9 +115,9 @@ test("after a signal, a worker exits when a new leader has relieved it", () => {
   world.agent.leave("told to leave", 10_000);
   world.agent.closed(1);
   world.clock.pass(5_000);
-  world.tell(2, { kind: "lead", term: 2 });
+  world.deliver(2, { kind: "lead", term: 2 });
   expect(world.registrations()[1]?.leaving).toEqual({ deadlineMs: 5_000, handsOverBlobs: true });
   expect(world.exit).toBeUndefined();
-  world.tell(2, { kind: "relieved", term: 2 });
+  world.deliver(2, { kind: "relieved", term: 2 });
   expect([world.exit, world.agent.awaitsCopies]).toEqual(["told to leave", false]);
 });

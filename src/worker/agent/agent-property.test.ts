@@ -50,7 +50,7 @@ class Leader {
     this.session++;
     if (newTerm || this.term === 0) this.term++;
     this.#read = this.world.sent.length;
-    this.world.tell(this.session, { kind: "lead", term: this.term });
+    this.world.deliver(this.session, { kind: "lead", term: this.term });
     this.#judge(kill);
   }
 
@@ -80,7 +80,7 @@ class Leader {
     const recorded = this.#recorded;
     const kill = kills ? register.held.slice(0, 2) : [];
     const lent = [...this.#lent.values()];
-    this.world.tell(this.session, { kind: "verdict", term: this.term, kill, recorded, lent });
+    this.world.deliver(this.session, { kind: "verdict", term: this.term, kill, recorded, lent });
     this.#told = new Set(this.#lent.keys());
   }
 
@@ -94,7 +94,7 @@ class Leader {
     else this.#lent.delete(name);
     this.#hasWoken ||= !on;
     if (!this.connected) return;
-    this.world.tell(this.session, { kind: "lend", term: this.term, ranges: [range], on });
+    this.world.deliver(this.session, { kind: "lend", term: this.term, ranges: [range], on });
     if (on) this.#told.add(name);
     else this.#told.delete(name);
   }
@@ -116,13 +116,13 @@ class Leader {
 
   #sendStart({ job, first, count, attempt }: AttemptRange): void {
     const range = rangeOf(job, first, count, attempt);
-    this.world.tell(this.session, startOf(this.term, jobs, range));
+    this.world.deliver(this.session, startOf(this.term, jobs, range));
   }
 
   drain(on: boolean): void {
     if (!this.connected) return;
     const order = { on, exit: false, deadlineMs: 50 };
-    this.world.tell(this.session, { kind: "drain", term: this.term, ...order });
+    this.world.deliver(this.session, { kind: "drain", term: this.term, ...order });
   }
 
   /** Resends an open attempt, as a leader may when it is unsure. */
@@ -136,9 +136,9 @@ class Leader {
     if (!range || !this.connected) return;
     const { term, session, world } = this;
     if (kind === "recall")
-      world.tell(session, { kind, term, job: range.job, count: 1 + (pick % 5) });
-    else if (kind === "cancel") world.tell(session, { kind, term, ranges: [range], reason: 32 });
-    else world.tell(session, startOf(term - 1, jobs, rangeOf(1, 1_000_000 + pick, 1)));
+      world.deliver(session, { kind, term, job: range.job, count: 1 + (pick % 5) });
+    else if (kind === "cancel") world.deliver(session, { kind, term, ranges: [range], reason: 32 });
+    else world.deliver(session, startOf(term - 1, jobs, rangeOf(1, 1_000_000 + pick, 1)));
   }
 
   /** Reads the received reports and records some of them, or none if the journal is slow. */
@@ -150,7 +150,7 @@ class Leader {
       if (session === this.session && message.kind === "report") this.#book(message.n, [message]);
     }
     if (!some) return;
-    this.world.tell(this.session, { kind: "recorded", term: this.term, n: this.#recorded });
+    this.world.deliver(this.session, { kind: "recorded", term: this.term, n: this.#recorded });
   }
 
   #book(n: number, reports: Parameters<typeof endsIn>[0]): void {

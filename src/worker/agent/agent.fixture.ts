@@ -337,7 +337,7 @@ export class World {
     this.clock.after(1, fire);
   }
 
-  tell(session: number, ...messages: MasterMessage[]): void {
+  deliver(session: number, ...messages: MasterMessage[]): void {
     this.agent.receive(session, messages);
   }
 

@@ -20,7 +20,7 @@ const drain = (term: number, more: { on?: boolean; exit?: boolean; deadlineMs?: 
 /** A world whose session 1 leads in term 1. */
 function led(options: WorldOptions = {}): World {
   const world = new World(options);
-  world.tell(1, lead(1));
+  world.deliver(1, lead(1));
   world.turn();
   return world;
 }
@@ -33,34 +33,34 @@ describe("terms", () => {
 
   test("the same announcement twice registers once", () => {
     const world = led();
-    world.tell(1, lead(1));
+    world.deliver(1, lead(1));
     expect(world.registrations()).toHaveLength(1);
   });
 
   test("an announcement of a lower term is ignored", () => {
     const world = led();
-    world.tell(2, lead(3));
-    world.tell(1, lead(2));
+    world.deliver(2, lead(3));
+    world.deliver(1, lead(2));
     expect(world.agent.leader).toBe(2);
     expect(world.registrations().map(({ term }) => term)).toEqual([1, 3]);
   });
 
   test("orders of an old leader are refused once a new term is taken", () => {
     const world = led();
-    world.tell(2, lead(2));
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
-    world.tell(2, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
-    world.tell(1, startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(2, lead(2));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(2, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
     expect(world.agent.attempts.held).toBe(0);
-    world.tell(2, startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(2, startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
     expect(world.agent.attempts.held).toBe(1);
   });
 
   test("the same leader on a new connection gets a full registration again", () => {
     const world = led();
     world.agent.closed(1);
-    world.tell(5, lead(1));
-    world.tell(1, lead(1));
+    world.deliver(5, lead(1));
+    world.deliver(1, lead(1));
     expect(world.agent.leader).toBe(5);
     expect(world.registrations()).toHaveLength(2);
   });
@@ -68,7 +68,7 @@ describe("terms", () => {
   test("a late word of a closed session's leader changes nothing while none leads", () => {
     const world = led();
     world.agent.closed(1);
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     expect(world.agent.attempts.held).toBe(0);
   });
 });
@@ -76,10 +76,10 @@ describe("terms", () => {
 describe("start at most once", () => {
   test("a re-sent attempt that waits or runs is not taken again", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
     world.turn();
     world.slots[0]?.begin();
-    world.tell(1, startOf(1, [], rangeOf(1, 0, 4)));
+    world.deliver(1, startOf(1, [], rangeOf(1, 0, 4)));
     expect(world.agent.attempts.held).toBe(4);
     for (let i = 0; i < 8; i++) {
       for (const slot of world.alive) slot.finish();
@@ -90,12 +90,12 @@ describe("start at most once", () => {
 
   test("a re-sent attempt whose end is not recorded yet is not taken again", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
     world.slots[0]?.finish();
     world.turn();
     world.agent.closed(1);
-    world.tell(2, lead(2), startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(2, lead(2), startOf(2, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
     expect(world.agent.attempts.held).toBe(0);
     expect(world.starts).toEqual(["1/0#1"]);
@@ -103,10 +103,10 @@ describe("start at most once", () => {
 
   test("a higher attempt of the same task may come while the lower one still runs", () => {
     const world = led({ amounts: { cpu: 2_000 } });
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1, 1)));
     world.turn();
     world.slots[0]?.begin();
-    world.tell(1, startOf(1, [], rangeOf(1, 0, 1, 3)));
+    world.deliver(1, startOf(1, [], rangeOf(1, 0, 1, 3)));
     world.turn();
     world.slots[1]?.begin();
     expect(world.starts).toEqual(["1/0#1", "1/0#3"]);
@@ -115,16 +115,16 @@ describe("start at most once", () => {
   test("lines that do not fit their range end the session, which registers anew", () => {
     const world = led();
     const range = { ...rangeOf(1, 0, 2), count: 3 };
-    world.tell(1, startOf(1, [jobOf(1)], range));
+    world.deliver(1, startOf(1, [jobOf(1)], range));
     expect(world.closes).toHaveLength(1);
     expect(world.agent.attempts.held).toBe(0);
-    world.tell(2, lead(1), startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
+    world.deliver(2, lead(1), startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
     expect(world.agent.attempts.held).toBe(3);
   });
 
   test("a job that was never described ends the session", () => {
     const world = led();
-    world.tell(1, startOf(1, [], rangeOf(9, 0, 1)));
+    world.deliver(1, startOf(1, [], rangeOf(9, 0, 1)));
     expect(world.closes).toMatchObject([{ session: 1 }]);
   });
 });
@@ -132,13 +132,13 @@ describe("start at most once", () => {
 describe("registration", () => {
   test("it names what waits, what runs and what ended unrecorded, after a reconnect", () => {
     const world = led({ amounts: { cpu: 2_000 } });
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 10)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 10)));
     world.turn();
     world.slots[0]?.finish();
     world.slots[1]?.begin();
     world.agent.closed(1);
     world.clock.pass(60_000);
-    world.tell(7, lead(2));
+    world.deliver(7, lead(2));
     const [, register] = world.registrations();
     expect(endsIn(register?.reports ?? [])).toEqual(["1/0#1 0"]);
     expect(register?.held).toContainEqual({ job: 1, first: 3, count: 7, attempt: 1 });
@@ -150,13 +150,13 @@ describe("registration", () => {
 
   test("a kill in the verdict ends what is held, wherever it is", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
     world.turn();
     world.slots[0]?.begin();
     world.agent.closed(1);
-    world.tell(2, lead(2));
+    world.deliver(2, lead(2));
     const kill = [{ job: 1, first: 0, count: 2, attempt: 1 }];
-    world.tell(2, { kind: "verdict", term: 2, kill, recorded: 0 });
+    world.deliver(2, { kind: "verdict", term: 2, kill, recorded: 0 });
     world.turn();
     expect(world.cancels).toMatchObject([{ task: 0, code: 35 }]);
     expect(endsIn(world.reports())).toEqual(["1/1#1 65"]);
@@ -186,7 +186,7 @@ describe("registration", () => {
 describe("order and amounts", () => {
   test("attempts start in the order sent, and a large need is not overtaken", () => {
     const world = led({ amounts: { cpu: 2_000 } });
-    world.tell(
+    world.deliver(
       1,
       startOf(
         1,
@@ -210,11 +210,11 @@ describe("order and amounts", () => {
 
   test("a cancelled attempt holds its amounts until its slot reports the end", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1), rangeOf(1, 1, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1), rangeOf(1, 1, 1)));
     world.turn();
     world.slots[0]?.begin();
     const ranges = [{ job: 1, first: 0, count: 1, attempt: 1 }];
-    world.tell(1, { kind: "cancel", term: 1, ranges, reason: 32 });
+    world.deliver(1, { kind: "cancel", term: 1, ranges, reason: 32 });
     world.turn();
     expect(world.starts).toEqual(["1/0#1"]);
     expect(world.agent.attempts.used.get("cpu")).toBe(1_000);
@@ -225,7 +225,7 @@ describe("order and amounts", () => {
 
   test("a need that cannot be met here is given back", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1, { licence: 1_000 })], rangeOf(1, 0, 2)));
+    world.deliver(1, startOf(1, [jobOf(1, { licence: 1_000 })], rangeOf(1, 0, 2)));
     world.turn();
     expect(world.reports()).toMatchObject([
       { n: 1, blocks: [], returned: [{ job: 1, first: 0, count: 2, attempt: 1 }] },
@@ -234,7 +234,7 @@ describe("order and amounts", () => {
 
   test("short runs are given ahead, long ones one by one", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 5_000)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 5_000)));
     world.turn();
     const [slot] = world.slots;
     for (let i = 0; i < 12; i++) {
@@ -248,7 +248,7 @@ describe("order and amounts", () => {
 
   test("what waits behind a run that turns out long starts elsewhere", () => {
     const world = led({ amounts: { cpu: 2_000 } });
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 40)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 40)));
     world.turn();
     const [first, second] = world.slots;
     second?.begin();
@@ -270,7 +270,7 @@ describe("order and amounts", () => {
 
   test("an idle slot goes on with another job of the same bundle", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
     world.turn();
     world.slots[0]?.finish();
     world.turn();
@@ -283,7 +283,7 @@ describe("order and amounts", () => {
   test("an idle slot of another bundle makes room", () => {
     const world = led();
     const other = { ...jobOf(2), code: { kind: "function" as const, bundle: "b".repeat(64) } };
-    world.tell(1, startOf(1, [jobOf(1), other], rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1), other], rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
     world.turn();
     world.slots[0]?.finish();
     world.turn();
@@ -297,7 +297,7 @@ describe("order and amounts", () => {
   ])("only a small idle slot stays beside another bundle, in spare memory: %j", (given) => {
     const world = led({ amounts: { cpu: 1_000, memory: given.workerMiB * 1_000 } });
     const other = { ...jobOf(2), code: { kind: "function" as const, bundle: "b".repeat(64) } };
-    world.tell(1, startOf(1, [jobOf(1), other], rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1), other], rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
     world.turn();
     for (const slot of world.slots) slot.ownBytes = given.slotMiB * 2 ** 20;
     world.slots[0]?.finish();
@@ -311,14 +311,14 @@ describe("order and amounts", () => {
       ...jobOf(number),
       code: { kind: "function" as const, bundle: String(number).repeat(64) },
     }));
-    world.tell(1, startOf(1, jobs, rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
+    world.deliver(1, startOf(1, jobs, rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
     world.turn();
     for (const slot of world.slots) {
       slot.ownBytes = (slot.job.number === 1 ? 20 : 200) * 2 ** 20;
       slot.finish();
     }
     world.turn();
-    world.tell(1, startOf(1, jobs, rangeOf(3, 0, 1)));
+    world.deliver(1, startOf(1, jobs, rangeOf(3, 0, 1)));
     world.turn();
     expect(world.alive.map((slot) => slot.job.number)).toEqual([1, 2, 3]);
   });
@@ -327,22 +327,22 @@ describe("order and amounts", () => {
 describe("recall", () => {
   test("the last sent come back first, what runs does not", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, 4), rangeOf(2, 0, 2)));
-    world.tell(1, startOf(1, [], rangeOf(1, 10, 2)));
+    world.deliver(1, startOf(1, [jobOf(1), jobOf(2)], rangeOf(1, 0, 4), rangeOf(2, 0, 2)));
+    world.deliver(1, startOf(1, [], rangeOf(1, 10, 2)));
     world.turn();
     world.slots[0]?.begin();
-    world.tell(1, { kind: "recall", term: 1, job: 1, count: 3 });
+    world.deliver(1, { kind: "recall", term: 1, job: 1, count: 3 });
     world.turn();
     const [report] = world.reports();
     expect(namesIn(report?.returned ?? []).toSorted()).toEqual(["1/10#1", "1/11#1", "1/3#1"]);
-    world.tell(1, { kind: "recall", term: 1, job: 1, count: 100 });
+    world.deliver(1, { kind: "recall", term: 1, job: 1, count: 100 });
     world.turn();
     expect(world.agent.attempts.held).toBe(3);
   });
 
   test("attempts ahead of a slot come back when it drops them", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 30)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 30)));
     world.turn();
     const [slot] = world.slots;
     for (let i = 0; i < 3; i++) {
@@ -351,7 +351,7 @@ describe("recall", () => {
     }
     slot?.begin();
     const held = world.agent.attempts.held;
-    world.tell(1, { kind: "recall", term: 1, job: 1, count: held });
+    world.deliver(1, { kind: "recall", term: 1, job: 1, count: held });
     world.turn();
     expect(world.agent.attempts.held).toBe(1);
     expect(world.reports().flatMap(({ returned }) => namesIn(returned))).toHaveLength(held - 1);
@@ -361,11 +361,11 @@ describe("recall", () => {
 describe("cancel", () => {
   test("an attempt that waits is reported as unstarted, and never starts", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 5)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 5)));
     world.turn();
     world.slots[0]?.begin();
     const ranges = [{ job: 1, first: 2, count: 2, attempt: 1 }];
-    world.tell(1, { kind: "cancel", term: 1, ranges, reason: 34 });
+    world.deliver(1, { kind: "cancel", term: 1, ranges, reason: 34 });
     world.turn();
     expect(endsIn(world.reports())).toEqual(["1/2#1 65", "1/3#1 65"]);
     for (let i = 0; i < 5; i++) {
@@ -377,10 +377,10 @@ describe("cancel", () => {
 
   test("an attempt that never came is answered, and is not started afterwards", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     const ranges = [{ job: 1, first: 7, count: 1, attempt: 2 }];
-    world.tell(1, { kind: "cancel", term: 1, ranges, reason: 32 });
-    world.tell(1, startOf(1, [], rangeOf(1, 7, 1, 2)));
+    world.deliver(1, { kind: "cancel", term: 1, ranges, reason: 32 });
+    world.deliver(1, startOf(1, [], rangeOf(1, 7, 1, 2)));
     world.turn();
     expect(endsIn(world.reports())).toEqual(["1/7#2 65"]);
     expect(world.agent.attempts.held).toBe(1);
@@ -390,7 +390,7 @@ describe("cancel", () => {
 describe("reports", () => {
   test("an outcome is kept until it is recorded, and then forgotten", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
     for (let i = 0; i < 3; i++) {
       world.turn();
       world.slots[0]?.finish();
@@ -398,16 +398,16 @@ describe("reports", () => {
     world.turn();
     expect(world.agent.unrecorded.map(({ n }) => n)).toEqual([1, 2, 3]);
     expect(world.agent.attempts.known).toBe(3);
-    world.tell(1, recorded(1, 2), recorded(1, 1));
+    world.deliver(1, recorded(1, 2), recorded(1, 1));
     expect(world.agent.unrecorded.map(({ n }) => n)).toEqual([3]);
     expect(world.agent.attempts.known).toBe(1);
   });
 
   test("a block holds at most 256 outcomes", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 600)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 600)));
     const all = [{ job: 1, first: 0, count: 600, attempt: 1 }];
-    world.tell(1, { kind: "cancel", term: 1, ranges: all, reason: 32 });
+    world.deliver(1, { kind: "cancel", term: 1, ranges: all, reason: 32 });
     world.turn();
     expect(endsIn(world.reports())).toHaveLength(600);
     expect(world.reports().flatMap(({ blocks }) => blocks)).toHaveLength(3);
@@ -415,7 +415,7 @@ describe("reports", () => {
 
   test("outcomes that no leader takes for a second go to the spool", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
     world.agent.closed(1);
     world.slots[0]?.finish();
@@ -423,13 +423,13 @@ describe("reports", () => {
     expect(world.spooled).toEqual([]);
     world.clock.pass(1_000);
     expect(endsIn(world.spooled)).toEqual(["1/0#1 0"]);
-    world.tell(2, lead(2), { kind: "verdict", term: 2, kill: [], recorded: 1 });
+    world.deliver(2, lead(2), { kind: "verdict", term: 2, kill: [], recorded: 1 });
     expect(world.spoolRecorded).toBe(1);
   });
 
   test("masters away for an hour: work runs on, nothing is killed, all is told later", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 4)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 4)));
     world.turn();
     world.agent.closed(1);
     for (let i = 0; i < 4; i++) {
@@ -438,13 +438,13 @@ describe("reports", () => {
       world.turn();
     }
     expect(world.cancels).toEqual([]);
-    world.tell(2, lead(9));
+    world.deliver(2, lead(9));
     expect(endsIn(world.registrations()[1]?.reports ?? [])).toHaveLength(4);
   });
 
   test("what an earlier incarnation spooled is the first report of this one", () => {
     const before = led();
-    before.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    before.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     before.turn();
     before.slots[0]?.finish();
     before.clock.pass(2_000);
@@ -460,11 +460,11 @@ describe("reports", () => {
       { kind: "report" as const, n: 1, blocks: [{ job: 1, bytes }], returned: [] },
     ];
     const world = led({ predecessor });
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 2)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 2)));
     world.turn();
     expect(world.slots).toEqual([]);
     expect(world.agent.unrecorded.at(-1)?.returned).toMatchObject([{ count: 2 }]);
-    world.tell(1, recorded(1, 1), startOf(1, [], rangeOf(1, 5, 1)));
+    world.deliver(1, recorded(1, 1), startOf(1, [], rangeOf(1, 5, 1)));
     world.turn();
     expect(world.slots).toHaveLength(1);
   });
@@ -473,28 +473,28 @@ describe("reports", () => {
 describe("drain", () => {
   test("it gives back what has not started, takes nothing new and says goodbye when told to exit", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 5)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 5)));
     world.turn();
     world.slots[0]?.begin();
-    world.tell(1, drain(1, { exit: true }));
-    world.tell(1, startOf(1, [], rangeOf(1, 20, 1)));
+    world.deliver(1, drain(1, { exit: true }));
+    world.deliver(1, startOf(1, [], rangeOf(1, 20, 1)));
     world.turn();
     const back = world.reports().flatMap(({ returned }) => namesIn(returned));
     expect(back.toSorted()).toEqual(["1/1#1", "1/2#1", "1/20#1", "1/3#1", "1/4#1"]);
     world.slots[0]?.finish();
     world.turn();
     expect(world.exit).toBeUndefined();
-    world.tell(1, recorded(1, 99));
+    world.deliver(1, recorded(1, 99));
     expect(world.exit).toBe("drained");
     expect(world.sent.at(-1)?.message).toMatchObject({ kind: "goodbye" });
   });
 
   test("at its deadline what runs is ended as drained", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
     world.slots[0]?.begin();
-    world.tell(1, drain(1, { deadlineMs: 10_000 }));
+    world.deliver(1, drain(1, { deadlineMs: 10_000 }));
     world.clock.pass(9_000);
     expect(world.cancels).toEqual([]);
     world.clock.pass(2_000);
@@ -503,14 +503,14 @@ describe("drain", () => {
 
   test("taken back, it lets work in again", () => {
     const world = led();
-    world.tell(1, drain(1), drain(1, { on: false }), startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, drain(1), drain(1, { on: false }), startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
     expect(world.slots).toHaveLength(1);
   });
 
   test("one that leaves by itself says so before it gives anything back, and whenever it registers", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
     world.turn();
     world.slots[0]?.begin();
     const before = world.sent.length;
@@ -524,7 +524,7 @@ describe("drain", () => {
       handsOverBlobs: true,
     });
     world.clock.pass(4_000);
-    world.tell(2, { kind: "lead", term: 2 });
+    world.deliver(2, { kind: "lead", term: 2 });
     const { leaving } = world.registrations().at(-1) ?? {};
     expect(leaving?.deadlineMs).toBeGreaterThan(0);
     expect(leaving?.deadlineMs).toBeLessThan(6_100);
@@ -532,13 +532,13 @@ describe("drain", () => {
 
   test("one that leaves by itself says so again to a leader that wants it back", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
     world.slots[0]?.begin();
     world.agent.leave("a signal", 0);
-    world.tell(1, drain(1, { exit: true }));
+    world.deliver(1, drain(1, { exit: true }));
     const before = world.sent.length;
-    world.tell(1, drain(1, { on: false }));
+    world.deliver(1, drain(1, { on: false }));
     expect(world.sent.slice(before)).toEqual([
       { session: 1, message: { kind: "leaving", deadlineMs: 0, handsOverBlobs: true } },
     ]);
@@ -549,10 +549,10 @@ describe("drain", () => {
     const world = led();
     world.agent.leave("a signal", 10_000);
     world.turn();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)), drain(1, { exit: true }));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)), drain(1, { exit: true }));
     world.turn();
     expect(world.reports().flatMap(({ returned }) => namesIn(returned))).toEqual(["1/0#1"]);
-    world.tell(1, recorded(1, 99));
+    world.deliver(1, recorded(1, 99));
     expect(world.exit).toBe("a signal");
   });
 
@@ -567,14 +567,14 @@ describe("drain", () => {
 
   test("a drain that a leader ordered is not said back to it", () => {
     const world = led();
-    world.tell(1, drain(1), { kind: "lead", term: 2 });
+    world.deliver(1, drain(1), { kind: "lead", term: 2 });
     expect(world.sent.map(({ message }) => message.kind)).not.toContain("leaving");
     expect(world.registrations().at(-1)).not.toHaveProperty("leaving");
   });
 
   test("a worker that leaves with masters away keeps its reports in the spool", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.turn();
     world.slots[0]?.begin();
     world.agent.closed(1);
@@ -587,13 +587,13 @@ describe("drain", () => {
 
   test("stopped at once, running attempts end as drained and uncharged", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 2)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 2)));
     world.turn();
     world.slots[0]?.begin();
     world.agent.stop();
     world.turn();
     expect(endsIn(world.reports())).toEqual(["1/0#1 66"]);
-    world.tell(1, recorded(1, 99));
+    world.deliver(1, recorded(1, 99));
     expect(world.exit).toBe("stopped");
   });
 });
@@ -601,7 +601,7 @@ describe("drain", () => {
 describe("slots that die", () => {
   test("what ran ends as crashed, what waited starts in another slot", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 20)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 20)));
     world.turn();
     for (let i = 0; i < 3; i++) {
       world.slots[0]?.finish(100, 0, 5);
@@ -621,7 +621,7 @@ describe("slots that die", () => {
 
   test("a slot that cannot start is tried again later, then the work is given back", () => {
     const world = led();
-    world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     for (let i = 0; i < 6; i++) {
       for (const slot of world.alive) slot.die("no memory");
       world.clock.pass(10_000);
@@ -643,7 +643,7 @@ describe("references", () => {
         return () => {};
       },
     });
-    world.tell(1, startOf(1, [jobOf(1)], reference));
+    world.deliver(1, startOf(1, [jobOf(1)], reference));
     world.turn();
     expect(world.slots[0]?.queue).toEqual([]);
     answer?.();
@@ -660,7 +660,7 @@ describe("references", () => {
         return () => {};
       },
     });
-    world.tell(1, startOf(1, [jobOf(1)], reference));
+    world.deliver(1, startOf(1, [jobOf(1)], reference));
     world.turn();
     expect(endsIn(world.reports())).toEqual([`1/0#1 ${code}`]);
     expect(retry).toBe(false);
@@ -674,9 +674,9 @@ describe("references", () => {
         stopped = true;
       },
     });
-    world.tell(1, startOf(1, [jobOf(1)], reference));
+    world.deliver(1, startOf(1, [jobOf(1)], reference));
     world.turn();
-    world.tell(1, { kind: "recall", term: 1, job: 1, count: 1 });
+    world.deliver(1, { kind: "recall", term: 1, job: 1, count: 1 });
     world.turn();
     expect(stopped).toBe(true);
     expect(world.agent.attempts.held).toBe(0);
@@ -686,7 +686,7 @@ describe("references", () => {
 
 test("a worker that can start nothing says so first, gives back what has not started, and takes work again", () => {
   const world = led();
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
   world.turn();
   world.slots[0]?.begin();
   world.sent.length = 0;
@@ -694,13 +694,13 @@ test("a worker that can start nothing says so first, gives back what has not sta
   world.turn();
   expect(world.sent[0]?.message.kind).toBe("progress");
   expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toEqual(["1/1#1", "1/2#1"]);
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 5, 1)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 5, 1)));
   world.turn();
   expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toContain("1/5#1");
   // The running attempt continues.
   world.slots[0]?.finish();
   world.agent.setUnhealthy(false);
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 7, 1)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 7, 1)));
   world.turn();
   for (const slot of world.alive) slot.begin();
   expect(world.starts).toEqual(["1/0#1", "1/7#1"]);
@@ -708,10 +708,10 @@ test("a worker that can start nothing says so first, gives back what has not sta
 
 test("a worker that is unhealthy while it is drained stays drained when it recovers", () => {
   const world = led();
-  world.tell(1, drain(1));
+  world.deliver(1, drain(1));
   world.agent.setUnhealthy(true);
   world.agent.setUnhealthy(false);
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
   world.turn();
   expect(world.starts).toEqual([]);
   expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toEqual(["1/0#1"]);
@@ -719,7 +719,7 @@ test("a worker that is unhealthy while it is drained stays drained when it recov
 
 test("progress is coalesced and never told without a leader", () => {
   const world = led();
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
   world.turn();
   world.slots[0]?.begin();
   for (let i = 0; i < 100; i++) {
@@ -739,7 +739,7 @@ describe("a refused workflow", () => {
     ["lacks its input before its free deferrals can run out", 11, limits.retriesLaterMax, noInput],
   ])("%s", (_, featureLevel, attempt, { code }) => {
     const world = led();
-    world.tell(1, startOf(1, [{ ...jobOf(1), featureLevel }], rangeOf(1, 0, 1, attempt)));
+    world.deliver(1, startOf(1, [{ ...jobOf(1), featureLevel }], rangeOf(1, 0, 1, attempt)));
     world.turn();
     world.slots[0]?.finish(1, parked.code);
     world.turn();

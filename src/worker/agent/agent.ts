@@ -331,7 +331,7 @@ export class Agent {
 
   /** Sets whether the worker is unable to start slots. The leader learns why before work is returned. */
   setUnhealthy(on: boolean): void {
-    this.#hints.tell();
+    this.#hints.notify();
     this.#leaving.setUnhealthy(on);
     this.#turnSoon();
   }

@@ -11,7 +11,7 @@ const app = { manifest, offers: (task: string) => task === "mail" };
 
 test("a registration names the version of the app, and has its manifest", () => {
   const world = new World({ app });
-  world.tell(1, { kind: "lead", term: 1 });
+  world.deliver(1, { kind: "lead", term: 1 });
   world.turn();
   const info = { app: { name: "shop", version: "v1" } };
   expect(world.registrations()).toMatchObject([{ info, manifest }]);
@@ -22,10 +22,10 @@ test.each([
   [undefined, ["1/0#1", "2/0#1"], 0],
 ])("an attempt whose task no app here has is given back (%#)", (offer, returned, slots) => {
   const world = new World({ app: offer });
-  world.tell(1, { kind: "lead", term: 1 });
+  world.deliver(1, { kind: "lead", term: 1 });
   world.turn();
   const jobs = [named(1, "removed"), named(2, "mail")];
-  world.tell(1, startOf(1, jobs, rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
+  world.deliver(1, startOf(1, jobs, rangeOf(1, 0, 1), rangeOf(2, 0, 1)));
   world.turn();
   expect(namesIn(world.reports().flatMap((report) => report.returned))).toEqual(returned);
   expect(world.slots).toHaveLength(slots);

@@ -8,12 +8,15 @@ import { endsIn, type FakeSlot, jobOf, namesIn, rangeOf, startOf, World } from "
 
 function worldWith(...gpu: string[]): World {
   const world = new World({ amounts: { cpu: 64_000, gpu: gpu.length * 1_000 }, devices: { gpu } });
-  world.tell(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
+  world.deliver(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
   return world;
 }
 
 function start(world: World, job: JobDescriptor, ...ranges: StartRange[]): void {
-  world.tell(1, startOf(1, [job], ...(ranges.length > 0 ? ranges : [rangeOf(job.number, 0, 1)])));
+  world.deliver(
+    1,
+    startOf(1, [job], ...(ranges.length > 0 ? ranges : [rangeOf(job.number, 0, 1)])),
+  );
   world.turn();
 }
 
@@ -46,7 +49,7 @@ test("a task that lends its cpu keeps its device", () => {
   const world = worldWith("a", "b");
   start(world, task(1));
   world.slots[0]?.begin();
-  world.tell(1, { kind: "lend", term: 1, ranges: [rangeOf(1, 0, 1)], on: true });
+  world.deliver(1, { kind: "lend", term: 1, ranges: [rangeOf(1, 0, 1)], on: true });
   start(world, task(2), rangeOf(2, 0, 2));
   expect(world.slots[0]?.isAsleep).toBe(true);
   expect(world.alive.map(namesOf)).toEqual([["a"], ["b"]]);

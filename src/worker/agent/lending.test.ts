@@ -15,16 +15,16 @@ const named = (task: string, job: JobDescriptor): JobDescriptor => ({ ...job, ta
 class Flow extends World {
   constructor(options?: WorldOptions) {
     super(options);
-    this.tell(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
+    this.deliver(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
   }
 
   send(job: JobDescriptor, count = 1, first = 0): void {
-    this.tell(1, startOf(1, [job], rangeOf(job.number, first, count)));
+    this.deliver(1, startOf(1, [job], rangeOf(job.number, first, count)));
     this.go();
   }
 
   lend(on: boolean, ...ranges: AttemptRange[]): void {
-    this.tell(1, { kind: "lend", term: 1, ranges, on });
+    this.deliver(1, { kind: "lend", term: 1, ranges, on });
     this.go();
   }
 
@@ -158,7 +158,7 @@ describe("the order to lend", () => {
   test("is refused from an older term", () => {
     const flow = new Flow();
     flow.send(jobOf(1));
-    flow.tell(1, { kind: "lend", term: 0, ranges: [at(1)], on: true });
+    flow.deliver(1, { kind: "lend", term: 0, ranges: [at(1)], on: true });
     expect(flow.used).toEqual({ cpu: 1_000 });
   });
 
@@ -168,11 +168,11 @@ describe("the order to lend", () => {
     flow.lend(true, at(1, 0), at(1, 1));
     const asleep = () => flow.alive.flatMap((slot) => (slot.isAsleep ? slot.running?.task : []));
     const verdict = { kind: "verdict", kill: [], recorded: 0 } as const;
-    flow.tell(2, { kind: "lead", term: 2 });
+    flow.deliver(2, { kind: "lead", term: 2 });
     expect(asleep()).toEqual([0, 1]);
-    flow.tell(2, { ...verdict, term: 2, lent: [{ ...at(1, 1), count: 2 }] });
+    flow.deliver(2, { ...verdict, term: 2, lent: [{ ...at(1, 1), count: 2 }] });
     expect(asleep()).toEqual([1, 2]);
-    flow.tell(3, { kind: "lead", term: 3 }, { ...verdict, term: 3 });
+    flow.deliver(3, { kind: "lead", term: 3 }, { ...verdict, term: 3 });
     expect(asleep()).toEqual([]);
     expect(flow.used).toEqual({ cpu: 3_000 });
   });
@@ -191,7 +191,7 @@ describe("attempts that were sent ahead", () => {
   test("go back before hundreds of them sleep, also if each is a job of its own", () => {
     const flow = new Flow();
     const jobs = Array.from({ length: 300 }, (_, i) => jobOf(i + 1));
-    flow.tell(1, startOf(1, jobs, ...jobs.map(({ number }) => rangeOf(number, 0, 1))));
+    flow.deliver(1, startOf(1, jobs, ...jobs.map(({ number }) => rangeOf(number, 0, 1))));
     flow.go();
     sleepAll(flow);
     expect(flow.starts).toHaveLength(limits.asleepMax + 1);
@@ -248,7 +248,7 @@ describe("a worker that is short of open files", () => {
       ...jobOf(2, small),
       code: { kind: "function", bundle: "b".repeat(64) },
     } as const;
-    flow.tell(1, startOf(1, [other], rangeOf(2, 0, 1)));
+    flow.deliver(1, startOf(1, [other], rangeOf(2, 0, 1)));
     flow.slots[1]?.die("spawn node EMFILE");
     flow.turn();
     expect(flow.slots[0]?.alive).toBe(false);

@@ -17,18 +17,18 @@ class Stream extends World {
 
   constructor() {
     super();
-    this.tell(1, { kind: "lead", term: 1 });
+    this.deliver(1, { kind: "lead", term: 1 });
     this.send(smalls(1_000, 60));
     const [slot] = this.slots;
     if (!slot) throw new Error("no slot has started");
     this.slot = slot;
     this.finishAll();
-    this.tell(1, { kind: "recorded", term: 1, n: this.reports().length });
+    this.deliver(1, { kind: "recorded", term: 1, n: this.reports().length });
     this.sent.length = this.starts.length = slot.batches.length = 0;
   }
 
   send(jobs: readonly JobDescriptor[]): void {
-    this.tell(1, startOf(1, jobs, ...jobs.map(({ number }) => rangeOf(number, 0, 1))));
+    this.deliver(1, startOf(1, jobs, ...jobs.map(({ number }) => rangeOf(number, 0, 1))));
     this.turn();
   }
 
@@ -79,7 +79,7 @@ test("recalled jobs come back from the middle of a slot's queue, and the others 
   const world = new Stream();
   world.send(smalls(1, 6));
   world.slot.begin();
-  world.tell(1, recall(1), recall(3), recall(5), recall(77));
+  world.deliver(1, recall(1), recall(3), recall(5), recall(77));
   world.turn();
   expect(world.returned).toEqual(["3/0#1", "5/0#1"]);
   world.finishAll();
@@ -94,7 +94,7 @@ test("jobs behind one that turns out long leave its slot, and no others take the
   world.clock.pass(120);
   world.send([small(8)]);
   expect(world.queued).toEqual([]);
-  world.tell(1, recall(2), recall(8));
+  world.deliver(1, recall(2), recall(8));
   world.turn();
   expect(world.returned).toEqual(["2/0#1", "8/0#1"]);
 });
@@ -103,7 +103,7 @@ test("a cancel ends its own job, although its neighbours have the same task and 
   const world = new Stream();
   world.send(smalls(1, 3));
   const ranges = [{ job: 2, first: 0, count: 1, attempt: 1 }];
-  world.tell(1, { kind: "cancel", term: 1, ranges, reason: 32 });
+  world.deliver(1, { kind: "cancel", term: 1, ranges, reason: 32 });
   world.turn();
   world.finishAll();
   expect(endsIn(world.reports())).toEqual(["2/0#1 32", "1/0#1 0", "3/0#1 0"]);

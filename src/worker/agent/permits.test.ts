@@ -9,12 +9,12 @@ class Host extends World {
   constructor(hosted: Partial<Hosted>, spoolBytes?: number) {
     super({ app, amounts: {}, slotsMax: 1, hosted: { queues: {}, tasks: {}, ...hosted } });
     Object.assign(this.spool, { fullBytes: spoolBytes });
-    this.tell(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
+    this.deliver(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
   }
 
   send(number: number, more: Partial<JobDescriptor>, range?: Partial<StartRange>): void {
     const job: JobDescriptor = { ...jobOf(number), code: { kind: "app", app: "shop" }, ...more };
-    this.tell(1, startOf(1, [job], { ...rangeOf(number, 0, 1), ...range }));
+    this.deliver(1, startOf(1, [job], { ...rangeOf(number, 0, 1), ...range }));
     this.turn();
   }
 
@@ -48,7 +48,7 @@ describe("a hosted worker's agent", () => {
   test("gives back a recalled attempt that waits for a permit, but not one that runs", () => {
     const host = new Host({ queues: { mail: 1 } });
     for (const number of [1, 2, 3]) host.send(number, mail);
-    for (const job of [1, 2]) host.tell(1, { kind: "recall", term: 1, job, count: 1 });
+    for (const job of [1, 2]) host.deliver(1, { kind: "recall", term: 1, job, count: 1 });
     host.turn();
     host.finish();
     expect([host.jobs, host.returned.length]).toEqual([[[3]], 1]);
@@ -106,9 +106,9 @@ describe("a hosted worker's agent", () => {
     const host = new Host({ queues: { mail: 1 } });
     const parent = { job: 1, first: 0, count: 1, attempt: 1 };
     host.send(1, mail);
-    host.tell(1, { kind: "lend", term: 1, ranges: [parent], on: true });
+    host.deliver(1, { kind: "lend", term: 1, ranges: [parent], on: true });
     host.send(2, mail);
-    host.tell(1, { kind: "lend", term: 1, ranges: [parent], on: false });
+    host.deliver(1, { kind: "lend", term: 1, ranges: [parent], on: false });
     host.send(3, mail);
     host.finish();
     expect(host.jobs).toEqual([[2]]);
@@ -120,9 +120,9 @@ describe("a hosted worker's agent", () => {
     const host = new Host({ queues: { mail: 1 } });
     const ranges = [{ job: 1, first: 0, count: 1, attempt: 1 }];
     host.send(1, mail);
-    host.tell(1, { kind: "lend", term: 1, ranges, on: true });
+    host.deliver(1, { kind: "lend", term: 1, ranges, on: true });
     host.slots[0]?.overdue();
-    host.tell(1, { kind: "lend", term: 1, ranges, on: false });
+    host.deliver(1, { kind: "lend", term: 1, ranges, on: false });
     for (const number of [2, 3]) host.send(number, mail);
     expect(host.jobs).toEqual([[1, 2]]);
     host.finish();

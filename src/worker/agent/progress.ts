@@ -54,7 +54,7 @@ export class ProgressHints {
   }
 
   /** Sends the load immediately if a leader is connected. */
-  tell(): void {
+  notify(): void {
     if (this.#loadTimer) this.#flush(true);
   }
 
@@ -70,25 +70,25 @@ export class ProgressHints {
     this.end();
     // A new leader can recognize a higher percentage only if it knows the previous one.
     for (const [key, { latest }] of this.#tasks) this.#tasks.set(key, unsent(latest));
-    this.#tellIn(0);
+    this.#reportLoadIn(0);
   }
 
   /** The leader asks again within `periodMs`. The load travels with a response, so that it needs no wake-up of its own. */
   rest(periodMs: number): void {
     if (!this.#loadTimer) return;
     this.#hasRested = true;
-    if (this.#clock.now() - this.#toldAt >= restingLoadMs) this.#tellLoad();
-    else this.#tellIn(Math.min(loadMs, 2 * periodMs));
+    if (this.#clock.now() - this.#toldAt >= restingLoadMs) this.#reportLoad();
+    else this.#reportLoadIn(Math.min(loadMs, 2 * periodMs));
   }
 
-  #tellIn(ms: number): void {
+  #reportLoadIn(ms: number): void {
     this.#loadTimer?.();
-    this.#loadTimer = this.#clock.after(ms, () => this.#tellLoad());
+    this.#loadTimer = this.#clock.after(ms, () => this.#reportLoad());
   }
 
-  #tellLoad(): void {
+  #reportLoad(): void {
     this.#toldAt = this.#clock.now();
-    this.#tellIn(loadMs);
+    this.#reportLoadIn(loadMs);
     this.#flush(true, this.#ports.takeActive());
   }
 

@@ -28,19 +28,19 @@ const cancel = {
 const drain = (deadlineMs: number) =>
   ({ kind: "drain", term: 1, on: true, exit: false, deadlineMs }) as const;
 
-function tell(world: World, ...messages: MasterMessage[]): World {
-  world.tell(1, ...messages);
+function deliver(world: World, ...messages: MasterMessage[]): World {
+  world.deliver(1, ...messages);
   world.turn();
   return world;
 }
 
-const led = (options?: WorldOptions) => tell(new World(options), { kind: "lead", term: 1 });
+const led = (options?: WorldOptions) => deliver(new World(options), { kind: "lead", term: 1 });
 
 /** A world with one replica that is ready. */
 function serving(): World {
-  const world = tell(led(), startOf(1, [web()], rangeOf(9, 0, 1)));
+  const world = deliver(led(), startOf(1, [web()], rangeOf(9, 0, 1)));
   world.slots[0]?.serves("ready");
-  return tell(world);
+  return deliver(world);
 }
 
 /** The lists that a session got, as "task state". */
@@ -56,14 +56,14 @@ describe("a replica", () => {
   test("is in the list from the moment it is ready until it ends", () => {
     const world = serving();
     world.slots[0]?.serves("sick");
-    tell(world).slots[0]?.die("killed");
-    expect(lists(tell(world))).toEqual(["", "0 ready", "0 sick", ""]);
+    deliver(world).slots[0]?.die("killed");
+    expect(lists(deliver(world))).toEqual(["", "0 ready", "0 sick", ""]);
     expect(endsIn(world.reports())).toEqual([`9/0#1 ${crashed.code}`]);
   });
 
   test("is named to a new leader after the registration, and does not start twice", () => {
     const world = serving();
-    world.tell(2, { kind: "lead", term: 2 }, startOf(2, [web()], rangeOf(9, 0, 1)));
+    world.deliver(2, { kind: "lead", term: 2 }, startOf(2, [web()], rangeOf(9, 0, 1)));
     world.turn();
     const kinds = world.sent
       .filter(({ session }) => session === 2)
@@ -74,7 +74,7 @@ describe("a replica", () => {
   });
 
   test("is never mentioned by a worker that has none", () => {
-    const world = tell(led(), startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+    const world = deliver(led(), startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
     world.agent.portChanged();
     expect(lists(world)).toEqual([]);
   });
@@ -88,16 +88,16 @@ describe("a replica", () => {
   });
 
   test("goes before the tasks that were sent earlier, and gets the room that the next one frees", () => {
-    const world = tell(led(), startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
-    tell(world, startOf(1, [web({ cpu: 1_000 })], rangeOf(9, 0, 1)));
+    const world = deliver(led(), startOf(1, [jobOf(1)], rangeOf(1, 0, 3)));
+    deliver(world, startOf(1, [web({ cpu: 1_000 })], rangeOf(9, 0, 1)));
     expect(world.slots).toHaveLength(1);
-    tell(world, { kind: "recall", term: 1, job: 9, count: 1 }).slots[0]?.finish();
-    expect(tell(world).alive.map(({ job }) => job.number)).toEqual([9]);
+    deliver(world, { kind: "recall", term: 1, job: 9, count: 1 }).slots[0]?.finish();
+    expect(deliver(world).alive.map(({ job }) => job.number)).toEqual([9]);
     expect(world.reports().flatMap(({ returned }) => returned)).toEqual([]);
   });
 
   test("does not count against the limit of slots", () => {
-    const world = tell(
+    const world = deliver(
       led({ slotsMax: 1 }),
       startOf(1, [web(), jobOf(1)], rangeOf(9, 0, 3), rangeOf(1, 0, 1)),
     );
@@ -105,27 +105,27 @@ describe("a replica", () => {
   });
 
   test("holds its amounts, and has no outcome, until its slot has exited", () => {
-    const world = tell(led(), startOf(1, [web({ cpu: 600 })], rangeOf(9, 0, 2)));
+    const world = deliver(led(), startOf(1, [web({ cpu: 600 })], rangeOf(9, 0, 2)));
     const [slot] = world.slots;
     if (slot) slot.stop = () => {};
     slot?.finish(1, crashed.code);
-    expect([tell(world).slots.length, world.reports()]).toEqual([1, []]);
+    expect([deliver(world).slots.length, world.reports()]).toEqual([1, []]);
     slot?.die("gone");
-    expect([tell(world).slots.length, endsIn(world.reports())]).toEqual([
+    expect([deliver(world).slots.length, endsIn(world.reports())]).toEqual([
       2,
       [`9/0#1 ${crashed.code}`],
     ]);
   });
 
   test("is cancelled if it is not ready in time, and only then", () => {
-    const world = tell(led(), startOf(1, [web()], rangeOf(9, 0, 2)));
+    const world = deliver(led(), startOf(1, [web()], rangeOf(9, 0, 2)));
     world.slots[0]?.serves("ready");
     world.clock.pass(60_000);
     expect(world.cancels).toEqual([{ task: 1, attempt: 1, code: notReady.code, graceMs: 5_000 }]);
   });
 
   test("has its whole time to start after the build of its environment", () => {
-    const world = tell(led(), startOf(1, [web()], rangeOf(9, 0, 1)));
+    const world = deliver(led(), startOf(1, [web()], rangeOf(9, 0, 1)));
     world.slots[0]?.prepares(true);
     world.clock.pass(600_000);
     world.slots[0]?.prepares(false);
@@ -136,19 +136,19 @@ describe("a replica", () => {
   });
 
   test("that is cancelled before its slot is ready never starts", () => {
-    const world = tell(led(), startOf(1, [web()], rangeOf(9, 0, 1)), {
+    const world = deliver(led(), startOf(1, [web()], rangeOf(9, 0, 1)), {
       kind: "recorded",
       term: 1,
       n: 0,
     });
-    world.tell(1, startOf(1, [web()], rangeOf(9, 1, 1)));
-    tell(world, { ...cancel, ranges: [rangeOf(9, 1, 1)] });
+    world.deliver(1, startOf(1, [web()], rangeOf(9, 1, 1)));
+    deliver(world, { ...cancel, ranges: [rangeOf(9, 1, 1)] });
     expect(endsIn(world.reports())).toEqual([`9/1#1 ${unwanted.code}`]);
     expect(world.starts).toEqual([]);
   });
 
   test("does not start without a variable that could not be opened, and names it", () => {
-    const world = tell(led(), startOf(1, [{ ...web(), unopened: ["DB"] }], rangeOf(9, 0, 1)));
+    const world = deliver(led(), startOf(1, [{ ...web(), unopened: ["DB"] }], rangeOf(9, 0, 1)));
     const { value } = outcomeItem(
       decodeOutcomes(world.reports()[0]?.blocks[0]?.bytes ?? Buffer.alloc(0)),
       0,
@@ -160,26 +160,26 @@ describe("a replica", () => {
 
 describe("a worker with replicas", () => {
   test("gives one that leaves its drain time after SIGTERM, but only until its own deadline", () => {
-    const world = tell(serving(), drain(10_000), cancel);
+    const world = deliver(serving(), drain(10_000), cancel);
     world.clock.pass(10_000);
     expect(world.cancels.map(({ graceMs }) => graceMs)).toEqual([web().serves?.drainMs, 5_000]);
   });
 
   test("shortens that time when the leader ends the attempt for another reason", () => {
-    const world = tell(serving(), cancel, { ...cancel, reason: endReasons.cancelled.code });
+    const world = deliver(serving(), cancel, { ...cancel, reason: endReasons.cancelled.code });
     expect(world.cancels.map(({ graceMs }) => graceMs)).toEqual([web().serves?.drainMs, 5_000]);
   });
 
   test("keeps them when it is cordoned, and gives back those that wait", () => {
-    const world = tell(led(), startOf(1, [web({ cpu: 600 })], rangeOf(9, 0, 2)));
+    const world = deliver(led(), startOf(1, [web({ cpu: 600 })], rangeOf(9, 0, 2)));
     world.slots[0]?.serves("ready");
-    tell(world, drain(0)).clock.pass(3_600_000);
+    deliver(world, drain(0)).clock.pass(3_600_000);
     expect(world.cancels).toEqual([]);
     expect(namesIn(world.reports().flatMap(({ returned }) => returned))).toEqual(["9/1#1"]);
   });
 
   test("stops them at the deadline of a drain, and not before", () => {
-    const world = tell(serving(), drain(10_000));
+    const world = deliver(serving(), drain(10_000));
     world.clock.pass(9_000);
     expect(world.cancels).toEqual([]);
     world.clock.pass(1_000);
@@ -191,8 +191,8 @@ describe("a worker with replicas", () => {
     world.agent.leave("signal", 0);
     world.clock.pass(600_000);
     expect(world.cancels).toEqual([]);
-    tell(world, cancel).slots[0]?.finish();
-    tell(tell(world), { kind: "recorded", term: 1, n: 1 });
+    deliver(world, cancel).slots[0]?.finish();
+    deliver(deliver(world), { kind: "recorded", term: 1, n: 1 });
     expect(world.exit).toBe("signal");
   });
 
@@ -202,7 +202,7 @@ describe("a worker with replicas", () => {
     world.clock.pass(600_000);
     world.agent.leave("signal", 0);
     world.clock.pass(limits.replicasAloneMs / 2);
-    world.tell(2, { kind: "lead", term: 2 });
+    world.deliver(2, { kind: "lead", term: 2 });
     world.clock.pass(600_000);
     expect(world.cancels).toEqual([]);
     world.agent.closed(2);

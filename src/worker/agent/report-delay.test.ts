@@ -7,8 +7,8 @@ class Commands extends World {
   constructor(count: number, { attempt = 1 } = {}) {
     super();
     const code = { kind: "command", argv: ["true"], env: {}, stdin: "none" } as const;
-    this.tell(1, { kind: "lead", term: 1 });
-    this.tell(1, startOf(1, [{ ...jobOf(1), code }], rangeOf(1, 0, count, attempt)));
+    this.deliver(1, { kind: "lead", term: 1 });
+    this.deliver(1, startOf(1, [{ ...jobOf(1), code }], rangeOf(1, 0, count, attempt)));
     this.turn();
   }
 
@@ -55,7 +55,7 @@ test("a later attempt does not wait, so the next command cannot make it poison (
 test("recalled commands are returned immediately", () => {
   const world = new Commands(10);
   world.finish();
-  world.tell(1, { kind: "recall", term: 1, job: 1, count: 2 });
+  world.deliver(1, { kind: "recall", term: 1, job: 1, count: 2 });
   world.clock.pass(1);
   expect(world.reports()).toMatchObject([{ returned: [{ first: 8, count: 2 }] }]);
 });
@@ -63,7 +63,7 @@ test("recalled commands are returned immediately", () => {
 test("a waiting success is in the registration with a new leader", () => {
   const world = new Commands(10);
   world.finish();
-  world.tell(2, { kind: "lead", term: 2 });
+  world.deliver(2, { kind: "lead", term: 2 });
   expect(endsIn(world.registrations().at(-1)?.reports ?? [])).toEqual(["1/0#1 0"]);
 });
 

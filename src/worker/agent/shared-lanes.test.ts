@@ -16,16 +16,16 @@ const all = (job: number, count: number): AttemptRange => ({ job, first: 0, coun
 class Sharing extends World {
   constructor(options?: WorldOptions) {
     super(options);
-    this.tell(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
+    this.deliver(1, { kind: "lead", term: 1 }, { kind: "verdict", term: 1, kill: [], recorded: 0 });
   }
 
   send(job: JobDescriptor, count: number, more?: Partial<StartRange>): void {
-    this.tell(1, startOf(1, [job], { ...rangeOf(job.number, 0, count), ...more }));
+    this.deliver(1, startOf(1, [job], { ...rangeOf(job.number, 0, count), ...more }));
     this.turn();
   }
 
   lend(on: boolean, range: AttemptRange): void {
-    this.tell(1, { kind: "lend", term: 1, ranges: [range], on });
+    this.deliver(1, { kind: "lend", term: 1, ranges: [range], on });
     this.turn();
   }
 
@@ -113,7 +113,7 @@ describe("attempts with perSlot", () => {
     });
     world.send(shared(1, { perSlot: 100 }), 20, { inputs: Buffer.from("@{}\n".repeat(20)) });
     expect(asked).toHaveLength(16);
-    world.tell(1, { kind: "cancel", term: 1, ranges: [all(1, 1)], reason: 32 });
+    world.deliver(1, { kind: "cancel", term: 1, ranges: [all(1, 1)], reason: 32 });
     asked[1]?.({ kind: "gone", message: "it is gone" });
     for (const done of asked.slice(0, 3)) done({ kind: "input", input: Buffer.from("7") });
     world.turn();
@@ -124,11 +124,15 @@ describe("attempts with perSlot", () => {
   test("are listed in a registration, and go back to the leader in a drain unless they have started", () => {
     const world = new Sharing();
     world.send(shared(1), 1);
-    world.tell(1, startOf(1, [shared(2)], { ...rangeOf(2, 0, 1), suspectPerSlot: 1 }));
-    world.tell(2, { kind: "lead", term: 2 }, { kind: "verdict", term: 2, kill: [], recorded: 0 });
+    world.deliver(1, startOf(1, [shared(2)], { ...rangeOf(2, 0, 1), suspectPerSlot: 1 }));
+    world.deliver(
+      2,
+      { kind: "lead", term: 2 },
+      { kind: "verdict", term: 2, kill: [], recorded: 0 },
+    );
     const { held = [], started = [] } = world.registrations().at(-1) ?? {};
     expect([namesIn(held), namesIn(started)]).toEqual([["1/0#1", "2/0#1"], ["1/0#1"]]);
-    world.tell(2, { kind: "drain", term: 2, on: true, exit: false, deadlineMs: 0 });
+    world.deliver(2, { kind: "drain", term: 2, on: true, exit: false, deadlineMs: 0 });
     world.turn();
     expect(world.reports().flatMap(({ returned }) => namesIn(returned))).toEqual(["2/0#1"]);
   });

@@ -113,7 +113,7 @@ export class AppSlots implements Executor, AppOffer {
       if (this.#slots.size === 0) this.#wake?.();
     };
     const onOutcomes: SlotHandlers["onOutcomes"] = (outcomes) => {
-      for (const outcome of outcomes) this.#tellFailure(outcome);
+      for (const outcome of outcomes) this.#reportFailure(outcome);
       handlers.onOutcomes(outcomes);
     };
     const own = { ...handlers, onExit, onOutcomes };
@@ -125,7 +125,7 @@ export class AppSlots implements Executor, AppOffer {
   }
 
   /** A team watches the output of its app's workers for errors, as it does with its servers. */
-  #tellFailure({ given, code, value }: SlotOutcome): void {
+  #reportFailure({ given, code, value }: SlotOutcome): void {
     const reason = endReason(code & ~storedBit);
     if (!reason.charged && reason !== endReasons.slotDied && reason !== endReasons.evicted) return;
     const error = errorText(Buffer.from(value).toString("utf8"));

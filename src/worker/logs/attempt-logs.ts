@@ -146,7 +146,7 @@ export class AttemptLogs {
   // ── for readers, the shipper and retention ─────────────────────────────────────────────
 
   /** Sends all further output in files to `sink`. */
-  tell(sink: LogSink): void {
+  writeTo(sink: LogSink): void {
     this.#sink = sink;
   }
 

@@ -97,7 +97,7 @@ class LogRead {
     try {
       await this.#readAll();
     } catch (error) {
-      await this.#tell([], `the log could not be read: ${(error as Error).message}`);
+      await this.#report([], `the log could not be read: ${(error as Error).message}`);
     } finally {
       forget();
       await this.#handle?.close();
@@ -127,8 +127,8 @@ class LogRead {
 
   #finish(live: boolean): void | Promise<void> {
     if (this.#handle || this.#rolls || this.#short?.length || live)
-      return this.#tell([], undefined);
-    return this.#tell(
+      return this.#report([], undefined);
+    return this.#report(
       [],
       "no output is available: the attempt printed nothing, its log was removed " +
         "(logs are kept 7 days and up to 1 GiB), or it was lost in a power failure",
@@ -198,7 +198,7 @@ class LogRead {
     await this.#onPart({ offset, next: this.#told, bytes: kept, end: false });
   }
 
-  async #tell(bytes: readonly number[], problem: string | undefined): Promise<void> {
+  async #report(bytes: readonly number[], problem: string | undefined): Promise<void> {
     if (this.#stopped) return;
     await this.#onPart({
       offset: this.#told,

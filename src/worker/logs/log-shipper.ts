@@ -78,7 +78,7 @@ export class LogShipper {
       onWaiting: () => this.#wake(this.#waitMs),
       isOpen: (address) => logs.isOpen(address),
     });
-    logs.tell(this.#backlog);
+    logs.writeTo(this.#backlog);
     logs.segments.onAppended = () => this.#foundShort();
   }
 

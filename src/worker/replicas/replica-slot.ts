@@ -204,7 +204,7 @@ export class ReplicaSlot implements Slot {
       else if (this.#serving) this.#note("this replica is healthy again");
       addresses.set(this.#replicaId, local);
       const exposed = this.#exposed();
-      this.#tell({ state, local, functions, exposed, ...(late && { late }) });
+      this.#report({ state, local, functions, exposed, ...(late && { late }) });
     };
     if (this.#job.loopbackOnly) this.#starting = { state: "sick", local, functions };
     this.#watch = new HealthWatch({ clock, checks, onChange });
@@ -223,10 +223,10 @@ export class ReplicaSlot implements Slot {
     const n = this.#serving ? ++this.#measurements : 0;
     if (n % portSearchEvery !== 0 && !Number.isInteger(Math.log2(n))) return;
     const exposed = this.#exposed();
-    if (this.#serving || exposed.length > 0) this.#tell({ ...serving, exposed });
+    if (this.#serving || exposed.length > 0) this.#report({ ...serving, exposed });
   }
 
-  #tell(serving: Serving): void {
+  #report(serving: Serving): void {
     if (JSON.stringify(serving) === JSON.stringify(this.#serving)) return;
     this.#serving = serving;
     this.#handlers.onServing?.(serving);

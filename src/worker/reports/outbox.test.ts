@@ -22,14 +22,14 @@ function stored(task: number, hash: string): OutcomeItem {
 function running(count: number): World {
   const world = new World({ amounts: { cpu: count * 1_000 } });
   lead(world, 1);
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, count)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, count)));
   world.turn();
   for (const slot of world.slots) slot.begin();
   return world;
 }
 
 function lead(world: World, term: number): void {
-  world.tell(term, { kind: "lead", term });
+  world.deliver(term, { kind: "lead", term });
   world.turn();
 }
 
@@ -84,7 +84,7 @@ test("the same leader on a new connection is asked anew", () => {
   world.slots[0]?.end(stored(0, a));
   world.turn();
   world.agent.closed(1);
-  world.tell(2, { kind: "lead", term: 1 });
+  world.deliver(2, { kind: "lead", term: 1 });
   world.turn();
   expect(last(world.registrations()).reports).toEqual([]);
   expect(world.results.asked).toEqual([a]);
@@ -100,9 +100,9 @@ test("bytes are forgotten when the outcome that names them is recorded, a comman
   world.turn();
   expect(last(last(world.reports()).blocks).payloads).toEqual([b]);
   expect(world.results.forgotten).toEqual([]);
-  world.tell(1, { kind: "recorded", term: 1, n: 1 });
+  world.deliver(1, { kind: "recorded", term: 1, n: 1 });
   expect(world.results.forgotten).toEqual([a]);
-  world.tell(1, { kind: "recorded", term: 1, n: 2 });
+  world.deliver(1, { kind: "recorded", term: 1, n: 2 });
   expect(world.results.forgotten).toEqual([a, a, b]);
 });
 
@@ -126,7 +126,7 @@ test("what a verdict calls recorded is not waited for", () => {
   world.turn();
   lead(world, 2);
   const sent = world.reports().length;
-  world.tell(2, { kind: "verdict", term: 2, kill: [], recorded: 1 });
+  world.deliver(2, { kind: "verdict", term: 2, kill: [], recorded: 1 });
   expect(endsIn(world.reports().slice(sent))).toEqual(["1/1#1 0"]);
 });
 
@@ -194,7 +194,7 @@ test("a spool larger than a leader takes at once goes in parts, each when some i
       limits.unrecordedBytesMax,
     );
     recorded = open[0]?.n ?? count;
-    world.tell(1, { kind: "recorded", term: 1, n: recorded });
+    world.deliver(1, { kind: "recorded", term: 1, n: recorded });
   }
   expect(told().map(({ n }) => n)).toEqual(Array.from({ length: count }, (_, i) => i + 1));
 });
@@ -203,7 +203,7 @@ test("a report larger than that goes alone", () => {
   const world = new World();
   lead(world, 1);
   const value = new Uint8Array(limits.unrecordedBytesMax);
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 2)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 2)));
   for (const task of [0, 1]) {
     world.turn();
     world.slots[0]?.begin();
@@ -211,7 +211,7 @@ test("a report larger than that goes alone", () => {
     world.turn();
   }
   expect(endsIn(world.reports())).toEqual(["1/0#1 0"]);
-  world.tell(1, { kind: "recorded", term: 1, n: 1 });
+  world.deliver(1, { kind: "recorded", term: 1, n: 1 });
   expect(endsIn(world.reports())).toEqual(["1/0#1 0", "1/1#1 0"]);
 });
 
@@ -219,11 +219,11 @@ test("kept bytes count towards the spool's limit: at 80 % nothing new is started
   const world = new World();
   lead(world, 1);
   world.results.bytes = 0.9 * limits.spoolBytesMax;
-  world.tell(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
+  world.deliver(1, startOf(1, [jobOf(1)], rangeOf(1, 0, 1)));
   world.turn();
   expect([world.slots.length, world.agent.attempts.held, world.reports()]).toEqual([0, 1, []]);
   world.results.bytes = 0;
-  world.tell(1, { kind: "recorded", term: 1, n: 0 });
+  world.deliver(1, { kind: "recorded", term: 1, n: 0 });
   world.turn();
   expect(world.slots).toHaveLength(1);
 });
@@ -240,7 +240,7 @@ test("a worker that leaves waits for its results to be recorded, without a leade
   lead(world, 2);
   world.results.brought(a);
   world.turn();
-  world.tell(2, { kind: "recorded", term: 2, n: 1 });
+  world.deliver(2, { kind: "recorded", term: 2, n: 1 });
   expect(world.exit).toBe("told to leave");
 });
 

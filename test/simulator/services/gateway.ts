@@ -41,7 +41,7 @@ export class SimGateway {
   #n = 0;
   #heardN = 0;
   #hasNews = false;
-  #isTellingNews = false;
+  #isSendingNews = false;
 
   constructor(services: SimServices, node: string) {
     const { world, random } = services;
@@ -110,12 +110,12 @@ export class SimGateway {
 
   #hurry(): void {
     this.#hasNews = true;
-    if (this.#isTellingNews) return;
-    this.#isTellingNews = true;
+    if (this.#isSendingNews) return;
+    this.#isSendingNews = true;
     this.process.later(0, "news", () => {
       this.#hasNews = false;
       this.#heartbeat(0, (hasNewTable) => {
-        this.#isTellingNews = false;
+        this.#isSendingNews = false;
         if (hasNewTable || this.#hasNews) this.#hurry();
       });
     });

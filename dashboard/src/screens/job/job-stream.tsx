@@ -69,17 +69,17 @@ function usePart(job: JobView, whole: StreamView, zoom: Range | undefined): Stre
   return isWanted ? part.data : undefined;
 }
 
-const sightPx = 250;
+const viewportStepPx = 250;
 
 /** The element's visible range plus a margin, in pixels from its top. It changes in steps. */
-function useSight(element: RefObject<HTMLElement | null>): Range {
-  const [sight, setSight] = useState<Range>({ from: 0, to: innerHeight });
+function useViewport(element: RefObject<HTMLElement | null>): Range {
+  const [viewport, setViewport] = useState<Range>({ from: 0, to: innerHeight });
   useEffect(() => {
     const update = () => {
       const above = -(element.current?.getBoundingClientRect().top ?? 0);
-      const from = (Math.floor(above / sightPx) - 1) * sightPx;
-      const to = (Math.ceil((above + innerHeight) / sightPx) + 1) * sightPx;
-      setSight((before) => (before.from === from && before.to === to ? before : { from, to }));
+      const from = (Math.floor(above / viewportStepPx) - 1) * viewportStepPx;
+      const to = (Math.ceil((above + innerHeight) / viewportStepPx) + 1) * viewportStepPx;
+      setViewport((before) => (before.from === from && before.to === to ? before : { from, to }));
     };
     update();
     // Capture the event, so that any scrolling ancestor counts.
@@ -90,7 +90,7 @@ function useSight(element: RefObject<HTMLElement | null>): Range {
       removeEventListener("resize", update);
     };
   }, [element]);
-  return sight;
+  return viewport;
 }
 
 /** The zoom state of the chart, with its pointer and keyboard handlers. */
@@ -113,10 +113,10 @@ function useView(
   const { from, to } = zoom ?? whole;
   const rowPx = rowHeight(stream, isCompact);
   const left = width < 500 ? 64 : namesPx;
-  const sight = useSight(frame);
+  const viewport = useViewport(frame);
   const scale: Scale = useMemo(
-    () => ({ range: { from, to }, left, width: Math.max(1, width - left - 1), rowPx, sight }),
-    [from, to, left, width, rowPx, sight],
+    () => ({ range: { from, to }, left, width: Math.max(1, width - left - 1), rowPx, viewport }),
+    [from, to, left, width, rowPx, viewport],
   );
   const msPerPx = (to - from) / scale.width;
   const timeAt = (event: PointerEvent<HTMLCanvasElement>): number => {

@@ -28,7 +28,7 @@ export interface Scale {
   readonly width: number;
   readonly rowPx: number;
   /** The visible range plus a margin, in pixels from the top. Rows outside it are not drawn. */
-  readonly sight: Range;
+  readonly viewport: Range;
 }
 
 /** A stream with its layout. A zoomed part reuses the rows of the whole stream, so nothing jumps. */
@@ -183,8 +183,8 @@ class Rects {
   }
 }
 
-function isVisible({ top, high }: LaneBox = nowhere, { sight, rowPx }: Scale): boolean {
-  return (top + high) * rowPx >= sight.from && top * rowPx <= sight.to;
+function isVisible({ top, high }: LaneBox = nowhere, { viewport, rowPx }: Scale): boolean {
+  return (top + high) * rowPx >= viewport.from && top * rowPx <= viewport.to;
 }
 
 const nowhere: LaneBox = { top: -1, high: 0 };

@@ -10,7 +10,7 @@ import { withValues } from "../../api/filter.ts";
 import { useJobErrors } from "../../api/summaries.ts";
 import { Ago, LoadError } from "../../ui/parts.tsx";
 
-/** More groups would push the list out of sight. */
+/** More groups would push the list out of view. */
 const fewMax = 3;
 
 export function JobErrors(props: {

@@ -154,21 +154,22 @@ async function proceed(all: readonly Joined[], command: Command, cli: Cli): Prom
 async function work(stored: Joined, command: Command, cli: Cli): Promise<void> {
   const options = command.opts<JoinOptions>();
   refuseMasterOptions(command);
-  const tell = (text: string) =>
+  const notify = (text: string) =>
     logsAsText(options, cli) ? cli.say(text) : makeLog(options, cli).info(text);
   const joined = { ...stored, host: hostOf(cli.io.env) };
   if (stored.host !== joined.host && !(await workerRuns(dirname(joined.file), joined.name))) {
-    if (stored.host) tell(`Continuing as worker ${joined.name}, which last ran on ${stored.host}.`);
+    if (stored.host)
+      notify(`Continuing as worker ${joined.name}, which last ran on ${stored.host}.`);
     writeJoined(joined);
   }
-  const flags = await rememberedFlags(joined, command, cli, tell);
+  const flags = await rememberedFlags(joined, command, cli, notify);
   return runWorker({ ...flags, id: joined.name }, cli, {
     masters: urlsOf(joined),
     token: joined.token,
     onMasters: (urls) => rememberMasters(joined, urls),
     onConnected: ({ id, url, offer }) => {
       const text = `worker ${id} joined ${shortAddress(url)}`;
-      if (!logsAsText(options, cli)) return tell(text);
+      if (!logsAsText(options, cli)) return notify(text);
       const again = `skein join${options.data === undefined ? "" : ` --data ${shellWord(options.data)}`}`;
       cli.sayNext(`${cli.err.symbols.ok} ${text}   ${offer}`, ["End", "Ctrl-C"], ["Again", again]);
     },

@@ -50,7 +50,7 @@ export function defineDrill(drill: Command, cli: Cli): void {
 }
 
 /** Returns the drill's id, once it has cleaned up. */
-async function runDrill(options: DrillOptions, cli: Cli, tell: (check: Check) => void) {
+async function runDrill(options: DrillOptions, cli: Cli, report: (check: Check) => void) {
   const stop = linkAbortController(cli.io.signal);
   const interrupt = () => stop.abort(new Quit(exitCodes.interrupted));
   // After a second Ctrl-C the workers clean up, as they do when this process is killed.
@@ -61,7 +61,7 @@ async function runDrill(options: DrillOptions, cli: Cli, tell: (check: Check) =>
     cli.progress("starting two workers");
     await stage.begin(options.leader ?? false);
     for (const step of [killWorker, ...(options.leader ? [handOver] : []), finish]) {
-      for (const check of await step(stage, cli)) tell(check);
+      for (const check of await step(stage, cli)) report(check);
     }
     return stage.id;
   } catch (error) {

@@ -11,7 +11,7 @@ import { looksBack } from "../http/reads.ts";
 import { isObject } from "../http/validation.ts";
 import { requireInScope } from "../jobs/app-scope.ts";
 import { wholeId } from "../jobs/list.ts";
-import { isNotFound, seeJob } from "../jobs/lookup.ts";
+import { isNotFound, readJob } from "../jobs/lookup.ts";
 
 const filtered: ReadonlySet<RouteName> = new Set(["jobs", "jobCounts", "jobErrors"]);
 
@@ -50,7 +50,7 @@ async function ownId(context: ApiContext, scope: AppScope, ref: string): Promise
   try {
     const job = await requireInScope(context, scope, ref);
     const idOf = ({ id }: { readonly id: string }) => id;
-    return wholeId.test(ref) ? ref : await seeJob(context, job, idOf, idOf);
+    return wholeId.test(ref) ? ref : await readJob(context, job, idOf, idOf);
   } catch (error) {
     // Only the leader is sure that the job does not exist. Its handler decides what that means, as for a deletion.
     if (isNotFound(error) && wholeId.test(ref) && context.master.loop.leads) return ref;

@@ -7,7 +7,7 @@ import type { JobGraphView } from "../../../protocol/chart-views.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { listJobs } from "../jobs/list.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
+import { findJob, readJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 
 type Node = JobGraphView["nodes"][number];
@@ -17,7 +17,7 @@ const childrenMax = 100;
 
 export async function handleGraph(context: ApiContext, call: Call<"graph">): Promise<JobGraphView> {
   const number = await findJob(context, call.params.job);
-  const { view, graph } = await seeJob(
+  const { view, graph } = await readJob(
     context,
     number,
     (job, state) => ({ view: jobView(job), graph: around(state, job) }),
@@ -57,7 +57,7 @@ async function withFamily(
 async function ancestors(context: ApiContext, { childOf }: JobView): Promise<JobView[]> {
   const [row] = childOf ? await context.master.archive.job(childOf.job) : [];
   if (!row) return [];
-  const parent = await seeJob(context, row.number, jobView, viewOfRow);
+  const parent = await readJob(context, row.number, jobView, viewOfRow);
   return [parent, ...(await ancestors(context, parent))];
 }
 

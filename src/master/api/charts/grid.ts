@@ -11,7 +11,7 @@ import { attemptStateOf } from "../../storage/archive/ended-attempts.ts";
 import { noCode } from "../../storage/archive/charts/codes-and-errors.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { checkArchived, findJob, readJob } from "../jobs/lookup.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { isRunning } from "../tasks/view.ts";
 import { isParked, parkedIn } from "../../../core/parking/parking.ts";
@@ -38,7 +38,7 @@ export async function handleGrid(context: ApiContext, call: Call<"grid">): Promi
   const job = await findJob(context, call.params.job);
   await checkArchived(context, job);
   const { cells } = call.query;
-  const live = await seeJob<GridView | number>(
+  const live = await readJob<GridView | number>(
     context,
     job,
     (found) =>

@@ -9,7 +9,7 @@ import type { LiveRun } from "../../storage/archive/archive.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
-import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { checkArchived, findJob, readJob } from "../jobs/lookup.ts";
 import { specOfRow, viewOfRow } from "../jobs/view.ts";
 import { assignedFrom } from "../tasks/state-search.ts";
 import { isRunning } from "../tasks/view.ts";
@@ -28,10 +28,10 @@ export async function handleStream(context: ApiContext, call: Call<"stream">): P
   const job = await findJob(context, params.job);
   await checkArchived(context, job);
   const now = clock.wall();
-  const { started, ended, amounts, live } = await seeJob<Run>(
+  const { started, ended, amounts, live } = await readJob<Run>(
     context,
     job,
-    (found, state) => seeRun(master, state, found),
+    (found, state) => liveRun(master, state, found),
     (row) => {
       const view = viewOfRow(row);
       const needs = sortedAmounts(specOfRow(row).needs);
@@ -50,7 +50,7 @@ function millis(iso: string | null): number {
 }
 
 /** Collects the job's running attempts, and its start and end times. */
-function seeRun(master: Master, state: State, job: Job): Run {
+function liveRun(master: Master, state: State, job: Job): Run {
   const live: LiveRun[] = [];
   for (const task of assignedFrom(job.tasks, 0)) {
     if (!isRunning(master, job, task)) continue;

@@ -64,23 +64,23 @@ const sameOnAll = "Identical on all up-to-date masters; aggregate with max.";
 
 export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   const { loop } = master;
-  const see = <T>(read: (state: State) => T) => loop.peek(read);
-  addTasks(metrics, see, () => loop.time());
-  addPhases(metrics, see);
-  addFlows(metrics, see);
+  const fromState = <T>(read: (state: State) => T) => loop.peek(read);
+  addTasks(metrics, fromState, () => loop.time());
+  addPhases(metrics, fromState);
+  addFlows(metrics, fromState);
   addFollowers(metrics, master);
-  addWorkers(metrics, see);
-  addUse(metrics, master, see);
+  addWorkers(metrics, fromState);
+  addUse(metrics, master, fromState);
   metrics.registry.gauge(
     {
       name: "skein_pool_workers",
       help: "Machines in each skein autoscale pool: coming, up, closed, away or ended. Reported only by the leader.",
       labels: ["pool", "state"],
     },
-    () => see((state) => master.pools.counts(state)),
+    () => fromState((state) => master.pools.counts(state)),
   );
-  addJournal(metrics, master, see);
-  addMasters(metrics, master, see);
+  addJournal(metrics, master, fromState);
+  addMasters(metrics, master, fromState);
   addFiles(metrics, master);
   addStoreMetrics(metrics, master);
   addProcess(metrics, master);
@@ -89,7 +89,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
       name: "skein_state_memory_ratio",
       help: "Fraction of the state's memory limit in use. New jobs are rejected at 1; aggregate with max.",
     },
-    () => [[see((state) => shareOf(memoryUse(state, master.memory.masters())))]],
+    () => [[fromState((state) => shareOf(memoryUse(state, master.memory.masters())))]],
   );
   metrics.registry.gauge(
     {
@@ -98,11 +98,11 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
       labels: ["queue"],
     },
     () =>
-      see((state) => blockingStalls(state, master.loop.time(), master.health.progress)).map(
+      fromState((state) => blockingStalls(state, master.loop.time(), master.health.progress)).map(
         ({ about }): GaugeSample => [1, about],
       ),
   );
-  addErasures(metrics, see);
+  addErasures(metrics, fromState);
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
   addAppMetrics(metrics.registry, master);
@@ -111,29 +111,31 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addHookMetrics(metrics.registry, master);
   addLimitMetrics(metrics.registry, master);
   addTopicMetrics(metrics.registry, master);
-  metrics.registry.beforeScrape(() => see((state) => metrics.startAtZero(state)));
+  metrics.registry.beforeScrape(() => fromState((state) => metrics.startAtZero(state)));
 }
 
 type ReadState = <T>(read: (state: State) => T) => T;
 
-function addErasures({ registry }: Metrics, see: ReadState): void {
+function addErasures({ registry }: Metrics, fromState: ReadState): void {
   registry.gauge(
     { name: "skein_erasures", help: `Erasures of tenants that have not ended. ${sameOnAll}` },
-    () => [[see(({ erasures }) => [...erasures.values()].filter(({ ended }) => !ended).length)]],
+    () => [
+      [fromState(({ erasures }) => [...erasures.values()].filter(({ ended }) => !ended).length)],
+    ],
   );
 }
 
-function addTasks({ registry, queues }: Metrics, see: ReadState, time: () => number): void {
+function addTasks({ registry, queues }: Metrics, fromState: ReadState, time: () => number): void {
   registry.gauge(
     {
       name: "skein_tasks",
       help: `Unfinished tasks: ready, assigned, or waiting for a delay, a backoff or other tasks. ${sameOnAll}`,
       labels: ["state"],
     },
-    () => see(tasksByState),
+    () => fromState(tasksByState),
   );
   registry.gauge({ name: "skein_jobs", help: `Unfinished jobs. ${sameOnAll}` }, () =>
-    see((state) => [[state.jobs.size - state.finished.size - openVersions(state)]]),
+    fromState((state) => [[state.jobs.size - state.finished.size - openVersions(state)]]),
   );
   registry.gauge(
     {
@@ -142,7 +144,7 @@ function addTasks({ registry, queues }: Metrics, see: ReadState, time: () => num
       labels: ["queue", "state"],
     },
     () =>
-      see((state) => {
+      fromState((state) => {
         const shown = new Map<string, [waiting: number, assigned: number]>();
         for (const { name, waiting, assigned } of jobQueues(state)) {
           const label = queues.of(name);
@@ -161,18 +163,18 @@ function addTasks({ registry, queues }: Metrics, see: ReadState, time: () => num
       help: `How long the oldest job with ready tasks has waited, by queue; 0 while none is ready. ${sameOnAll}`,
       labels: ["queue"],
     },
-    () => see((state) => oldestByQueue(state, time(), (name) => queues.of(name))),
+    () => fromState((state) => oldestByQueue(state, time(), (name) => queues.of(name))),
   );
   registry.gauge(
     {
       name: "skein_keys_paused",
       help: `Concurrency keys and queues that are paused, because a task asked to be retried later. ${sameOnAll}`,
     },
-    () => see((state) => [[state.keyPauses.size]]),
+    () => fromState((state) => [[state.keyPauses.size]]),
   );
 }
 
-function addPhases({ registry, queues }: Metrics, see: ReadState): void {
+function addPhases({ registry, queues }: Metrics, fromState: ReadState): void {
   for (const what of ["jobs", "tasks"] as const) {
     const phases = jobPhases.filter((phase) => what === "jobs" || phase !== "open");
     const samples = (state: State) => {
@@ -189,7 +191,7 @@ function addPhases({ registry, queues }: Metrics, see: ReadState): void {
     };
     const help = `Unfinished ${what}, by queue and phase: ${phases.join(", ")}. Only the ready ones are a backlog. ${sameOnAll}`;
     registry.gauge({ name: `skein_queue_${what}_by_phase`, help, labels: ["queue", "phase"] }, () =>
-      see(samples),
+      fromState(samples),
     );
   }
 }
@@ -199,27 +201,28 @@ function addFollowers({ registry }: Metrics, { hub }: GaugeSources): void {
   registry.gauge({ name: "skein_followers", help }, () => [[hub.tenants?.readers ?? 0]]);
 }
 
-function addFlows({ registry }: Metrics, see: ReadState): void {
+function addFlows({ registry }: Metrics, fromState: ReadState): void {
   registry.gauge(
     {
       name: "skein_tasks_asking",
       help: `Tasks that have failed and are held for a manual retry. They also count as waiting. ${sameOnAll}`,
     },
-    () => see((state) => [[heldTasks(state)?.tasks ?? 0]]),
+    () => fromState((state) => [[heldTasks(state)?.tasks ?? 0]]),
   );
   registry.gauge(
     {
       name: "skein_tasks_suspended",
       help: `Tasks that are suspended until a time, an event or a child's completion. They also count as waiting. ${sameOnAll}`,
     },
-    () => see((state) => [[jobQueues(state).reduce((sum, queue) => sum + queue.suspended, 0)]]),
+    () =>
+      fromState((state) => [[jobQueues(state).reduce((sum, queue) => sum + queue.suspended, 0)]]),
   );
   registry.gauge(
     {
       name: "skein_tasks_asleep",
       help: `Tasks that are waiting for children and have released their CPU and memory. They also count as assigned. ${sameOnAll}`,
     },
-    () => see((state) => [[sleepingTasks(state)]]),
+    () => fromState((state) => [[sleepingTasks(state)]]),
   );
 }
 
@@ -247,11 +250,11 @@ function oldestByQueue(state: State, time: number, shown: (name: string) => stri
   return [...oldest].map(([queue, seconds]) => [seconds, queue]);
 }
 
-function addWorkers({ registry }: Metrics, see: ReadState): void {
+function addWorkers({ registry }: Metrics, fromState: ReadState): void {
   registry.gauge(
     { name: "skein_workers", help: `Workers, by state. ${sameOnAll}`, labels: ["state"] },
     () =>
-      see((seen) => {
+      fromState((seen) => {
         const counts = new Map<string, number>(workerStates.map((state) => [state, 0]));
         for (const worker of regularWorkers(seen)) {
           const state = shownState(worker);
@@ -267,7 +270,7 @@ function addWorkers({ registry }: Metrics, see: ReadState): void {
       labels: ["state"],
     },
     () =>
-      see((state) => {
+      fromState((state) => {
         const used = cpus(state, "used");
         return [
           [used, "used"],
@@ -280,16 +283,16 @@ function addWorkers({ registry }: Metrics, see: ReadState): void {
       name: "skein_workers_here",
       help: `Workers that are neither lost nor gone. ${sameOnAll}`,
     },
-    () => see((state) => [[regularWorkers(state).filter(isHere).length]]),
+    () => fromState((state) => [[regularWorkers(state).filter(isHere).length]]),
   );
 }
 
-function addUse({ registry }: Metrics, master: GaugeSources, see: ReadState): void {
+function addUse({ registry }: Metrics, master: GaugeSources, fromState: ReadState): void {
   const add = (name: string, what: string, amount: "cpu" | "memory", unit: number) => {
     const help = `${what} reserved by tasks and used by slots, on workers that measure it. Reported only by the leader.`;
     registry.gauge({ name, help, labels: ["pool", "state"] }, () => {
       const pools = new Map<string, readonly [number, number]>();
-      for (const worker of see(regularWorkers)) {
+      for (const worker of fromState(regularWorkers)) {
         const measured = master.sessions.conditions.loads.of(worker)?.measured;
         if (!measured) continue;
         const [reserved, used] = pools.get(worker.info.pool) ?? [0, 0];
@@ -308,14 +311,14 @@ function addUse({ registry }: Metrics, master: GaugeSources, see: ReadState): vo
   add("skein_worker_memory_bytes", "Memory", "memory", 2 ** 20);
 }
 
-function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): void {
+function addJournal(metrics: Metrics, master: GaugeSources, fromState: ReadState): void {
   const { registry } = metrics;
   const { usage, archive } = master;
   const one = (name: string, help: string, read: () => number) =>
     registry.gauge({ name, help }, () => [[read()]]);
-  one("skein_term", "The latest term known to this master.", () => see(({ term }) => term));
+  one("skein_term", "The latest term known to this master.", () => fromState(({ term }) => term));
   one("skein_journal_index", "Index of the last batch that this master has applied.", () =>
-    see(({ index }) => index),
+    fromState(({ index }) => index),
   );
   one(
     "skein_journal_bytes",
@@ -340,7 +343,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
     },
   );
   one("skein_state_bytes", "Estimated bytes of memory used by jobs and tasks.", () =>
-    see(({ bytes }) => bytes),
+    fromState(({ bytes }) => bytes),
   );
   one(
     "skein_snapshot_age_seconds",
@@ -350,12 +353,12 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
   one(
     "skein_snapshot_lag_batches",
     "Batches since the newest snapshot recorded in the journal.",
-    () => see(({ index, snapshotIndex }) => index - snapshotIndex),
+    () => fromState(({ index, snapshotIndex }) => index - snapshotIndex),
   );
   one(
     "skein_archive_lag_batches",
     "Batches that this master's archive has not yet written to disk.",
-    () => Math.max(0, see(({ index }) => index) - archive.watermark),
+    () => Math.max(0, fromState(({ index }) => index) - archive.watermark),
   );
   one("skein_archive_queued_bytes", "Bytes queued for the archive.", () => archive.queuedBytes);
   one("skein_archive_ok", "1 while the archive can be written.", () =>
@@ -369,7 +372,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
   );
 }
 
-function addMasters({ registry }: Metrics, master: GaugeSources, see: ReadState): void {
+function addMasters({ registry }: Metrics, master: GaugeSources, fromState: ReadState): void {
   const { loop, leadership, identity } = master;
   registry.gauge({ name: "skein_leads", help: "1 while this master is the leader." }, () => [
     [loop.leads ? 1 : 0],
@@ -389,7 +392,7 @@ function addMasters({ registry }: Metrics, master: GaugeSources, see: ReadState)
     },
     () => {
       if (!loop.leads) return [];
-      const known = see(({ masters }) => new Set([...masters.keys(), identity.id]).size);
+      const known = fromState(({ masters }) => new Set([...masters.keys(), identity.id]).size);
       const live = 1 + standbysOf(master).length;
       return [
         [live, "live"],
@@ -403,7 +406,7 @@ function addMasters({ registry }: Metrics, master: GaugeSources, see: ReadState)
       help: "Batches by which the slowest standby lags; 0 on a standby.",
     },
     () => {
-      const index = see((state) => state.index);
+      const index = fromState((state) => state.index);
       return [[Math.max(0, ...standbysOf(master).map(({ applied }) => index - applied))]];
     },
   );

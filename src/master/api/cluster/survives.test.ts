@@ -62,7 +62,8 @@ function onMachines(
     journal: { engine: "etcd", members: () => members, silentMembers },
     loop: {
       leads: true,
-      peek: (see: (state: object) => unknown) => see({ moved: {}, trimIndex: 10, copiesWanted: 2 }),
+      peek: (select: (state: object) => unknown) =>
+        select({ moved: {}, trimIndex: 10, copiesWanted: 2 }),
     },
     blobs: { summary: () => ({ isCurrent: true, exposed: 0, missing: 0, ...blobs }) },
     peers: { live: () => live },

@@ -3,7 +3,7 @@
 import type { FreedView } from "../../../protocol/data/data-views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { readJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 
 export async function handleFreeResults(
@@ -12,7 +12,7 @@ export async function handleFreeResults(
 ): Promise<FreedView> {
   const job = await findOwnJob(context, call);
   const idOf = ({ id }: { readonly id: string }) => id;
-  const id = await seeJob(context, job, idOf, idOf);
+  const id = await readJob(context, job, idOf, idOf);
   const request = { kind: "freeResults", job, id, actor: call.bearer } as const;
   const freed = { job: id, payloads: 0, bytes: 0, shared: 0 };
   for (;;) {

@@ -229,11 +229,11 @@ export class EventStreams {
     });
   }
 
-  async #toAll(tell: (viewer: Viewer) => void): Promise<void> {
+  async #toAll(notify: (viewer: Viewer) => void): Promise<void> {
     let told = 0;
     for (const viewer of [...this.#viewers]) {
       if (viewer.over) continue;
-      tell(viewer);
+      notify(viewer);
       if (++told % slice === 0) await new Promise((resolve) => setImmediate(resolve));
     }
   }

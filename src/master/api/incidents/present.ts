@@ -15,7 +15,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { SpanFacts } from "../../point-in-time/incident-facts.ts";
 import { mastersIn } from "../cluster/masters.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { findJob, seeJob, storedJob } from "../jobs/lookup.ts";
+import { findJob, readJob, storedJob } from "../jobs/lookup.ts";
 import { retryWarningOf } from "../../retries/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { undosOfJob } from "../../records/undo-views.ts";
@@ -96,7 +96,7 @@ export async function jobsToCheck(
   for (const { id } of facts?.blamed.jobs ?? []) {
     // A report may outlive its jobs.
     const job = await findJob(context, id)
-      .then((number) => seeJob(context, number, jobView, viewOfRow))
+      .then((number) => readJob(context, number, jobView, viewOfRow))
       .catch(() => undefined);
     if (!job) continue;
     const obstacle =

@@ -9,7 +9,7 @@ import type { JobSpec } from "../../../protocol/model.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { ambiguousForApp } from "../http/problems.ts";
 import { isObject, parseJson } from "../http/validation.ts";
-import { findHead, findJob, isNotFound, seeJob } from "./lookup.ts";
+import { findHead, findJob, isNotFound, readJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
 
 /** Splitting would allocate every line. The flag `m` would also end a line at U+2028, which JSON allows in strings. */
@@ -18,7 +18,7 @@ const referenceLines = /(?<![^\n])@[^\n]*/g;
 export async function isInScope(context: ApiContext, scope: AppScope, job: number) {
   // A job's app never changes, so this need not wait for a batch.
   const live = context.master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
-  const spec = live ?? (await seeJob(context, job, (found) => found.spec, specOfRow));
+  const spec = live ?? (await readJob(context, job, (found) => found.spec, specOfRow));
   return appOfJob(spec) === scope.app;
 }
 

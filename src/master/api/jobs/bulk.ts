@@ -177,7 +177,7 @@ const readAtOnce = 5_000;
 async function readEach<Item extends Pick<Match, "number">, Seen>(
   { master }: ApiContext,
   items: readonly Item[],
-  see: (item: Item, state: State) => readonly Seen[],
+  select: (item: Item, state: State) => readonly Seen[],
 ): Promise<Seen[]> {
   const all: Seen[] = [];
   for (let first = 0; first < items.length; first += readAtOnce) {
@@ -187,7 +187,7 @@ async function readEach<Item extends Pick<Match, "number">, Seen>(
     const inOrder = some.toSorted((a, b) => a.number - b.number);
     const seen = await readState(
       master,
-      (state) => new Map(inOrder.map((item) => [item, see(item, state)])),
+      (state) => new Map(inOrder.map((item) => [item, select(item, state)])),
     );
     all.push(...some.flatMap((item) => seen.get(item) ?? []));
   }

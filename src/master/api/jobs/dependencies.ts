@@ -9,7 +9,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { Dependency } from "../../../protocol/model.ts";
 import type { Sequence } from "../../deciding/loop/sequence.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { findJob, seeJob } from "./lookup.ts";
+import { findJob, readJob } from "./lookup.ts";
 
 export interface ResolvedAfter {
   readonly after: readonly Dependency[];
@@ -105,7 +105,7 @@ function resolved(
 async function upstream(context: ApiContext, ref: string): Promise<Upstream | undefined> {
   try {
     const number = await findJob(context, ref);
-    return await seeJob(
+    return await readJob(
       context,
       number,
       ({ id, ended, spec: { serves } }) => {

@@ -111,11 +111,11 @@ export class EndStream {
     const job = master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0));
     if (!job) return this.#read(id, this.#findRetired(id));
     const { number, ended } = job;
-    if (ended !== "") return this.#tell({ id, number, state: ended, tasks: job.tasks.count });
+    if (ended !== "") return this.#writeEnded({ id, number, state: ended, tasks: job.tasks.count });
     // Only an open job grows. Any other may be packed, and the wait must not keep its input in memory.
     const growing = job.open ? job : { tasks: { count: job.tasks.count } };
     this.#listen(number, job, id, (state) =>
-      this.#tell({ id, number, state, tasks: growing.tasks.count }),
+      this.#writeEnded({ id, number, state, tasks: growing.tasks.count }),
     );
   }
 
@@ -125,13 +125,13 @@ export class EndStream {
     number: number | undefined,
     read: (ended: EndState | undefined) => Promise<WaitRecord>,
   ): void {
-    const tell = (ended: EndState | undefined) => {
+    const notify = (ended: EndState | undefined) => {
       if (this.#queued.size === 0) queueMicrotask(this.#flush);
       this.#queued.add({ callerId: wait.id, read: () => read(ended) });
     };
     const job = this.#context.master.loop.peek(({ jobs }) => jobs.get(number ?? 0));
-    if (job?.ended === "") this.#listen(`result ${job.number}`, job, wait, tell);
-    else tell(job?.ended);
+    if (job?.ended === "") this.#listen(`result ${job.number}`, job, wait, notify);
+    else notify(job?.ended);
   }
 
   /** Writes to this response from now on, and ends the one before. The first call sets how long jobs may take. */
@@ -221,12 +221,12 @@ export class EndStream {
       if (this.#isBehind()) return this.#flushWhenDrained(body);
       this.#queued.delete(result);
       this.#reading.add(result);
-      const telling = result.read().then((record) => this.say(record));
+      const writing = result.read().then((record) => this.say(record));
       const next = () => {
         this.#reading.delete(result);
         this.#flush();
       };
-      this.#read("", telling.finally(next));
+      this.#read("", writing.finally(next));
     }
   }
 
@@ -244,10 +244,10 @@ export class EndStream {
   async #findRetired(id: string): Promise<void> {
     const [row] = await this.#context.master.archive.job(id);
     if (!row?.state) throw new SkeinError("not_found", `There is no job ${id}.`);
-    this.#tell({ id, number: row.number, state: row.state, tasks: viewOfRow(row).tasks });
+    this.#writeEnded({ id, number: row.number, state: row.state, tasks: viewOfRow(row).tasks });
   }
 
-  #tell({ id, number, state, tasks }: EndedJob): void {
+  #writeEnded({ id, number, state, tasks }: EndedJob): void {
     const say = (outcome: string | undefined) => {
       // A reader that has fallen behind fetches the outcomes at its own pace (E1).
       const fits = outcome !== undefined && !this.#isBehind();

@@ -7,7 +7,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
 import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
-import { findJob, seeJob, storedJob } from "./lookup.ts";
+import { findJob, readJob, storedJob } from "./lookup.ts";
 import { withProgress } from "./progress.ts";
 import { retryWarningOf } from "../../retries/warning.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
@@ -27,8 +27,8 @@ export async function viewJob(
 ): Promise<JobView> {
   noteWaiting(context.master, call, number);
   const ms = call.query.wait ?? 0;
-  const see = () => viewWithDetails(context, number, call.query, retired);
-  if (ms === 0) return see();
+  const read = () => viewWithDetails(context, number, call.query, retired);
+  if (ms === 0) return read();
   // Subscribe before reading, so that an end in between is not missed.
   let stop = () => {};
   const over = new Promise<void>((resolve) => {
@@ -37,10 +37,10 @@ export async function viewJob(
   });
   const release = context.watch.hold(number);
   try {
-    const view = await see();
+    const view = await read();
     if (view.ended !== null) return view;
     await over;
-    return await see();
+    return await read();
   } finally {
     stop();
     release();
@@ -57,7 +57,7 @@ async function viewWithDetails(
   const { master } = context;
   const found = retired
     ? wholeViewOfRow(retired)
-    : await seeJob(context, number, liveView, wholeViewOfRow);
+    : await readJob(context, number, liveView, wholeViewOfRow);
   const index = master.loop.durableIndex;
   const { progress } = await withProgress(master, found);
   const details = {
@@ -68,7 +68,7 @@ async function viewWithDetails(
   };
   if (found.ended !== null || master.loop.durableIndex === index)
     return Object.assign(found, details);
-  const fresh = await seeJob(context, number, liveView, wholeViewOfRow);
+  const fresh = await readJob(context, number, liveView, wholeViewOfRow);
   // A job that has ended has other details.
   if (fresh.ended !== null) return viewWithDetails(context, number, query);
   return Object.assign(fresh, details);

@@ -27,7 +27,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, LinkedCall } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { indexedJobs } from "./indexed-jobs.ts";
-import { findJob, seeJob, type CurrentHead } from "./lookup.ts";
+import { findJob, readJob, type CurrentHead } from "./lookup.ts";
 import { withPreviews, withValues } from "./previews.ts";
 import { currentView, viewOfRow } from "./view.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
@@ -225,7 +225,7 @@ export async function resolveTerms(context: ApiContext, terms: readonly Term[]):
 async function idOf(context: ApiContext, ref: string): Promise<string> {
   if (wholeId.test(ref)) return ref;
   const id = (job: { readonly id: string }) => job.id;
-  return seeJob(context, await findJob(context, ref), id, id);
+  return readJob(context, await findJob(context, ref), id, id);
 }
 
 /**
@@ -354,10 +354,10 @@ async function livePage<T>(
   context: ApiContext,
   { order, ...rest }: LiveQuery,
   states: readonly JobState[],
-  see: (job: ScannedJob, state: State) => T,
+  select: (job: ScannedJob, state: State) => T,
 ): Promise<T[]> {
   const search = { ...rest, states, newestFirst: order === "newest" };
-  return (await Array.fromAsync(inSlices(context, search, see))).flat();
+  return (await Array.fromAsync(inSlices(context, search, select))).flat();
 }
 
 interface Search extends Pick<ScanOrder, "newestFirst" | "beyond">, Among {
@@ -370,13 +370,13 @@ interface Search extends Pick<ScanOrder, "newestFirst" | "beyond">, Among {
 const pagesAtOnce = 128;
 
 /**
- * Yields what `see` says of the unfinished jobs that match, by default oldest first. A scan of a backlog takes several
+ * Yields what `select` says of the unfinished jobs that match, by default oldest first. A scan of a backlog takes several
  * turns, so it sees each job at most once, but not all at the same moment.
  */
 export async function* inSlices<T>(
   { master }: ApiContext,
   search: Search,
-  see: (job: ScannedJob, state: State) => T,
+  select: (job: ScannedJob, state: State) => T,
 ): AsyncGenerator<T[]> {
   const readSlice = (state: State, beyond: number | undefined, limit: number) => {
     const { fits, candidates } = matcherOf(state, { ...search, beyond });
@@ -386,7 +386,8 @@ export async function* inSlices<T>(
     for (const job of candidates) {
       if (isPacked(job) && pages.add(pageOf(job.number)).size > pagesAtOnce) return { seen, last };
       last = job.number;
-      if (fits(job) && search.where?.(job) !== false && seen.push(see(job, state)) === limit) break;
+      if (fits(job) && search.where?.(job) !== false && seen.push(select(job, state)) === limit)
+        break;
     }
     return { seen };
   };

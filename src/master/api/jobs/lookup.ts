@@ -72,28 +72,28 @@ export function matchesIn(state: State, ref: string, among: ScanOrder = {}): Map
   return found;
 }
 
-/** Calls `see` if the job is in the state, and otherwise `seeRow` with its archived row. */
-export async function seeJob<T>(
+/** Calls `fromLive` if the job is in the state, and otherwise `fromRow` with its archived row. */
+export async function readJob<T>(
   context: ApiContext,
   number: number,
-  see: (job: Job, state: State, time: number) => T,
-  seeRow: (row: JobRow) => T | Promise<T>,
+  fromLive: (job: Job, state: State, time: number) => T,
+  fromRow: (row: JobRow) => T | Promise<T>,
 ): Promise<T> {
   const { master } = context;
   const seen = await readState(master, (state, time) => {
     const job = state.jobs.get(number);
-    return job ? { value: see(job, state, time) } : undefined;
+    return job ? { value: fromLive(job, state, time) } : undefined;
   });
   if (seen) return seen.value;
   const [row] = await master.archive.job(number);
   if (!row) throw jobIsGone();
-  return seeRow(row);
+  return fromRow(row);
 }
 
 /** The job in the form in which the archive stores it, even if it is read from the state. */
 export function storedJob(context: ApiContext, number: number): Promise<JobJson> {
   const fromState = (job: Job) => ({ ...jobRecord(job), spec: wholeSpec(job) });
-  return seeJob<JobJson>(context, number, fromState, ({ json }) => decodeJob(json));
+  return readJob<JobJson>(context, number, fromState, ({ json }) => decodeJob(json));
 }
 
 export interface CurrentHead extends JobHead {
@@ -160,5 +160,5 @@ export function lackingPart({ lacks }: Pick<Archive, "lacks">): string | undefin
 
 /** Returns the job's view if it is retired, in which case nothing can change it. */
 export function retiredView(context: ApiContext, job: number): Promise<JobView | undefined> {
-  return seeJob<JobView | undefined>(context, job, () => undefined, viewOfRow);
+  return readJob<JobView | undefined>(context, job, () => undefined, viewOfRow);
 }

@@ -7,7 +7,7 @@ import { may } from "../../../protocol/access/may.ts";
 import { isAmong, requireAccess, type Bearer } from "../../access/bearer.ts";
 import type { JobHead } from "../../storage/archive/job-head.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { findJob, seeJob } from "./lookup.ts";
+import { findJob, readJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";
 
 /** Like an enqueue, an event takes nothing away. A web server must deliver it even after an operator's retry. */
@@ -23,7 +23,7 @@ export async function findOwnJob(
   if (isAmong(bearer, may.operate)) return job;
   // The job is durable and its owner never changes, so a part need not wait for another batch.
   const live = context.master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
-  const { by, code } = live ?? (await seeJob(context, job, ({ spec }) => spec, specOfRow));
+  const { by, code } = live ?? (await readJob(context, job, ({ spec }) => spec, specOfRow));
   requireOwnJob(context, bearer, { number: job, by, code: code.kind }, use);
   return job;
 }
@@ -50,7 +50,7 @@ export async function requireNamedOwner(
   use: Use = "change",
 ): Promise<void> {
   if (mayUseAllNamed(context, bearer, use)) return;
-  requireOwner(bearer, (await seeJob(context, job, ({ spec }) => spec, specOfRow)).by);
+  requireOwner(bearer, (await readJob(context, job, ({ spec }) => spec, specOfRow)).by);
 }
 
 /** A retry belongs to whoever asked for it, and its inherited children do not (F2). */

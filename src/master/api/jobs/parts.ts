@@ -7,7 +7,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
-import { checkArchived, retiredView, seeJob } from "./lookup.ts";
+import { checkArchived, retiredView, readJob } from "./lookup.ts";
 import { requireKnown, securePart } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
 import { closeResumed } from "./resuming/reuse-results.ts";
@@ -77,7 +77,7 @@ async function archivedPart(
   input: PartInput,
 ): Promise<RouteResponse<"part">> {
   await checkArchived(context, job);
-  const { id, tasks } = await seeJob(context, job, jobView, viewOfRow);
+  const { id, tasks } = await readJob(context, job, jobView, viewOfRow);
   if (first === undefined || first >= tasks) {
     throw new SkeinError("job_closed", `Job ${id} is closed.`);
   }
@@ -98,8 +98,8 @@ export async function handleClose(context: ApiContext, call: Call<"close">): Pro
   if (isNewRun) await startRun(context, job, { from: call.bearer.taskToken, inParts: true });
   const isResumed = spec?.resumes !== undefined;
   if (isResumed && (await closeResumed(context, job, parts)))
-    return seeJob(context, job, jobView, viewOfRow);
+    return readJob(context, job, jobView, viewOfRow);
   const confirmsInputs = parts !== null && !isNewRun && !isResumed;
   await propose(master, { kind: "close", job, parts, confirmsInputs, ...sender(call) });
-  return seeJob(context, job, jobView, viewOfRow);
+  return readJob(context, job, jobView, viewOfRow);
 }

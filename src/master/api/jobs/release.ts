@@ -13,7 +13,7 @@ import { BulkTry } from "../resends/bulk-try.ts";
 import { requireInScope } from "./app-scope.ts";
 import { changeAll, fittingJobs, planned, withTenants } from "./bulk.ts";
 import { liveStates } from "./list.ts";
-import { seeJob } from "./lookup.ts";
+import { readJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
 
 /** A job with several tasks has the phase of the one that is furthest along. */
@@ -72,7 +72,7 @@ async function findNamed(context: ApiContext, bearer: Bearer, job: string): Prom
   if (bearer.scope) await requireInScope(context, bearer.scope, job);
   const number = await findOwnJob(context, { bearer, params: { job } });
   const idOf = ({ id }: { readonly id: string }) => id;
-  return { number, id: await seeJob(context, number, idOf, idOf) };
+  return { number, id: await readJob(context, number, idOf, idOf) };
 }
 
 async function release({ master }: ApiContext, job: number, actor: Bearer) {

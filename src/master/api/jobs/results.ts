@@ -18,7 +18,7 @@ import { notLeading } from "../http/not-leading.ts";
 import { ReaderGone, type BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
-import { checkArchived, findJob, seeJob } from "./lookup.ts";
+import { checkArchived, findJob, readJob } from "./lookup.ts";
 import { outcomeError, outcomeReason, storedOf, unusableOf } from "./outcome-json.ts";
 import { viewOfRow } from "./view.ts";
 import { requireNeeded } from "./worker-reads.ts";
@@ -133,7 +133,7 @@ class ResultLines {
   }
 
   #view(): Promise<{ readonly tasks: number; readonly ended: boolean }> {
-    return seeJob(
+    return readJob(
       this.#context,
       this.#job,
       (job) => ({ tasks: job.tasks.count, ended: job.ended !== "" }),

@@ -7,7 +7,7 @@ import { loadHeadsAbove } from "../../lineage/load.ts";
 import type { JobJson } from "../../storage/archive/job-json.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
-import { currentHead, findJob, isNotFound, seeJob } from "./lookup.ts";
+import { currentHead, findJob, isNotFound, readJob } from "./lookup.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 /** Returns the retry that the job has already. */
@@ -16,7 +16,7 @@ export async function onlyRetryOf(
   { id, retriedBy }: JobJson,
 ): Promise<JobView | undefined> {
   if (retriedBy === undefined) return undefined;
-  return seeJob(context, await findRetry(context, id, retriedBy), jobView, viewOfRow);
+  return readJob(context, await findRetry(context, id, retriedBy), jobView, viewOfRow);
 }
 
 /** Keeps the retries and deletions of one job apart, and apart from the enqueues with its caller's id. */

@@ -12,7 +12,7 @@ import { JsonText } from "../http/handler.ts";
 import { isFromOwnClient, statusOfRejections } from "../http/rejections.ts";
 import { isObject } from "../http/validation.ts";
 import { EndStream, linesOverHttp } from "./end-stream.ts";
-import { seeJob } from "./lookup.ts";
+import { readJob } from "./lookup.ts";
 import { memberBearers } from "./member-task-tokens.ts";
 import { readSubmit, toMemberBody, toSubmitBody, type SubmitBody } from "./submit-body.ts";
 import type { AcceptedJob } from "./resuming/submit-resume.ts";
@@ -164,6 +164,6 @@ function withRecord(
     say(isNew ? record : { ...record, isNew, ...(skipped && { skipped }) });
   };
   const job = context.master.loop.peek(({ jobs }) => jobs.get(number));
-  if (!job) return seeJob(context, number, jobView, viewOfRow).then(sayOf);
+  if (!job) return readJob(context, number, jobView, viewOfRow).then(sayOf);
   sayOf({ id: job.id, state: jobStateOf(job), tasks: job.tasks.count });
 }

@@ -32,7 +32,7 @@ import { keyOf } from "./idempotency-key.ts";
 import { withFiles } from "../../../protocol/lines.ts";
 import { toParts } from "./input-lines.ts";
 import { awaitEnd, type JobWait } from "./long-poll.ts";
-import { seeJob } from "./lookup.ts";
+import { readJob } from "./lookup.ts";
 import { requireKnown, securePayloads } from "./named-payloads.ts";
 import { smallOutcomes } from "./small-outcomes.ts";
 import { inputFieldsOf, withStoredFields } from "./stored-fields.ts";
@@ -392,7 +392,7 @@ async function withView(
   peeked: JobView | undefined,
   known: Known | undefined,
 ): Promise<JsonText> {
-  const view = peeked ?? (await seeJob(context, job, jobView, viewOfRow));
+  const view = peeked ?? (await readJob(context, job, jobView, viewOfRow));
   return new JsonText(JSON.stringify(known ? { ...view, ...known } : view));
 }
 
@@ -437,7 +437,7 @@ async function submitError(
 ): Promise<SkeinError> {
   const { job: number } = refusal;
   if (number === undefined || key?.kind !== "user") return toError(refusal);
-  const known = await seeJob(
+  const known = await readJob(
     context,
     number,
     (job) => ({ id: job.id, spec: wholeSpec(job), created: job.createdWall }),

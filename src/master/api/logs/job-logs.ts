@@ -3,7 +3,7 @@
 import type { JobLogsView } from "../../../protocol/views.ts";
 import { lineId, type LogLine } from "../../storage/logs/log-calls.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
+import { findJob, readJob } from "../jobs/lookup.ts";
 import { decodeCursor, encodeCursor, startOfLog } from "./job-logs-cursor.ts";
 import { pushPauseMs } from "./push-logs.ts";
 
@@ -23,7 +23,7 @@ export async function handleJobLogs(
 ): Promise<RouteResponse<"jobLogs">> {
   const { clock } = context;
   const number = await findJob(context, params.job);
-  const { ended, ...found } = await seeJob(
+  const { ended, ...found } = await readJob(
     context,
     number,
     (job) => ({

@@ -8,7 +8,7 @@ import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { jobIsGone } from "../../storage/store-error.ts";
-import { checkArchived, seeJob } from "../jobs/lookup.ts";
+import { checkArchived, readJob } from "../jobs/lookup.ts";
 import { outcomeError, outcomeReason } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { memberAttempt } from "../tasks/members.ts";
@@ -45,7 +45,7 @@ export async function attemptsOfTask(
   job: number,
   task: number,
 ): Promise<TaskAttempts> {
-  const { id, latest, worker, isOver } = await seeJob<Present>(
+  const { id, latest, worker, isOver } = await readJob<Present>(
     context,
     job,
     (found, state) => presentOf(state, found, task),

@@ -11,7 +11,7 @@ import { notLeading } from "../http/not-leading.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
-import { findJob, isNotFound, seeJob } from "../jobs/lookup.ts";
+import { findJob, isNotFound, readJob } from "../jobs/lookup.ts";
 import { memberAttempt } from "../tasks/members.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
@@ -149,7 +149,7 @@ async function whereItRan(
   task: number,
   wanted: number | undefined,
 ): Promise<LoggedAttempt> {
-  const latest = await seeJob<LoggedAttempt>(
+  const latest = await readJob<LoggedAttempt>(
     context,
     job,
     (found, state) => {

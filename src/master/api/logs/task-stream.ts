@@ -5,7 +5,7 @@ import { serveEvents } from "../http/event-stream.ts";
 import { answered, type ApiContext, type Call } from "../http/handler.ts";
 import { isInScope } from "../jobs/app-scope.ts";
 import { jobIsGone } from "../../storage/store-error.ts";
-import { findJob, isNotFound, seeJob } from "../jobs/lookup.ts";
+import { findJob, isNotFound, readJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { findByCaller } from "../named/find.ts";
 import { badCursor, finalSuffix, parseCursor, type StreamCursor } from "./stream-cursor.ts";
@@ -34,7 +34,7 @@ export async function handleNamedStream(
   if (tenant !== undefined) {
     // Otherwise the reader could tell an id of another tenant from one that is free.
     if (after && resumed === undefined) throw jobIsGone();
-    if ((await seeJob(context, job, jobView, viewOfRow)).tenant !== tenant) throw jobIsGone();
+    if ((await readJob(context, job, jobView, viewOfRow)).tenant !== tenant) throw jobIsGone();
   }
   return serve(context, call, { job, task: 0, after });
 }
@@ -55,7 +55,7 @@ async function jobWithId(
 ): Promise<number | undefined> {
   try {
     const job = await findJob(context, id);
-    const { task, callerId } = await seeJob(context, job, jobView, viewOfRow);
+    const { task, callerId } = await readJob(context, job, jobView, viewOfRow);
     if (task !== params.task || callerId !== params.id) return undefined;
     return !scope || (await isInScope(context, scope, job)) ? job : undefined;
   } catch (error) {

@@ -8,7 +8,7 @@ import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";
 import { cancel, handleCancelJob } from "../jobs/cancel.ts";
 import { viewJob } from "../jobs/get.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { readJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { retry, type KeyOf } from "../jobs/retry.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
@@ -33,7 +33,7 @@ export async function handleCancelNamedJob(
   const { id } = await findByCaller(context, call);
   const job = await findOwnJob(context, { bearer: actor, params: { job: id } });
   const pinned = await cancel(context, { job, actor, said: body.reason, pin: pinOf(call) });
-  let view = await seeJob(context, pinned, jobView, viewOfRow);
+  let view = await readJob(context, pinned, jobView, viewOfRow);
   if (pinned !== job) view = await handleCancelJob(context, { ...call, params: { job: view.id } });
   if (view.state !== "failed" || view.cancelledAfterFailure || !view.retriedBy) return view;
   // A retry has taken over the id since the lookup, and the caller means that work too.
@@ -47,7 +47,7 @@ export async function handleRetryNamedJob(
 ): Promise<JobView> {
   const { request, bearer: actor, body, params } = call;
   const number = await findNamedJob(context, call);
-  const job = await seeJob(context, number, jobView, viewOfRow);
+  const job = await readJob(context, number, jobView, viewOfRow);
   const isDue = job.state === "succeeded" ? body.again : isEndState(job.state) || job.asks;
   if (job.retryOf !== null && !isDue) return job;
   const content = Buffer.from(`retry ${params.task} ${params.id}`);
@@ -68,5 +68,5 @@ export async function handleChangeJob(
   const content = Buffer.from(JSON.stringify([params, body]));
   const key = requestKey({ request, own: undefined, scope: "change", content });
   await propose(context.master, { kind: "changeJob", job, atWall, priority, key, actor });
-  return seeJob(context, job, jobView, viewOfRow);
+  return readJob(context, job, jobView, viewOfRow);
 }

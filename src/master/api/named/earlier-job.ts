@@ -5,7 +5,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { isNotFound, seeJob } from "../jobs/lookup.ts";
+import { isNotFound, readJob } from "../jobs/lookup.ts";
 import { viewOfRow } from "../jobs/view.ts";
 
 /** `given` is the caller's id. It never rejects. */
@@ -20,7 +20,7 @@ export async function earlierOutcome(
       state,
       callerId,
       task,
-    } = await seeJob<Pick<JobView, "id" | "state" | "callerId" | "task">>(
+    } = await readJob<Pick<JobView, "id" | "state" | "callerId" | "task">>(
       context,
       number,
       (job) => ({

@@ -20,14 +20,14 @@ import {
   inputLine,
   noSuchTask,
   recordedTaskView,
-  type TaskSight,
+  type TaskViewer,
   phaseView,
 } from "../tasks/view.ts";
 import { parkedView } from "../../records/parked-view.ts";
 import { whyView } from "../tasks/why.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
 
-const recorded: TaskSight = { isRunning: () => false, view: recordedTaskView };
+const recorded: TaskViewer = { isRunning: () => false, view: recordedTaskView };
 
 const runningNote =
   "Past states do not record when an attempt started running, so `running` means `assigned`.";

@@ -13,7 +13,7 @@ import { calendar } from "../../controllers/schedules/calendar.ts";
 import { requireLead } from "../http/final-answers.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { readJob } from "../jobs/lookup.ts";
 import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
 import { inputFieldsOf, withStoredFields } from "../jobs/stored-fields.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
@@ -105,7 +105,7 @@ export async function handleRunSchedule(
   const request = { kind: "runSchedule", ...askedBy(call), ...run, calendar } as const;
   const bytes = master.loop.peek(({ schedules }) => schedules.get(request.name)?.bytes);
   const answer = await propose(master, request, bytes);
-  const view = await seeJob(context, answer.job, jobView, viewOfRow);
+  const view = await readJob(context, answer.job, jobView, viewOfRow);
   return answer.skipped ? { ...view, skipped: true } : view;
 }
 

@@ -9,13 +9,13 @@ export interface Wait {
 }
 
 /**
- * Calls `see` now and after each change, until it says `done`. Returns what it saw last. The wait also ends with
+ * Calls `read` now and after each change, until it says `done`. Returns what it saw last. The wait also ends with
  * the client, the term and the master.
  */
 export async function waitUntilDone<Seen extends { readonly done: boolean }>(
   { master, clock, open }: ApiContext,
   { ms, response }: Wait,
-  see: () => Seen | Promise<Seen>,
+  read: () => Seen | Promise<Seen>,
 ): Promise<Seen> {
   const wait = { isOver: ms === 0, wake: () => {} };
   const end = () => {
@@ -28,7 +28,7 @@ export async function waitUntilDone<Seen extends { readonly done: boolean }>(
     for (;;) {
       // Listening begins before the read, so that a change during it is not missed.
       const changed = new Promise<void>((resolve) => (wait.wake = resolve));
-      const seen = await see();
+      const seen = await read();
       if (seen.done || wait.isOver || !master.services.term) return seen;
       await changed;
     }

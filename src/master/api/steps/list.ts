@@ -17,7 +17,7 @@ import type { Archive } from "../../storage/archive/archive.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { readLine } from "../data/kept-line.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
+import { findJob, lackingPart, readJob } from "../jobs/lookup.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
 import { readTask } from "../tasks/get.ts";
@@ -38,7 +38,7 @@ async function stepsView(context: ApiContext, call: Call<"steps">): Promise<Step
   const { master } = context;
   const { task } = call.query;
   const number = await findJob(context, call.params.job);
-  const { view, hasEnded } = await seeJob(
+  const { view, hasEnded } = await readJob(
     context,
     number,
     (job) => ({ view: jobView(job), hasEnded: isEnded(job.tasks, task) }),

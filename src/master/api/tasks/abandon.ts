@@ -14,8 +14,8 @@ import type { TaskView } from "../../../protocol/views.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import { abandonOrder, overdueOf } from "../../workers/overdue-attempts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
-import { seeTask } from "./cancel.ts";
+import { findJob, readJob } from "../jobs/lookup.ts";
+import { readTask } from "./cancel.ts";
 
 interface Target {
   readonly name: string;
@@ -33,12 +33,12 @@ export async function handleAbandonTask(
   const { task } = params;
   const job = await findJob(context, params.job);
   const find = (live: Job, state: State) => targetIn(context, state, live, task);
-  const target = await seeJob(context, job, find, () => undefined);
+  const target = await readJob(context, job, find, () => undefined);
   if (target) {
     await propose(context.master, { kind: "noteAbandon", on: target.name, actor: bearer });
     await abandon(context, target);
   }
-  const { view } = await seeTask(context, job, task);
+  const { view } = await readTask(context, job, task);
   return { ...view, abandoned: target?.attempt.attempt ?? null };
 }
 

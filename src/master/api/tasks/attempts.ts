@@ -22,7 +22,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListQuery } from "../http/list-query.ts";
-import { checkArchived, findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
+import { checkArchived, findJob, lackingPart, readJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { memberAttempt } from "./members.ts";
@@ -192,7 +192,7 @@ interface Owner {
 /** Falls back to the job's number if the job was pruned from the archive between two reads. */
 async function ownerOf(context: ApiContext, job: number): Promise<Owner> {
   try {
-    return await seeJob(
+    return await readJob(
       context,
       job,
       ({ id, spec }) => ({ id, definition: spec.task }),

@@ -5,7 +5,7 @@ import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { readJob } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { endedTaskView, liveTaskView, noSuchTask } from "./view.ts";
 
@@ -16,7 +16,7 @@ export async function handleCancelTask(
   const { master } = context;
   const { task } = params;
   const job = await findOwnJob(context, { bearer, params });
-  const before = await seeTask(context, job, task);
+  const before = await readTask(context, job, task);
   if (before.over) return before.view;
   await propose(master, {
     kind: "cancelTask",
@@ -25,12 +25,12 @@ export async function handleCancelTask(
     error: cancelError(body.reason),
     actor: bearer,
   });
-  return (await seeTask(context, job, task)).view;
+  return (await readTask(context, job, task)).view;
 }
 
 /** The view of a task, from the state or the archive, and whether it has ended. */
-export function seeTask(context: ApiContext, job: number, task: number) {
-  return seeJob(
+export function readTask(context: ApiContext, job: number, task: number) {
+  return readJob(
     context,
     job,
     (live, state) => {

@@ -6,7 +6,7 @@ import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { Code } from "../../../protocol/model.ts";
 import { fullCommand } from "../../../display/shown-command.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { readJob } from "../jobs/lookup.ts";
 import { specOfRow } from "../jobs/view.ts";
 
 interface CommandField {
@@ -29,7 +29,7 @@ export async function taskCommand(
   job: number,
   task: number,
 ): Promise<CommandField> {
-  const code = await seeJob<Code>(
+  const code = await readJob<Code>(
     context,
     job,
     ({ spec }) => spec.code,

@@ -20,7 +20,7 @@ import { count } from "../../../text/format.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { Listing } from "../http/list-query.ts";
 import { StateSearch } from "./state-search.ts";
-import type { TaskSight } from "./view.ts";
+import type { TaskViewer } from "./view.ts";
 import { phaseOfTask } from "../../../core/jobs/phases.ts";
 
 /** The most tasks that one request checks individually, so that it does not stall the loop. */
@@ -46,7 +46,7 @@ const phasesOf: Partial<Record<TaskState, readonly JobPhase[]>> = {
 const statesOnWorker = ["assigned", "running", "sleeping"];
 
 export class TaskFilter {
-  readonly #sight: TaskSight;
+  readonly #viewer: TaskViewer;
   readonly #state: State;
   readonly #others: readonly Term[];
   readonly #fits: readonly Fit[];
@@ -60,8 +60,8 @@ export class TaskFilter {
   /** Whether ended tasks are omitted only because the filter names a worker. */
   readonly leavesOutEnded: boolean;
 
-  constructor(sight: TaskSight, state: State, terms: readonly Term[]) {
-    this.#sight = sight;
+  constructor(viewer: TaskViewer, state: State, terms: readonly Term[]) {
+    this.#viewer = viewer;
     this.#state = state;
     const onState = terms.filter(({ field }) => field === "state");
     this.#others = terms.filter(({ field }) => field !== "state" && field !== "asks");
@@ -136,7 +136,7 @@ export class TaskFilter {
     if (byte !== taskState.assigned || this.#onWorker.length === statesOnWorker.length) return true;
     const whole = wholeJob(job);
     if (isAsleep(whole, task)) return this.#onWorker.includes("sleeping");
-    return this.#onWorker.includes(this.#sight.isRunning(whole, task) ? "running" : "assigned");
+    return this.#onWorker.includes(this.#viewer.isRunning(whole, task) ? "running" : "assigned");
   }
 
   #fitsOthers({ tasks }: ScannedJob, task: number, byte: number): boolean {
@@ -195,19 +195,19 @@ export interface LiveTasks {
 
 /** Lists and counts the job's matching tasks. */
 export function liveTasks(
-  sight: TaskSight,
+  viewer: TaskViewer,
   state: State,
   job: Job,
   { terms, limit, position }: Listing,
 ): LiveTasks {
-  const filter = new TaskFilter(sight, state, terms);
+  const filter = new TaskFilter(viewer, state, terms);
   const from = Number(position ?? 0);
   const { count } = job.tasks;
   const search = filter.search(job);
   const items: TaskView[] = [];
   let task = search.next(from);
   for (let scanned = 0; task < count && items.length < limit && scanned < liveScanMax; scanned++) {
-    if (filter.fits(job, task)) items.push(sight.view(state, job, task));
+    if (filter.fits(job, task)) items.push(viewer.view(state, job, task));
     task = search.next(task + 1);
   }
   const { total, isAll, scanned } = filter.count(job);

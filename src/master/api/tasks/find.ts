@@ -12,7 +12,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";
-import { liveSight, type TaskSight } from "./view.ts";
+import { liveViewer, type TaskViewer } from "./view.ts";
 import { wholeJob } from "../../../core/packing/scanned.ts";
 
 const narrowing = ["state", "worker", "asks"];
@@ -23,7 +23,7 @@ export async function handleFindTasks(
 ): Promise<ListPage<TaskView>> {
   const { master, clock } = context;
   const listing = readSearch(query, clock.wall());
-  return readState(master, (state) => foundPage(liveSight(master), state, listing));
+  return readState(master, (state) => foundPage(liveViewer(master), state, listing));
 }
 
 export function readSearch(query: ListQuery, wall: number): Listing {
@@ -42,12 +42,12 @@ export function readSearch(query: ListQuery, wall: number): Listing {
   return listing;
 }
 
-export function foundPage(sight: TaskSight, state: State, listing: Listing): ListPage<TaskView> {
-  const filter = new TaskFilter(sight, state, listing.terms);
+export function foundPage(viewer: TaskViewer, state: State, listing: Listing): ListPage<TaskView> {
+  const filter = new TaskFilter(viewer, state, listing.terms);
   const [packed, after] = [filter.packedPhases, listing.position?.split(".")[0]];
   const beyond = after === undefined ? undefined : Number(after) + 1;
   const jobs = (order: ScanOrder) => candidates(state, filter, listing.terms, order);
-  const { items, nextCursor } = itemsIn(sight, state, jobs({ packed, beyond }), filter, listing);
+  const { items, nextCursor } = itemsIn(viewer, state, jobs({ packed, beyond }), filter, listing);
   const said: string[] = [];
   if (filter.mayFitEnded) {
     said.push("Finished tasks are shown only for jobs that are not yet retired.");
@@ -97,7 +97,7 @@ function jobsOnWorkers(state: State, terms: readonly Term[]): Set<number> | unde
 }
 
 function itemsIn(
-  sight: TaskSight,
+  viewer: TaskViewer,
   state: State,
   jobs: Iterable<ScannedJob>,
   filter: TaskFilter,
@@ -113,7 +113,7 @@ function itemsIn(
       if (++scanned > liveScanMax) return { items, nextCursor: next(`${job.number}.${task}`) };
       if (!filter.fits(job, task)) continue;
       if (items.length === limit) return { items, nextCursor: next(`${job.number}.${task}`) };
-      items.push(sight.view(state, wholeJob(job), task));
+      items.push(viewer.view(state, wholeJob(job), task));
     }
   }
   return { items, nextCursor: null };

@@ -17,7 +17,7 @@ import { heldDevices } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { fitsHeap } from "../http/request-memory.ts";
 import { isObject } from "../http/validation.ts";
-import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { checkArchived, findJob, readJob } from "../jobs/lookup.ts";
 import {
   outcomeError,
   outcomeReason,
@@ -50,7 +50,10 @@ export async function handleTask(context: ApiContext, call: Call<"task">): Promi
   await checkArchived(context, job);
   const view = await readTask(context, job, call.params.task);
   if (!isObject(view.input) || !("stored" in view.input)) return view;
-  const json = await readLargeInput(context.master, await seeJob(context, job, jobView, viewOfRow));
+  const json = await readLargeInput(
+    context.master,
+    await readJob(context, job, jobView, viewOfRow),
+  );
   const isShown = json && fitsHeap(context.master.memory, json.toString());
   return isShown ? { ...view, input: parsed(json), ...spelledInput(json) } : view;
 }
@@ -61,11 +64,11 @@ export async function readTask(
   number: number,
 ): Promise<TaskDetailView> {
   const { archive } = context.master;
-  const { id, code, live } = await seeJob<{ id: string; code: Code; live: Live | undefined }>(
+  const { id, code, live } = await readJob<{ id: string; code: Code; live: Live | undefined }>(
     context,
     job,
     (found, state) => {
-      return { id: found.id, code: found.spec.code, live: seeLive(context, state, found, number) };
+      return { id: found.id, code: found.spec.code, live: liveTask(context, state, found, number) };
     },
     (row) => ({ id: row.id, code: specOfRow(row).code, live: undefined }),
   );
@@ -118,7 +121,7 @@ function sentOf(code: Code): Pick<TaskDetailView, "sent"> {
   return sent.includes(".") ? {} : { sent };
 }
 
-function seeLive({ master }: ApiContext, state: State, job: Job, task: number): Live {
+function liveTask({ master }: ApiContext, state: State, job: Job, task: number): Live {
   if (task >= job.tasks.count) throw noSuchTask(job.id, task);
   const worker = state.workers.get(workerOf(job.tasks, task))?.info.id ?? "";
   const view = liveTaskView(master, state, job, task);

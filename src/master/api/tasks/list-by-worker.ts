@@ -7,9 +7,9 @@ import type { TaskView } from "../../../protocol/views.ts";
 import type { EndedInOrder, EndedRun } from "../../storage/archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
 import type { Listing, ListPage } from "../http/list-query.ts";
-import { lackingPart, seeJob } from "../jobs/lookup.ts";
+import { lackingPart, readJob } from "../jobs/lookup.ts";
 import { liveTasks, type LiveTasks } from "./filter.ts";
-import { endedTaskView, liveSight, ranOf } from "./view.ts";
+import { endedTaskView, liveViewer, ranOf } from "./view.ts";
 
 interface LiveJob extends LiveTasks {
   /** The job's id. */
@@ -24,10 +24,10 @@ export async function tasksByWorker(
   listing: Listing,
 ): Promise<ListPage<TaskView>> {
   const { master } = context;
-  const live = await seeJob<LiveJob>(
+  const live = await readJob<LiveJob>(
     context,
     job,
-    (found, state) => ({ id: found.id, ...liveTasks(liveSight(master), state, found, listing) }),
+    (found, state) => ({ id: found.id, ...liveTasks(liveViewer(master), state, found, listing) }),
     ({ id }) => ({ id, ...nothing }),
   );
   const ended = await endedTasks(context, job, listing);

@@ -11,7 +11,7 @@ import { errorMessage } from "../../storage/archive/error-message.ts";
 import { messageCharsMax } from "../../storage/archive/ran-tasks.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
+import { findJob, readJob } from "../jobs/lookup.ts";
 import { outcomeReason } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { isByWorker, liveTasks } from "./filter.ts";
@@ -19,7 +19,7 @@ import { withInputs } from "./input-preview.ts";
 import { tasksByWorker } from "./list-by-worker.ts";
 import { withReusedRuns } from "../jobs/resuming/reused-runs.ts";
 import { readProgress } from "../jobs/progress.ts";
-import { endedTaskView, liveSight, ranOf, type TaskSight } from "./view.ts";
+import { endedTaskView, liveViewer, ranOf, type TaskViewer } from "./view.ts";
 
 /** The most archived tasks that one page scans. */
 const archiveScanMax = 64 * archiveLimits.resultsMax;
@@ -55,10 +55,10 @@ function pageOfJob(
   number: number,
   listing: Listing,
 ): Promise<ListPage<TaskView>> {
-  return seeJob(
+  return readJob(
     context,
     number,
-    (job, now) => pageInState(liveSight(context.master), now, job, listing),
+    (job, now) => pageInState(liveViewer(context.master), now, job, listing),
     (row) => context.searches.run(() => archivedPage(context, row, listing)),
   );
 }
@@ -119,12 +119,12 @@ function withLastProgress({ master }: ApiContext, job: number, items: readonly T
 }
 
 export function pageInState(
-  sight: TaskSight,
+  viewer: TaskViewer,
   state: State,
   job: Job,
   listing: Listing,
 ): ListPage<TaskView> {
-  const { items, next, total, partial } = liveTasks(sight, state, job, listing);
+  const { items, next, total, partial } = liveTasks(viewer, state, job, listing);
   const nextCursor = next === undefined ? null : listing.next(String(next));
   return { items, total, nextCursor, ...(partial !== undefined && { partial }) };
 }

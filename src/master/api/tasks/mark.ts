@@ -13,7 +13,7 @@ import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { exactField } from "../http/validation.ts";
 import { findJob } from "../jobs/lookup.ts";
-import { seeTask } from "./cancel.ts";
+import { readTask } from "./cancel.ts";
 
 export async function handleMarkTask(
   context: ApiContext,
@@ -23,12 +23,12 @@ export async function handleMarkTask(
   const { state } = body;
   const value = valueOf(body, bytes);
   const job = await findJob(context, params.job);
-  const { view, over } = await seeTask(context, job, task);
+  const { view, over } = await readTask(context, job, task);
   if (over && view.state !== state)
     throw new SkeinError("conflict", endedText(view.job, task, view.state));
   if (!over)
     await propose(context.master, { kind: "markTask", job, task, state, value, actor: bearer });
-  const marked = over ? view : (await seeTask(context, job, task)).view;
+  const marked = over ? view : (await readTask(context, job, task)).view;
   const warnings = context.master.loop.peek((now) => warningsOf(now, job, task));
   return warnings.length > 0 ? { ...marked, warnings } : marked;
 }

@@ -8,7 +8,7 @@ import { requestKey } from "../jobs/idempotency-key.ts";
 import { storedJob } from "../jobs/lookup.ts";
 import { checkHeld } from "../../retries/checks.ts";
 import { findOwnJob } from "../jobs/owner.ts";
-import { seeTask } from "./cancel.ts";
+import { readTask } from "./cancel.ts";
 
 export async function handleRetryTask(
   context: ApiContext,
@@ -16,12 +16,12 @@ export async function handleRetryTask(
 ): Promise<TaskView> {
   const { task } = params;
   const job = await findOwnJob(context, { bearer, params });
-  const { view, over } = await seeTask(context, job, task);
+  const { view, over } = await readTask(context, job, task);
   const content = Buffer.from(`retry ${view.name}`);
   const key = requestKey({ request, own: undefined, scope: "task retry", content });
   if (!over) await checkHeld(context.master, await storedJob(context, job), { ...body, task });
   if (await retryHeldTasks(context.master, { job, task, key, actor: bearer })) {
-    return (await seeTask(context, job, task)).view;
+    return (await readTask(context, job, task)).view;
   }
   throw new SkeinError("conflict", `Task ${view.name} is not held for a retry.`, {
     hint: over

@@ -11,7 +11,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import { decodeJob, jobRecord, type JobRecord } from "../../storage/archive/job-json.ts";
 import type { Loads } from "../../workers/loads.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { checkArchived, findJob, readJob } from "../jobs/lookup.ts";
 
 type JobWithSpec = JobRecord & { readonly spec: JobSettings };
 
@@ -21,7 +21,7 @@ export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): P
   const { master } = context;
   const number = await findJob(context, call.params.job);
   await checkArchived(context, number);
-  const job = await seeJob<JobWithSpec>(
+  const job = await readJob<JobWithSpec>(
     context,
     number,
     (live) => ({ ...jobRecord(live), spec: live.spec }),

@@ -20,12 +20,12 @@ import { phaseOfTask } from "../../../core/jobs/phases.ts";
 import { parkedView } from "../../records/parked-view.ts";
 
 /** How a list sees the tasks in the state. Only a running master has the reports of workers. */
-export interface TaskSight {
+export interface TaskViewer {
   readonly isRunning: (job: Job, task: number) => boolean;
   readonly view: (state: State, job: Job, task: number) => TaskView;
 }
 
-export function liveSight(master: Master): TaskSight {
+export function liveViewer(master: Master): TaskViewer {
   return {
     isRunning: (job, task) => isRunning(master, job, task),
     view: (state, job, task) => liveTaskView(master, state, job, task),

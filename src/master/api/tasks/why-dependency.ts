@@ -5,7 +5,7 @@ import { endReasons, type Dependency } from "../../../protocol/model.ts";
 import { shortId } from "../../../text/format.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { findJob, isNotFound, seeJob } from "../jobs/lookup.ts";
+import { findJob, isNotFound, readJob } from "../jobs/lookup.ts";
 import { outcomeReason } from "../jobs/outcome-json.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 
@@ -29,7 +29,7 @@ export async function withDependency(
 async function causeText(context: ApiContext, job: number, task: number) {
   const { outcome } = await context.master.archive.task(job, task);
   if (outcome?.code !== endReasons.upstream.code) return undefined;
-  const { after } = await seeJob(context, job, jobView, viewOfRow);
+  const { after } = await readJob(context, job, jobView, viewOfRow);
   const gone: string[] = [];
   for (const dependency of after.filter(({ on }) => on !== "ended")) {
     try {
@@ -50,7 +50,7 @@ async function unmetText(
   task: number,
 ): Promise<string | undefined> {
   const number = await findJob(context, job);
-  const upstream = await seeJob(context, number, jobView, viewOfRow);
+  const upstream = await readJob(context, number, jobView, viewOfRow);
   const whole = `job ${job} (${upstream.task})`;
   if (mode === "all") return endText(whole, upstream.state, shortId(job));
   if (task >= upstream.tasks) {

@@ -6,7 +6,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 import { overdueName, overdueText } from "../../health/alerts/check-overdue.ts";
 import { overdueOf } from "../../workers/overdue-attempts.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { seeJob } from "../jobs/lookup.ts";
+import { readJob } from "../jobs/lookup.ts";
 
 const abandonAdvice =
   "If it will never stop, restart its application or abandon it. An abandoned attempt keeps running, beside the work that follows it.";
@@ -37,5 +37,5 @@ export function withOverdue(
       }),
     };
   };
-  return seeJob(context, number, explain, () => view);
+  return readJob(context, number, explain, () => view);
 }

@@ -3,7 +3,7 @@
 import { shortId } from "../../../text/format.ts";
 import type { JobView, WhyView } from "../../../protocol/views.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { seeJob, storedJob } from "../jobs/lookup.ts";
+import { readJob, storedJob } from "../jobs/lookup.ts";
 import { replayedBy } from "../../retries/replays.ts";
 import { retryWarningOf } from "../../retries/warning.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
@@ -28,7 +28,7 @@ export async function withRetryAdvice(
   task: number,
 ): Promise<WhyView> {
   if (view.state !== "failed" && view.state !== "cancelled") return view;
-  const own = await seeJob(context, job, jobView, viewOfRow);
+  const own = await readJob(context, job, jobView, viewOfRow);
   const warning = await retryRiskText(context, own);
   if (warning !== undefined) {
     const reasons = [...view.reasons, { rule: "retry", text: warning, workers: [] }];

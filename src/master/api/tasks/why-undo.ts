@@ -11,7 +11,7 @@ import { duration, shortId } from "../../../text/format.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord } from "../../storage/archive/archive.ts";
 import type { ApiContext } from "../http/handler.ts";
-import { findJob, seeJob } from "../jobs/lookup.ts";
+import { findJob, readJob } from "../jobs/lookup.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import type { UndoView } from "../../../protocol/apps/step-views.ts";
@@ -41,7 +41,7 @@ export async function withUndo(
   at: { readonly job: number; readonly task: number },
   view: WhyView,
 ): Promise<WhyView> {
-  const { undoOf, isOwed } = await seeJob(
+  const { undoOf, isOwed } = await readJob(
     context,
     at.job,
     (job, state) => ({ undoOf: job.spec.undoOf, isOwed: hasFailed(state, job) }),
@@ -61,7 +61,7 @@ export async function withUndo(
   const { job, state } = undo;
   const told = adding(view, "undo", undoText(undo));
   if (job === null || (state !== "failed" && state !== "cancelled")) return told;
-  const own = await seeJob(context, await findJob(context, job), jobView, viewOfRow);
+  const own = await readJob(context, await findJob(context, job), jobView, viewOfRow);
   const warning = await retryRiskText(context, own);
   if (warning !== undefined) return adding(told, "undoRetry", warning);
   const command = `skein job retry ${shortId(job)}`;

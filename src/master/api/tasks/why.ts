@@ -26,7 +26,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { PoolNews } from "../../controllers/scaling/pool-text.ts";
 import { deviceReasons } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
+import { checkArchived, findJob, readJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf, unusableOf } from "../jobs/outcome-json.ts";
 import { parkedView } from "../../records/parked-view.ts";
 import { taskCommand } from "./command-line.ts";
@@ -95,7 +95,7 @@ async function withUnreadEvents({ master }: ApiContext, view: WhyView, job: numb
 
 async function explained(context: ApiContext, job: number, task: number): Promise<WhyView> {
   const { master } = context;
-  const live = await seeJob<Live | string>(
+  const live = await readJob<Live | string>(
     context,
     job,
     (found, state, time) => {

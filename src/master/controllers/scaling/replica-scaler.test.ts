@@ -13,7 +13,7 @@ function leader(change: Change | null) {
     leads: true,
     halted: false,
     time: () => cluster.time,
-    peek: (see) => see(cluster.state),
+    peek: (select) => select(cluster.state),
     request: (request, _bytes, done) => done(cluster.ask(request)),
   };
   const scaler = new ReplicaScaler({

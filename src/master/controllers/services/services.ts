@@ -27,14 +27,14 @@ export class Services {
 
   elected(state: State): void {
     this.#term?.end();
-    this.#term = new ServiceTerm(this.#ports, state, () => this.#tell());
+    this.#term = new ServiceTerm(this.#ports, state, () => this.#notify());
   }
 
   deposed(): void {
     const term = this.#term;
     this.#term = undefined;
     term?.end();
-    this.#tell();
+    this.#notify();
   }
 
   /** A standby has heard of no call. */
@@ -52,7 +52,7 @@ export class Services {
     return () => void this.#watchers.delete(listener);
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of [...this.#watchers]) listener();
   }
 }

@@ -49,7 +49,7 @@ export class BlobTracker {
     this.#swarms.set(hash, swarm.set(holder, seeker));
     this.awayMs(hash);
     this.#answer(holder, seeker, hash, this.#offersOf(hash));
-    if (swarm.size > 1) this.#tellSoon(hash);
+    if (swarm.size > 1) this.#notifySoon(hash);
   }
 
   /** The worker has the blob now, or has given up. */
@@ -58,11 +58,11 @@ export class BlobTracker {
     if (!swarm) return;
     swarm.delete(holder);
     if (swarm.size === 0) this.#swarms.delete(hash);
-    else this.#tellSoon(hash);
+    else this.#notifySoon(hash);
   }
 
   workersChanged(): void {
-    for (const hash of this.#swarms.keys()) this.#tellSoon(hash);
+    for (const hash of this.#swarms.keys()) this.#notifySoon(hash);
   }
 
   /** How long nobody could send the blob (B10), counted from the first question about it. */
@@ -89,13 +89,13 @@ export class BlobTracker {
     }
   }
 
-  #tellSoon(hash: string): void {
-    if (this.#changed.size === 0) this.#locations.after(burstMs, () => this.#tell());
+  #notifySoon(hash: string): void {
+    if (this.#changed.size === 0) this.#locations.after(burstMs, () => this.#notify());
     this.#changed.add(hash);
   }
 
   /** A seeker with a full list is told again only when the swarm has doubled. */
-  #tell(): void {
+  #notify(): void {
     for (const hash of this.#changed) {
       const offers = this.#offersOf(hash);
       const size = offers.complete.length + offers.partial.length;

@@ -27,7 +27,7 @@ async function stoppedWorker() {
     payloads,
     clock: { now: () => now },
     retentionClock: { wall: () => Date.now() + now },
-    loop: { leads: true, peek: (see) => see(state) },
+    loop: { leads: true, peek: (select) => select(state) },
     blobs: { isReady: true, isNeeded, worker: () => undefined, facts: noBlobs, foundOffline() {} },
   });
   const pollAfter = (ms: number) => {

@@ -84,9 +84,9 @@ export class Appender {
     });
   }
 
-  #end(tell: () => void): void {
+  #end(notify: () => void): void {
     this.#current = null;
-    tell();
+    notify();
   }
 }
 

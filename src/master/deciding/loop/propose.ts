@@ -23,16 +23,16 @@ export function propose<R extends Request>(
   });
 }
 
-/** Reads the state and resolves once all that was read is durable. `see` must copy what it returns. */
+/** Reads the state and resolves once all that was read is durable. `select` must copy what it returns. */
 export function readState<T>(
   master: { readonly loop: Loop },
-  see: (state: State, time: number) => T,
+  select: (state: State, time: number) => T,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
     master.loop.read(
       (state, time) => {
         try {
-          return { ok: true as const, value: see(state, time) };
+          return { ok: true as const, value: select(state, time) };
         } catch (error) {
           return { ok: false as const, error };
         }

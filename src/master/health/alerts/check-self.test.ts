@@ -26,12 +26,12 @@ function alerts(facts: Partial<SelfFacts>) {
   return checkOwnMaster({ ...well, ...nothing, ...facts });
 }
 
-function sightings(facts: Partial<SelfFacts>) {
+function alertsOf(facts: Partial<SelfFacts>) {
   return recordsOf(alerts(facts));
 }
 
 function records(facts: Partial<SelfFacts>): string[] {
-  return sightings(facts).map(({ name, level, text }) => `${name} ${level}: ${text}`);
+  return alertsOf(facts).map(({ name, level, text }) => `${name} ${level}: ${text}`);
 }
 
 test("a full disk is told with Skein's bytes and those of others", () => {
@@ -72,7 +72,7 @@ test("the facts say what is full, whether submits are refused, and how slow the 
   };
   const slowAppends = { ...visits, count: 4, totalMs: 4_801, longestMs: 2_600 };
   const cases = [{ share: 0.75 }, { share: 0.8, space: { usedBytes: 9e9, freeBytes: 1e9 } }];
-  expect([...cases, { slowAppends }].flatMap(sightings).map(({ facts }) => facts)).toEqual([
+  expect([...cases, { slowAppends }].flatMap(alertsOf).map(({ facts }) => facts)).toEqual([
     { isJournal: true, refusesSubmits: false },
     { isJournal: false, refusesSubmits: true },
     { usualMs: 1_200 },

@@ -15,7 +15,7 @@ import type { Alert } from "../../../protocol/model/alerts.ts";
 import { alertTable } from "../../../protocol/alerts.ts";
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
-import { retellOldAlert } from "../../old-messages.ts";
+import { rewordOldAlert } from "../../old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, shortId, listed } from "../../../text/format.ts";
 import { raise, tasksWait, warn } from "./raise.ts";
@@ -122,7 +122,7 @@ function pauseOf(
 ): { readonly summary: string; readonly facts?: Facts } {
   // If this master has started since the pause, an earlier leader may have recorded who asked for it.
   const open = pause ? undefined : alerts.get(alertKey({ name: "QueuePaused", about: name }));
-  if (open && !open.facts) return { summary: retellOldAlert(open.text, false) };
+  if (open && !open.facts) return { summary: rewordOldAlert(open.text, false) };
   const facts = { reason, ...open?.facts, ...pause };
   return { summary: pausedQueueText(name, facts), facts };
 }

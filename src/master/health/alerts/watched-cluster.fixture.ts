@@ -212,7 +212,7 @@ export class WatchedCluster extends Cluster {
           return leads();
         },
         rebuilding: false,
-        peek: (see) => see(this.state),
+        peek: (select) => select(this.state),
         request: (request, _bytes, done) => this.#request(request, done),
       },
     };

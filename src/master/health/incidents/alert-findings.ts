@@ -4,7 +4,7 @@
 import type { FactsOf } from "../../../protocol/model/alerts.ts";
 import { definitionOf } from "../../../protocol/alerts.ts";
 import { isDrillWorker } from "../../../protocol/model/drills.ts";
-import { retellOldAlert } from "../../old-messages.ts";
+import { rewordOldAlert } from "../../old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../text/local-times.ts";
 import { took } from "../../../text/format.ts";
@@ -115,7 +115,7 @@ function retold(finding: Finding, isOver: boolean): string {
   if (hasFacts(finding, "TaskFailing")) return failingTaskText(who, finding.facts, isOver);
   if (hasFacts(finding, "WorkerFailing")) return uncomparedWorkerText(who, finding.facts, isOver);
   if (hasFacts(finding, "QueuePaused")) return pausedQueueText(who, finding.facts, isOver);
-  return retellOldAlert(alertText, isOver);
+  return rewordOldAlert(alertText, isOver);
 }
 
 function hasFacts<Name extends keyof FactsOf>(

@@ -21,7 +21,7 @@ export class ChangeDetector {
   }
 
   /** Call this before the entry is applied. */
-  see(state: State, entry: Entry, wall: number): void {
+  observe(state: State, entry: Entry, wall: number): void {
     if (entry.kind === "jobCreated") this.#submitted(entry, wall);
     else if (entry.kind === "workerRegistered") this.#registered(state, entry, wall);
   }

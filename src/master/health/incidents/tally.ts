@@ -102,14 +102,14 @@ class Tally implements Visitor {
   }
 
   entry(state: State, entry: Entry, { wall }: StoredBatch): void {
-    this.#novelties.see(state, entry, wall);
+    this.#novelties.observe(state, entry, wall);
   }
 
   batch(state: State, _: StoredBatch, effects: readonly Effect[]): void {
     const counts = this.#counts;
     this.#backlog.ms += this.#backlogMsUntil(state.wall);
     this.#wall = state.wall;
-    for (const effect of effects) this.#see(state, effect);
+    for (const effect of effects) this.#observe(state, effect);
     this.#hasBacklog = this.#waitsAsUsual(state);
     // What waited at the last batch before the span still waited when it began.
     counts.waitingMax = Math.max(this.hasBegun ? counts.waitingMax : 0, this.#waiting(state));
@@ -162,7 +162,7 @@ class Tally implements Visitor {
     return waiting;
   }
 
-  #see(state: State, effect: Effect): void {
+  #observe(state: State, effect: Effect): void {
     if (effect.kind !== "attempt" && effect.kind !== "outcomes" && effect.kind !== "jobCreated")
       return;
     const job = state.jobs.get(effect.job);

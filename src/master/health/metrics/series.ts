@@ -36,7 +36,7 @@ const pointsMax = 8_640;
 
 export interface SeriesPorts {
   readonly clock: Clock;
-  readonly peek: <T>(see: (state: State) => T) => T;
+  readonly peek: <T>(select: (state: State) => T) => T;
 }
 
 export class Series {

@@ -71,7 +71,7 @@ export class Workload extends HostedCluster {
   readonly #evidence = new Evidence(this.clock, this.state);
   readonly #activity = new Activity({
     clock: this.clock,
-    loop: { peek: <T>(see: (state: State) => T) => see(this.state) },
+    loop: { peek: <T>(select: (state: State) => T) => select(this.state) },
   });
   readonly watch = new ProgressWatch({
     clock: this.clock,

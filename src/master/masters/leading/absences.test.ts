@@ -13,7 +13,7 @@ function leaderOf(ids: readonly string[], excuseOf?: AbsencesOptions["excuseOf"]
   for (const id of ["own", ...ids]) cluster.ask({ kind: "joinMaster", ...masterOf(id) });
   const loop: AbsencesOptions["loop"] = {
     leads: true,
-    peek: (see) => see(cluster.state),
+    peek: (select) => select(cluster.state),
     request: (request) => void cluster.ask(request),
     time: () => cluster.time,
   };

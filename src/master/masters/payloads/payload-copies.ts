@@ -141,8 +141,8 @@ export class PayloadCopies {
   /** `PeersPorts.fetch`. */
   fetch(hash: string, from: string, done: (ok: boolean) => void): void {
     // Check again at the end, because the payload may have been freed during the copy.
-    const tell = () => done(this.#options.payloads.has(hash));
-    void this.#pull.pull(hash, { first: from }).then(tell);
+    const settle = () => done(this.#options.payloads.has(hash));
+    void this.#pull.pull(hash, { first: from }).then(settle);
   }
 
   /** Performs the `payloadsFreed` effect. Standbys delete all of the hashes, and this master the `unneeded` ones. */

@@ -101,13 +101,13 @@ function listens({ hostname, port, protocol }: URL): Promise<boolean> {
   const known = port === "" ? (protocol === "https:" ? 443 : 80) : Number(port);
   const socket = connect({ host, port: known, timeout: connectMs });
   return new Promise((resolve) => {
-    const tell = (found: boolean) => {
+    const settle = (found: boolean) => {
       socket.destroy();
       resolve(found);
     };
-    socket.on("connect", () => tell(true));
-    socket.on("timeout", () => tell(false));
-    socket.on("error", () => tell(false));
+    socket.on("connect", () => settle(true));
+    socket.on("timeout", () => settle(false));
+    socket.on("error", () => settle(false));
   });
 }
 

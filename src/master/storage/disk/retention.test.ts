@@ -17,7 +17,7 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
   const freed: string[] = [];
   const loop = {
     leads: true,
-    read: <T>(see: (of: typeof state) => T, then: (seen: T) => void) => then(see(state)),
+    read: <T>(select: (of: typeof state) => T, then: (seen: T) => void) => then(select(state)),
     request: ({ hashes }: { hashes: string[] }, _bytes: number, then: (a: object) => void) => {
       freed.push(...hashes);
       then({ ok: true });
@@ -72,8 +72,8 @@ test("a queue's jobs expire by the clock that distrusts a jump, and an idle mast
   const retention = new MasterRetention({
     loop: {
       leads: true,
-      peek: <T>(see: (of: typeof state) => T) => see(state),
-      read: <T>(see: (of: typeof state) => T, then: (seen: T) => void) => then(see(state)),
+      peek: <T>(select: (of: typeof state) => T) => select(state),
+      read: <T>(select: (of: typeof state) => T, then: (seen: T) => void) => then(select(state)),
     },
     archive: { prune, jobHeads: jobs, extent },
     archiveLimit,

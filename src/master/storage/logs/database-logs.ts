@@ -128,7 +128,7 @@ export class DatabaseLogs {
 
   /** Takes a push that is in the segments. */
   add(body: Uint8Array): void {
-    this.#see(hashOf(body));
+    this.#observe(hashOf(body));
     this.#replays.reset();
     this.#pushes.add({ body, at: this.#ports.clock.now(), isOwed: !this.#ports.isCovered() });
     this.#bytes += body.length;
@@ -275,7 +275,7 @@ export class DatabaseLogs {
       for (const row of rows) {
         for (const [hash, body] of await this.#newPushes(row)) {
           await store.add(body);
-          this.#see(hash);
+          this.#observe(hash);
         }
         this.#cursor = row.id;
       }
@@ -303,7 +303,7 @@ export class DatabaseLogs {
     return found;
   }
 
-  #see(hash: string): void {
+  #observe(hash: string): void {
     this.#seen.add(hash);
     dropOldest(this.#seen, seenMax);
   }

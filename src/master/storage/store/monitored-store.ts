@@ -107,12 +107,12 @@ export function settle<T>(work: Promise<T>, done: Done<T>): void {
 
 export async function* onError(
   chunks: ObjectBody["chunks"],
-  tell: (error: unknown) => unknown,
+  notify: (error: unknown) => unknown,
 ): AsyncGenerator<Uint8Array> {
   try {
     yield* chunks;
   } catch (error) {
-    await tell(error);
+    await notify(error);
     throw error;
   }
 }

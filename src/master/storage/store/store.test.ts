@@ -34,8 +34,8 @@ function leader(
     log: silentLog,
     objects: { [place]: memory },
     loop: {
-      peek: (see) => see(state),
-      read: (see, done) => done(see(state, clock.now())),
+      peek: (select) => select(state),
+      read: (select, done) => done(select(state, clock.now())),
       request: (request, _, done) => done(now().ask(request)),
     },
     checkpointKeys: () => rows.read(),

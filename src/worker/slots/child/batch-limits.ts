@@ -9,7 +9,7 @@ import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts
 import type { TaskDefinition } from "./slot-scope.ts";
 
 /** The outcomes of a batch must not wait out an outage, in which it could time out. */
-const tellingMs = 2_000;
+const notifyMs = 2_000;
 
 /** `ctx.setCost` */
 export function setCostOf(host: AttemptHost, head: RunnerAttempt, task: TaskDefinition) {
@@ -19,24 +19,24 @@ export function setCostOf(host: AttemptHost, head: RunnerAttempt, task: TaskDefi
       const message = `ctx.setCost was called for limit ${limit}, which task ${task.name} does not use.`;
       throw new SkeinError("invalid", message, { hint: "Add the limit to the task's uses." });
     }
-    tellLimits(host, head, { type: "limit", name: "", action: "cost", limit, cost });
+    notifyLimits(host, head, { type: "limit", name: "", action: "cost", limit, cost });
   };
 }
 
 /** If the message is lost, the batch keeps its estimate until its attempts are over. */
-export function tellLimits(host: AttemptHost, head: RunnerAttempt, ask: LimitAsk): void {
+export function notifyLimits(host: AttemptHost, head: RunnerAttempt, ask: LimitAsk): void {
   const { batch } = head;
   if (!batch || !host.isRunning(head)) return;
   const port = skeinOf(host, head).stepPort();
   const send = () => port.exchange({ after: Number.MAX_SAFE_INTEGER, version: 2, add: [ask] });
-  batch.telling = Promise.resolve(batch.telling)
+  batch.notifying = Promise.resolve(batch.notifying)
     .then(send)
     .catch(() => {});
 }
 
-export function untilTold(telling: Promise<unknown>): Promise<void> {
+export function untilNotified(notifying: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
-    const cancel = nodeTimers.after(tellingMs, resolve);
-    void telling.then(() => resolve(cancel()));
+    const cancel = nodeTimers.after(notifyMs, resolve);
+    void notifying.then(() => resolve(cancel()));
   });
 }

@@ -9,7 +9,7 @@ import type { SlotOutbox } from "./slot-outbox.ts";
 export interface InspectorHeartbeats extends Disposable {
   /** Checks immediately. Call it before user code runs. */
   readonly check: () => void;
-  readonly tell: (isOpen: boolean) => void;
+  readonly notify: (isOpen: boolean) => void;
 }
 
 /**
@@ -22,13 +22,13 @@ export function heartbeatWhileInspected(
 ): InspectorHeartbeats {
   const inspector = process.features.inspector && process.getBuiltinModule("node:inspector");
   let wasOpen = false;
-  const tell = (isOpen: boolean) => {
+  const notify = (isOpen: boolean) => {
     if (isOpen || wasOpen) outbox.send({ kind: "inspector", isOpen });
     wasOpen = isOpen;
     timer ??= start();
   };
   // SIGUSR1 opens it without any event.
-  const check = () => tell(inspector && inspector.url() !== undefined);
+  const check = () => notify(inspector && inspector.url() !== undefined);
   const start = () => setInterval(heartbeat, inspectorHeartbeatMs).unref();
   const stop = () => (timer = void clearInterval(timer));
   const heartbeat = () => {
@@ -36,24 +36,24 @@ export function heartbeatWhileInspected(
     if (!wasOpen && isIdle()) stop();
   };
   let timer: NodeJS.Timeout | undefined = start();
-  return { check, tell, [Symbol.dispose]: stop };
+  return { check, notify, [Symbol.dispose]: stop };
 }
 
 /** For a slot's own process. Returns the function `check`. */
 export function reportInspector(outbox: SlotOutbox, isIdle: () => boolean): () => void {
   if (!process.features.inspector) return () => {};
   const inspector = process.getBuiltinModule("node:inspector");
-  const { check, tell } = heartbeatWhileInspected(outbox, isIdle);
+  const { check, notify } = heartbeatWhileInspected(outbox, isIdle);
   // A task may stop at a breakpoint right after it has opened the inspector, or wait for a debugger inside that call.
   const { open } = inspector;
-  const openAndTell: typeof open = (...options) => {
-    tell(true);
+  const openAndNotify: typeof open = (...options) => {
+    notify(true);
     return open(...options);
   };
-  Object.assign(inspector, { open: openAndTell });
+  Object.assign(inspector, { open: openAndNotify });
   syncBuiltinESMExports();
   // Node then waits for the debugger to disconnect, which must not delay the worker forever.
-  process.on("exit", () => tell(false));
+  process.on("exit", () => notify(false));
   check();
   return check;
 }

@@ -10,7 +10,7 @@ import { endReason, endReasons } from "../../../protocol/model.ts";
 import { outcomesOf, refusedInBatch } from "../common/batch-outcomes.ts";
 import { issuesText } from "../common/input-issues.ts";
 import { errorJson, toTaskError } from "../../outcomes/task-errors.ts";
-import { setCostOf, untilTold } from "./batch-limits.ts";
+import { setCostOf, untilNotified } from "./batch-limits.ts";
 import { checkReturn } from "./interruption.ts";
 import { isLastAttempt } from "./slot-attempt.ts";
 import type { AttemptHost, RunnerAttempt, RunnerBatch, RunnerMember } from "./slot-attempt.ts";
@@ -94,7 +94,7 @@ export async function runBatch(
   }
   const isWanted = valid.some(({ attempt }) => attempt);
   const end = isWanted ? await call(host, ready, head, { valid, ports }) : { outcomes: [] };
-  if (batch.telling) await untilTold(batch.telling);
+  if (batch.notifying) await untilNotified(batch.notifying);
   batch.others = [];
   let next = 0;
   for (const member of all) {

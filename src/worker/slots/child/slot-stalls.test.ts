@@ -4,8 +4,8 @@ import { AttemptStalls } from "./slot-stalls.ts";
 
 function waitingCall() {
   const told: (Stall | null)[] = [];
-  const tell = (stall: Stall | null) => told.push(stall) > 0;
-  const stalls = new AttemptStalls({ tell, isStepRunning: () => false, log() {} });
+  const notify = (stall: Stall | null) => told.push(stall) > 0;
+  const stalls = new AttemptStalls({ notify, isStepRunning: () => false, log() {} });
   const { promise, resolve } = Promise.withResolvers<void>();
   const call = stalls.during(promise);
   const end = () => {

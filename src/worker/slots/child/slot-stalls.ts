@@ -11,7 +11,7 @@ import { stallNoticeMs, type Stall } from "../common/file-questions.ts";
 
 export interface StallsPorts {
   /** Returns false if the attempt has ended. */
-  readonly tell: (stall: Stall | null) => boolean;
+  readonly notify: (stall: Stall | null) => boolean;
   readonly isStepRunning: () => boolean;
   /** Writes a line to the attempt's log. */
   readonly log: (line: string) => void;
@@ -69,7 +69,7 @@ export class AttemptStalls {
     const notice = setTimeout(() => {
       wait.isNoticed = true;
       if (isRecording) recording.add(wait);
-      this.#tell();
+      this.#notify();
     }, stallNoticeMs);
     this.#waits.add(wait);
     this.#commonCause = undefined;
@@ -77,7 +77,7 @@ export class AttemptStalls {
       clearTimeout(notice);
       if (!this.#waits.delete(wait) || !wait.isNoticed) return;
       recording.delete(wait);
-      this.#tell();
+      this.#notify();
     };
   }
 
@@ -96,10 +96,10 @@ export class AttemptStalls {
       // The jobs that would make room may need this attempt's permit, which would be idle until the notice.
       if (wait.awaitsRoom) wait.isNoticed = true;
     }
-    if (changed.some(({ isNoticed }) => isNoticed)) this.#tell();
+    if (changed.some(({ isNoticed }) => isNoticed)) this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     clearTimeout(this.#repeat);
     const noticed = [...this.#waits].filter(({ isNoticed }) => isNoticed);
     const [oldest] = noticed;
@@ -107,7 +107,7 @@ export class AttemptStalls {
       this.#pastMs = this.totalMs;
       this.#resumedAt = performance.now();
       this.#stalledAt = undefined;
-      return void this.#ports.tell(null);
+      return void this.#ports.notify(null);
     }
     this.#stalledAt ??= Math.max(oldest.since, this.#resumedAt);
     const forRoom = noticed.find(({ awaitsRoom }) => awaitsRoom);
@@ -118,8 +118,8 @@ export class AttemptStalls {
     // A drain must not wait for room, because the draining worker may be the only one that could make it.
     const isInStep = isRecording || (!forRoom && this.#ports.isStepRunning());
     const stall = { forMs: performance.now() - oldest.since, isInStep, why };
-    if (!this.#ports.tell(forRoom ? { ...stall, awaitsRoom: true } : stall)) return;
-    this.#repeat = setTimeout(() => this.#tell(), waitsRetryMs).unref();
+    if (!this.#ports.notify(forRoom ? { ...stall, awaitsRoom: true } : stall)) return;
+    this.#repeat = setTimeout(() => this.#notify(), waitsRetryMs).unref();
     if (cause === undefined || this.#hasLogged) return;
     this.#hasLogged = true;
     this.#ports.log(`[skein] ${capitalized(text)}.`);

@@ -76,7 +76,7 @@ export class Link {
         socket.destroy();
       }
     });
-    for (; this.#barriersQueued > 0; this.#barriersQueued--) this.#tell(frameKind.barrier);
+    for (; this.#barriersQueued > 0; this.#barriersQueued--) this.#sendControl(frameKind.barrier);
     this.#write();
   }
 
@@ -96,7 +96,7 @@ export class Link {
   }
 
   sendBarrier(): void {
-    if (this.#socket) this.#tell(frameKind.barrier);
+    if (this.#socket) this.#sendControl(frameKind.barrier);
     else this.#barriersQueued++;
   }
 
@@ -177,18 +177,18 @@ export class Link {
     this.#onChange?.();
     if (this.#queued.size === 0 || this.#isStalled) return;
     this.#isStalled = true;
-    this.#tell(frameKind.stalled);
+    this.#sendControl(frameKind.stalled);
     this.#watchStall();
   }
 
-  #tell(kind: FrameKind, number?: number): void {
+  #sendControl(kind: FrameKind, number?: number): void {
     if (this.#socket?.writable) this.#socket.write(frameHead(kind, number));
   }
 
   #taken(cost: number): void {
     this.#takenBytes += cost;
     if (this.#takenBytes < creditStepBytes) return;
-    this.#tell(frameKind.credit, this.#takenBytes);
+    this.#sendControl(frameKind.credit, this.#takenBytes);
     this.#receivedBytes -= this.#takenBytes;
     this.#takenBytes = 0;
     this.#isOtherStalled = false;

@@ -206,15 +206,15 @@ const noticeMs = 50;
  */
 export class StartedNotices {
   readonly #clock: Clock;
-  readonly #tell: (entry: SentAttempt) => void;
+  readonly #notify: (entry: SentAttempt) => void;
   #told: SentAttempt | undefined;
   #toldAt = -Infinity;
   #next: SentAttempt | undefined;
   #cancel: CancelTimer | undefined;
 
-  constructor(clock: Clock, tell: (entry: SentAttempt) => void) {
+  constructor(clock: Clock, notify: (entry: SentAttempt) => void) {
     this.#clock = clock;
-    this.#tell = tell;
+    this.#notify = notify;
   }
 
   running(entry: SentAttempt): void {
@@ -243,6 +243,6 @@ export class StartedNotices {
     if (!entry) return;
     this.#told = entry;
     this.#toldAt = this.#clock.now();
-    this.#tell(entry);
+    this.#notify(entry);
   }
 }

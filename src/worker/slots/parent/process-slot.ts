@@ -331,7 +331,7 @@ export class ProcessSlot implements Slot {
       return queueMicrotask(() => this.#handlers.onDropped(held));
     }
     this.#drops.push(held);
-    this.#process.child.tellWatchdog({ kind: "withdraw", seq: this.#queue.lastSeq });
+    this.#process.child.notifyWatchdog({ kind: "withdraw", seq: this.#queue.lastSeq });
   }
 
   #onDropped(seqs: readonly number[]): void {

@@ -143,7 +143,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
     });
   }
 
-  tellWatchdog(message: SlotWithdraw): void {
+  notifyWatchdog(message: SlotWithdraw): void {
     if (this.#watchdog?.writable) this.#watchdog.write(encodeSlotFrame([message]));
   }
 

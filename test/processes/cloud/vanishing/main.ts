@@ -19,7 +19,7 @@ const { problems, counts, trimmed, said } = await runVanishing({
   rounds: Number(values.rounds),
   seed: Number(values.seed),
   env: { SKEIN_JOURNAL: postgres.journalUrl(), ...ofBucket },
-  tell: console.log,
+  trace: console.log,
 });
 console.error(said);
 for (const problem of problems) console.log(problem);

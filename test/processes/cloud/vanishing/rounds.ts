@@ -14,7 +14,7 @@ export interface VanishingOptions {
   readonly seed: number;
   /** SKEIN_JOURNAL, and the variables of a bucket. */
   readonly env: Readonly<Record<string, string>>;
-  readonly tell?: (line: string) => void;
+  readonly trace?: (line: string) => void;
 }
 
 type Kind = keyof typeof promises;
@@ -23,7 +23,7 @@ const callers = 6;
 /** An inline value, a payload of the masters, and a blob. */
 const sizes = [100, 100, 100, 100, 100, 100, 30_000, 150_000];
 
-export async function runVanishing({ rounds, seed, env, tell }: VanishingOptions) {
+export async function runVanishing({ rounds, seed, env, trace }: VanishingOptions) {
   const random = new Random(`vanishing ${seed}`);
   await using machine = await VanishingMachine.with({ ...env, SKEIN_SNAPSHOT_BATCHES: "100" });
   const access = { url: machine.url, token: await machine.start(), retryMs: 120_000 };
@@ -45,7 +45,7 @@ export async function runVanishing({ rounds, seed, env, tell }: VanishingOptions
     await machine.start();
     await load.check(skein, checked, before);
     checked = before;
-    tell?.(`round ${round}: ${before} acknowledged, ${load.problems.length} problems`);
+    trace?.(`round ${round}: ${before} acknowledged, ${load.problems.length} problems`);
     if (load.problems.length > 0) break;
   }
   await load[Symbol.asyncDispose]();

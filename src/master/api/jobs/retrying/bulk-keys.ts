@@ -6,7 +6,7 @@ import type { BulkView } from "../../../../protocol/routes/bulk-view.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { requestKey, type KeySource } from "../idempotency-key.ts";
-import { isNotFound, seeJob } from "../lookup.ts";
+import { isNotFound, readJob } from "../lookup.ts";
 
 type Request = KeySource["request"];
 
@@ -47,7 +47,7 @@ export async function earlierRetries(
 
 function idIfKept(context: ApiContext, number: number): Promise<string | undefined> {
   const idOf = (job: { readonly id: string }) => job.id;
-  return seeJob(context, number, idOf, idOf).catch((error: unknown) => {
+  return readJob(context, number, idOf, idOf).catch((error: unknown) => {
     if (isNotFound(error)) return undefined;
     throw error;
   });
