@@ -13,7 +13,7 @@ import { mayNetwork, type Host } from "../tools/hosts.ts";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
 import { eventually } from "./fleet.ts";
 import { compose, helm, renderChart, renderCompose, withKeda, type Env } from "./manifests.ts";
-import { onProductionPage, variablesOf, withDatabase } from "./manifests.ts";
+import { onHostingPage, onProductionPage, variablesOf, withDatabase } from "./manifests.ts";
 import { outputOn, Platform, type Container } from "./platform.ts";
 
 const outageMs = 1_000 * Number(process.env["SKEIN_TEST_OUTAGE_SECONDS"] ?? 6);
@@ -343,11 +343,11 @@ describe.skipIf(!mayRun)(
       platform.network.drop(`ip saddr ${web.address} ip daddr ${master.address}`);
       const env = {
         ...secret,
-        PORT: onProductionPage(/PORT = "(\d+)"/),
+        PORT: onHostingPage(/PORT = "(\d+)"/),
         FLY_PRIVATE_IP: `fdaa::${master.number}`,
       };
-      await start(master, onProductionPage(/master = "(.*)"/), env).prints("master ready");
-      const check = onProductionPage(/port = (\d+)/) + onProductionPage(/path = "(.*?)"/);
+      await start(master, onHostingPage(/master = "(.*)"/), env).prints("master ready");
+      const check = onHostingPage(/port = (\d+)/) + onHostingPage(/path = "(.*?)"/);
       await expect.poll(() => platform.get(`http://${master.address}:${check}`)).toBe("ready\n");
       await start(web, "node --import tsx server.ts", secret).prints("Hello, Ada");
     });

@@ -15,12 +15,15 @@ export const deployDir = join(import.meta.dirname, "..", "..", "deploy");
 export const required = ["image=skein:local", "existingSecret=skein"];
 export const withKeda = ["keda.enabled=true", "keda.existingSecret=skein-keda"];
 
-/** Returns the first group of a pattern in docs/production.md. */
-export function onProductionPage(pattern: RegExp): string {
-  const found = pattern.exec(readFileSync(join(deployDir, "../docs/production.md"), "utf8"))?.[1];
-  if (found === undefined) throw new Error(`docs/production.md does not match ${pattern}`);
+/** Returns the first group of a pattern in a page of the manual. */
+function onPage(path: string, pattern: RegExp): string {
+  const found = pattern.exec(readFileSync(join(deployDir, "..", path), "utf8"))?.[1];
+  if (found === undefined) throw new Error(`${path} does not match ${pattern}`);
   return found;
 }
+
+export const onProductionPage = (pattern: RegExp) => onPage("docs/production.md", pattern);
+export const onHostingPage = (pattern: RegExp) => onPage("docs/reference/hosting.md", pattern);
 
 export const withDatabase = [onProductionPage(/helm install .* --set (\S+)/)];
 

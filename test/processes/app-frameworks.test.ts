@@ -176,10 +176,9 @@ test.skipIf(!isInstalled || !hasPostgres() || !hasNginx()).for(["directly", "thr
       .replace(changed, changed.exec(page)?.[0] ?? "")
       .replace("listen(3000)", `listen(${port}, "127.0.0.1")`);
     await write({ "server.ts": server });
-    // The commands are directly under the title.
     const [, , master = "", start = "", status = "", ui = ""] = commandsIn(
-      `\n#${page}`,
-      "Running in production",
+      page,
+      "Start the cluster",
     );
     await using postgres = await Postgres.start();
     await using router = await startRouter([masterPort]);

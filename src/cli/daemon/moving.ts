@@ -64,7 +64,7 @@ export function explained(cause: unknown, url: string, more = ""): unknown {
     );
   }
   if ("kind" in cause && cause.kind === "preflight") {
-    const hint = `Fix the problem, then run the command again. See docs/${isPostgresUrl(url) ? "production" : "etcd"}.md.`;
+    const hint = `Fix the problem, then run the command again. See docs/${isPostgresUrl(url) ? "production" : "reference/etcd"}.md.`;
     return new SkeinError("usage", cause.message.replace(/^cannot /, "Cannot "), { hint, cause });
   }
   const isOfData = cause.name === "JournalHalt" || cause.name === "StoreError";

@@ -17,7 +17,7 @@ export async function examineEtcd(dataDir: string): Promise<CheckResult[]> {
     if (silent.length === 0) return [ok("etcd", `all members respond at ${shownUrl(url)}`)];
     const why = `The journal at ${shownUrl(url)} needs a majority of its members.`;
     const todo =
-      "Start the member. If it has lost its disk, see docs/etcd.md. If it has a new address, see docs/reference/etcd-administration.md.";
+      "Start the member. If it has lost its disk or has a new address, see docs/reference/etcd.md.";
     return [warn("etcd", `no response from ${silent.join(", ")}`, why, todo)];
   } catch (error) {
     const todo = `Check that etcd is running, and check the URL in ${journalFile(dataDir)}. ${withoutMajority}`;
