@@ -72,7 +72,7 @@ test("the parked jobs of a task are one alert and no other, also across a restar
 test("an undo that failed before it was parked is not also reported as failing", () => {
   const cluster = new UndoCluster();
   const worker = cluster.worker("w1");
-  const retry = { attempts: 5, backoffMs: 1, backoffMaxMs: 1 };
+  const retry = { attempts: 5, backoffMs: 1, backoffMaxMs: 1, finalErrors: [] };
   const job = cluster.submit({ spec: { ...undoable, retry } });
   cluster.report(worker, job, [{ task: 0, code: endReasons.finalError.code }]);
   const undo = cluster.undoOf(job);

@@ -43,8 +43,8 @@ export const namedCases: readonly ArchiveCase[] = [
         { size: 5, code: error.code, records: [record] },
         { size: 5, code: error.code, own: { unique: "u" } },
       ];
-      for (const [i, { size, code, records, own = {}, isPlain = false }] of jobs.entries()) {
-        const [job, made] = [i + 1, { app: "shop", own }];
+      for (const [i, { size, code, records, own, isPlain = false }] of jobs.entries()) {
+        const [job, made] = [i + 1, { app: "shop", own: own ?? {} }];
         const bytes = new TextEncoder().encode(`${"1".repeat(size)}\n`);
         const outcome = { task: 0, attempt: 1, code, micros: 1, logBytes: 0, value: bytes };
         archive.add(job, noon, [
@@ -60,7 +60,7 @@ export const namedCases: readonly ArchiveCase[] = [
         deepEqual(found && Buffer.from(found.input), isPlain ? Buffer.from(bytes) : undefined);
         const [stored] = (await archive.job(job)).map(({ json }) => decodeJob(json));
         if (!found) continue;
-        if (own.callerId) {
+        if (own?.callerId) {
           const caller = [{ task: found.job.task, id: own.callerId }];
           const [withRow] = await archive.callerJobs(caller, "row");
           deepEqual([withRow?.row], await archive.job(job));
