@@ -3,11 +3,18 @@
 
 import { Command, CommanderError, Help, type Argument } from "commander";
 import { Cli, type CliFlags } from "./invocation/cli.ts";
-import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
+import { describeError, exitCodeOf } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
 import { checkFlags, refuseRepeats } from "./invocation/flag-rules.ts";
-import { described, passOptionsDown, showOptions, subcommand } from "./invocation/options.ts";
+import { described, passOptionsDown, showOptions } from "./invocation/options.ts";
+import {
+  calledOf,
+  checkVerb,
+  checkPaths,
+  brokenToken,
+  fromCommander,
+} from "./invocation/usage-errors.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 
@@ -412,141 +419,4 @@ function commandNames(argv: readonly string[]): ReadonlySet<string> {
 function argumentTerm(argument: Argument): string {
   const name = argument.variadic ? `${argument.name()}...` : argument.name();
   return argument.required ? `<${name}>` : `[${name}]`;
-}
-
-/** Returns the longest valid command path in argv, such as "skein job list". */
-function calledOf(program: Command, argv: readonly string[]): string {
-  let command = program;
-  let called = program.name();
-  for (const word of argv.filter((arg) => !arg.startsWith("-"))) {
-    const child = subcommand(command, word);
-    if (!child) break;
-    command = child;
-    called += ` ${word}`;
-  }
-  return called;
-}
-
-/** Suggestions for commands and options that users know from other tools, or that are subcommands here. */
-const suggestions: Readonly<Record<string, string>> = {
-  cancel: "job cancel",
-  cron: "schedule",
-  deploy: "serve",
-  down: "master stop, or Ctrl-C in the terminal running `skein up`",
-  drain: "worker drain",
-  exec: "run",
-  get: "job get",
-  jobs: "job list",
-  "job recover --overtaken-undos": "skein job retry UNDO --force",
-  kill: "job cancel",
-  list: "job list",
-  ls: "job list",
-  masters: "master list",
-  ps: "job list",
-  queues: "queue list",
-  retry: "job retry",
-  rollback: "service rollback",
-  sacct: "job list",
-  sbatch: "run --detach",
-  scale: "service set",
-  scancel: "job cancel",
-  services: "service list",
-  sinfo: "worker list",
-  squeue: "job list",
-  srun: "run",
-  start: "up",
-  stop: "job cancel, or master stop",
-  submit: "run",
-  tasks: "task list",
-  top: "watch",
-  wait: "job get JOB --wait",
-  workers: "worker list",
-  "data remove": "data rm",
-  "events list": "events",
-  "explain list": "explain",
-  "gateway list": "service list",
-  "incident --list": "incident list",
-  "job show": "job get",
-  "job wait": "job get JOB --wait",
-  "map --array": "--input 1..100",
-  "map --dependency": "--after JOB or --after-end JOB",
-  "map --device": "--needs gpu=1",
-  "map --mem": "--needs memory=8GiB",
-  "map --stop": "--on-failure stop",
-  "map --time": "--timeout",
-  "master get": "master list",
-  "restore --database": "--journal URL",
-  "run --array": "skein map --input 1..100",
-  "run --dependency": "--after JOB or --after-end JOB",
-  "run --device": "--needs gpu=1",
-  "run --mem": "--needs memory=8GiB",
-  "run --ntasks": "--gang",
-  "run --time": "--timeout",
-  "schedule set --tz": "--timezone",
-  "schedule show": "schedule get",
-  "secrets list": "token list",
-  "token end": "token revoke",
-  "token get": "token list",
-  "up --database": "skein master --database",
-  "worker drain --undo": "worker uncordon",
-};
-
-/** A command without subcommands would only complain about its arguments. */
-function checkVerb([noun, verb = ""]: readonly string[]): void {
-  const meant = verb.startsWith("-") ? undefined : suggestions[`${noun} ${verb}`];
-  if (meant) throw usageError(`Unknown command '${verb}'.`, `Did you mean ${meant}?`);
-}
-
-/** Messages quote these paths, and a master would name a directory after the password. */
-function checkPaths(command: Command): void {
-  const { data, tokenFile } = command.opts<{ data?: string; tokenFile?: string }>();
-  for (const [flag, path] of Object.entries({ "--data": data, "--token-file": tokenFile })) {
-    if (/^postgres(ql)?:\/\//.test(path ?? ""))
-      throw usageError(`${flag} does not take a database URL.`, "Did you mean --database?");
-  }
-}
-
-const invalid =
-  /^(?:option '(?:-\w, )?(--\S+).*' argument|command-argument value) '(.*)' is invalid(?: for argument '(.*)')?\. (.*)$/s;
-
-/** The rest of a token that was split before a dash looks like an option, and must not be quoted. */
-function brokenToken({ code }: CommanderError, argv: readonly string[]): Error | undefined {
-  const isShort = argv.some((word) => /^skn_[\w-]{0,42}$/.test(word));
-  if (code !== "commander.unknownOption" || !isShort) return undefined;
-  return usageError(
-    "The token was not copied correctly: it is too short.",
-    "Paste it without spaces or line breaks.",
-  );
-}
-
-/** Converts a Commander error into a clean exit (for --help) or a usage error with a hint. */
-async function fromCommander({ code, message }: CommanderError, called: string): Promise<Error> {
-  if (code === "commander.helpDisplayed" || code === "commander.version") {
-    return new Quit(exitCodes.ok);
-  }
-  // Commander has printed the help, which shows what is missing.
-  if (code === "commander.help") return new Quit(exitCodes.usage);
-  // Commander quotes a misplaced argument, which may be the URL of a database.
-  const text = message
-    .replace(/^error: /, "")
-    .replace(/(postgres(?:ql)?:\/\/).*?(?=' is invalid|'?$)/ms, "$1…");
-  const [, option, value, argument, right] = invalid.exec(text) ?? [];
-  if (right !== undefined)
-    return usageError(`${option ?? argument}: "${value}" is invalid.`, right);
-  const [what = "", ...more] = text.split("\n");
-  const suggestion = more.map((line) => line.replace(/^\((.*)\)$/, "$1")).join(" ");
-  const [, kind, word = ""] = /^unknown (command|option) '([^'=]*)/.exec(text) ?? [];
-  const typed = `${called} ${word}`.slice("skein ".length);
-  if (Object.hasOwn(suggestions, typed))
-    return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
-  if (word === "--silence")
-    return usageError(`Unknown option '${word}'.`, "Did you mean --idle-timeout?");
-  if (["skein run", "skein map"].includes(called) && word === "--shell")
-    return usageError(`Unknown option '${word}'.`, `Use ${called} --bash 'LINE'.`);
-  if (called === "skein map" && kind === "option") {
-    const equivalent = (await import("./invocation/parallel-flags.ts")).parallelHint(word);
-    if (equivalent) return usageError(`Unknown option '${word}'.`, equivalent);
-  }
-  const hint = suggestion === "" ? `\`${called} --help\` shows the usage.` : suggestion;
-  return usageError(`${what[0]?.toUpperCase()}${what.slice(1).replace(/\.$/, "")}.`, hint);
 }

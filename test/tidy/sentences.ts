@@ -10,7 +10,7 @@ const oldMessages = "src/master/old-messages.ts";
 const foreign: ReadonlySet<string> = new Set([
   "src/cli/daemon/moving.ts", // nobody's: it only gives a sentence its capital letter
   "src/cli/connection/inside-command.ts", // the user's command line
-  "src/cli/program.ts", // commander
+  "src/cli/invocation/usage-errors.ts", // commander
   "src/journal/etcd/end.ts", // a stored mark with a fixed format
   "src/journal/etcd/errors.ts", // etcd
   "src/journal/postgres/errors.ts", // PgBouncer and pg

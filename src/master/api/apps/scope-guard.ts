@@ -10,7 +10,7 @@ import type { ApiContext, GuardedCall } from "../http/handler.ts";
 import { looksBack } from "../http/reads.ts";
 import { isObject } from "../http/validation.ts";
 import { requireInScope } from "../jobs/app-scope.ts";
-import { wholeId } from "../jobs/list.ts";
+import { wholeId } from "../jobs/filter-terms.ts";
 import { isNotFound, readJob } from "../jobs/lookup.ts";
 
 const filtered: ReadonlySet<RouteName> = new Set(["jobs", "jobCounts", "jobErrors"]);

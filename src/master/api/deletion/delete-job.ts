@@ -22,7 +22,7 @@ import type { JobHead } from "../../storage/archive/job-head.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { handleJob } from "../jobs/get.ts";
-import { wholeId } from "../jobs/list.ts";
+import { wholeId } from "../jobs/filter-terms.ts";
 import { currentHead, isNotFound, lackingPart, type CurrentHead } from "../jobs/lookup.ts";
 import { findOwnJob } from "../jobs/owner.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";

@@ -11,7 +11,7 @@ import { plural } from "../../../text/format.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { changeAll, fittingJobs, joined, planned, tried } from "../jobs/bulk.ts";
-import type { Match } from "../jobs/list.ts";
+import type { Match } from "../jobs/matching-jobs.ts";
 import { currentHead, isNotFound, lackingPart, type CurrentHead } from "../jobs/lookup.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
 import { BulkTry } from "../resends/bulk-try.ts";

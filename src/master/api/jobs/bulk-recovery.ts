@@ -16,7 +16,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { mayHaveUndosBy, openUndo, openUndos, undoOfTask } from "../../records/undo-views.ts";
 import { tried } from "./bulk.ts";
 import { resolveAfter } from "./dependencies.ts";
-import type { Match } from "./list.ts";
+import type { Match } from "./matching-jobs.ts";
 import { storedJob } from "./lookup.ts";
 import type { BulkChoices } from "./retry.ts";
 import { loadForRetry } from "../../retries/findings.ts";

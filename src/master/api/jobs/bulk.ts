@@ -26,15 +26,9 @@ import { loadHeadsAbove } from "../../lineage/load.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
-import {
-  listJobs,
-  liveStates,
-  names,
-  matchingJobs,
-  orderOf,
-  type Match,
-  type MatchRange,
-} from "./list.ts";
+import { listJobs } from "./list.ts";
+import { liveStates, names } from "./filter-terms.ts";
+import { matchingJobs, orderOf, type Match, type MatchRange } from "./matching-jobs.ts";
 import { cancel } from "./cancel.ts";
 import { currentHead, isNotFound } from "./lookup.ts";
 import { requireOwner } from "./owner.ts";

@@ -18,7 +18,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { refusedItem, tried } from "./bulk.ts";
 import { requestSubmit } from "./dependencies.ts";
-import type { Match } from "./list.ts";
+import type { Match } from "./matching-jobs.ts";
 import { currentHead } from "./lookup.ts";
 import { keyOfRetry, submitOfRetry, type KeyOf, type RetryRequest } from "./retry.ts";
 import type { OrderTicket } from "./retrying/submit-retry.ts";

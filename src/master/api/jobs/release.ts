@@ -12,7 +12,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { BulkTry } from "../resends/bulk-try.ts";
 import { requireInScope } from "./app-scope.ts";
 import { changeAll, fittingJobs, planned, withTenants } from "./bulk.ts";
-import { liveStates } from "./list.ts";
+import { liveStates } from "./filter-terms.ts";
 import { readJob } from "./lookup.ts";
 import { findOwnJob } from "./owner.ts";
 

@@ -13,8 +13,10 @@ import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call, LinkedCall } from "../http/handler.ts";
 import { indexedJobs } from "./indexed-jobs.ts";
-import { countLive, inSlices, liveStates, ofArchive, resolveTerms } from "./list.ts";
-import { splitStates, statesByKind } from "./list.ts";
+import { countLive, inSlices } from "./search-state.ts";
+import { liveStates, ofArchive, resolveTerms } from "./filter-terms.ts";
+import { splitStates } from "./filter-terms.ts";
+import { statesByKind } from "./search-state.ts";
 import { lackingPart } from "./lookup.ts";
 
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */

@@ -2,29 +2,18 @@
 // one (I10). All that must be awaited comes first, so the members reach the loop together and in their order. Usually
 // nothing must: the filter of ids says that the archive has never seen these (I2).
 
-import type { Actor } from "../../../core/audit.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { roomForCall } from "../../../core/flows/flow.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
-import type { PartInput, SubmitRequest } from "../../../core/jobs/create.ts";
-import { areKeysCrowded, checkRoomForNewJob } from "../../../core/jobs/key-room.ts";
-import { findKey } from "../../../core/jobs/keys.ts";
-import { phaseOf, workOfNamedTask } from "../../../core/jobs/phases.ts";
+import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { Submitted } from "../../../core/jobs/submit.ts";
-import type { PublishRequest } from "../../../core/topics/publish.ts";
 import { checkPublisher } from "../../../core/topics/sharing.ts";
-import type { Request } from "../../../core/machine.ts";
 import { present } from "../../../core/invariants.ts";
 import type { TaskTokenClaims } from "../../../protocol/access/token.ts";
-import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
-import { fieldsIn } from "../../../protocol/apps/input-fields.ts";
 import { IdConflict } from "../../../protocol/apps/id-conflict.ts";
-import { type EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
-import { subscriberJobId } from "../../../protocol/model/topics.ts";
-import { withCause } from "../../../core/steps/causes.ts";
+import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import { isEndState, type JobSpec } from "../../../protocol/model.ts";
-import { overrideConcurrency, unlessGiven } from "../../../protocol/model/concurrency.ts";
+import { isEndState } from "../../../protocol/model.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import type { Sequence } from "../../deciding/loop/sequence.ts";
 import { fullStorage } from "../../health/alerts/full-storage.ts";
@@ -33,9 +22,7 @@ import { JsonText, type ApiContext, type LinkedCall, type RouteResponse } from "
 import { IdLocks } from "../http/id-locks.ts";
 import { blockedIfFull } from "../http/problems.ts";
 import { isFromOwnClient, statusOfRejections } from "../http/rejections.ts";
-import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
-import { inputFieldsOf, storedFieldsOf } from "../jobs/stored-fields.ts";
-import { traceSubmit } from "../jobs/submit-trace.ts";
+import { requestSubmit, resolveAfter } from "../jobs/dependencies.ts";
 import { checkReserve, newJobId } from "../jobs/submit.ts";
 import { EnqueueTry } from "../resends/enqueue-try.ts";
 import { commonSpecOf } from "./common-specs.ts";
@@ -44,41 +31,12 @@ import { findArchived, foundOf, type FoundJob } from "./find.ts";
 import { retryableIfFreed, type LargeInput } from "./large-inputs.ts";
 import { readMembers, type Member } from "./members.ts";
 import { findEach, fitForBatch, liveJobOf, mayBeArchived } from "./messages.ts";
-import { memberFor, subscriberSpecs } from "./messages.ts";
+import { subscriberSpecs } from "./messages.ts";
 import { changing, isSameCall, judgeRepeats, withTenantSource, type Repeat } from "./repeats.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
 import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
-
-type Answer = EnqueuedView | SkeinError;
-
-interface Sender {
-  readonly actor: Actor & { readonly taskToken?: TaskTokenClaims };
-  /** The body and the header of a request. */
-  readonly bytes?: Uint8Array;
-  readonly traceparent?: string | string[] | undefined;
-  /** Only a request with an Idempotency-Key has this. */
-  readonly thisTry?: EnqueueTry | undefined;
-  /** Called with the number of members that have just entered the loop's inbox. */
-  readonly onQueued?: (count: number) => void;
-  /** Called with their answers, inside the callback of the batch that has the last of them. */
-  readonly onDecided?: (answers: readonly (Answer | undefined)[]) => void;
-}
-
-/** A member on its way. `id` is the job's own if the caller gave none. */
-interface PendingEnqueue extends CallerRef {
-  /** The name of its lock. */
-  readonly name: string;
-  readonly index: number;
-  readonly member: Member;
-  readonly jobId: string;
-  readonly thisTry: EnqueueTry | undefined;
-  upstream: ResolvedAfter | undefined;
-  /** The ended job whose id it takes over, or 0. */
-  reuses: number;
-  /** The job that keeps its id, even if the answer is a conflict. */
-  found: EnqueuedView | undefined;
-  answer: Answer | undefined;
-}
+import type { Answer, Sender, PendingEnqueue } from "./pending-enqueue.ts";
+import { prepare, prepareMessage, runningJob, type Sending } from "./core-request.ts";
 
 export async function handleEnqueue(
   context: ApiContext,
@@ -436,13 +394,6 @@ function asAnswer(error: unknown): SkeinError {
   throw error;
 }
 
-interface Sending {
-  readonly term: number;
-  readonly done: () => void;
-}
-
-const noneArchived: ReadonlyMap<string, string> = new Map();
-
 function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sending: Sending): void {
   const { master } = context;
   const { member } = wanted;
@@ -481,138 +432,12 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     );
 }
 
-interface Prepared<Kind> {
-  readonly request: Kind;
-  /** The job whose running task sends it. */
-  readonly from: number | undefined;
-  readonly endSpan: (() => void) | undefined;
-}
-
-function prepare(
-  context: ApiContext,
-  sender: Sender,
-  wanted: PendingEnqueue,
-  { term }: Sending,
-  common: JobSpec | SkeinError,
-): Prepared<SubmitRequest> | SkeinError {
-  const { master } = context;
-  const { member, jobId, upstream } = wanted;
-  const own = common instanceof SkeinError ? common : withOwnOptions(common, member);
-  if (own instanceof SkeinError) return own;
-  const key = keyToStore(context, wanted, own);
-  if (key instanceof SkeinError) return key;
-  const after = upstream && { after: upstream.after };
-  const reuse = member.reusesId ? { callKey: member.callKey ?? jobId } : undefined;
-  const whole = after || reuse ? Object.assign({}, own, after, reuse) : own;
-  const trace = member.traceparent ?? sender.traceparent;
-  const { spec, span } = traceSubmit(trace, whole, jobId);
-  const from =
-    sender.actor.taskToken?.job ?? (member.sender ? runningJob(context, member.sender) : undefined);
-  const reuses = reuse && wanted.reuses;
-  const { atWall } = member;
-  // It has no parent even with a task token, so code that enqueues works the same inside a task.
-  const request: SubmitRequest & Request = {
-    kind: "submit",
-    actor: sender.actor,
-    id: jobId,
-    spec: withCause(spec, member.cause),
-    open: false,
-    key: member.key ?? key ?? null,
-    trigger: member.trigger,
-    sender: member.sender
-      ? { job: member.sender, tenant: member.senderTenant, found: member.senderJob }
-      : undefined,
-    parts: [partOf(member, master, spec)],
-    archived: upstream?.archived ?? noneArchived,
-    strictQueues: master.settings.strictQueues,
-    enqueued: { callerId: wanted.id, term, atWall, sender: from, reuses },
-  };
-  return { request, from, endSpan: span && (() => span.end()) };
-}
-
-/** Every job has the mark of the request, because a resend may find any of them (K16). */
-function prepareMessage(
-  context: ApiContext,
-  sender: Sender,
-  wanted: PendingEnqueue,
-  sending: Sending,
-  topic: string,
-): Prepared<PublishRequest> | SkeinError {
-  const { master } = context;
-  const specs = subscriberSpecs(master, topic, sender.actor);
-  if (specs instanceof SkeinError) return specs;
-  const jobIds = new Set([wanted.jobId]);
-  while (jobIds.size < specs.length)
-    jobIds.add(wanted.thisTry?.mark(newJobId(), wanted.name) ?? newJobId());
-  const id = subscriberJobId(wanted.task, wanted.id);
-  const each: Prepared<SubmitRequest>[] = [];
-  for (const jobId of jobIds) {
-    const spec = present(specs[each.length], "the spec of a subscriber");
-    const member = memberFor(wanted.member, spec.task);
-    const one = prepare(context, sender, { ...wanted, id, jobId, member }, sending, spec);
-    if (one instanceof SkeinError) return one;
-    each.push(one);
-  }
-  const request = {
-    kind: "publish",
-    actor: sender.actor,
-    topic,
-    enqueues: each.map((one) => one.request),
-    index: master.loop.peek(({ index }) => index),
-    key: each[0]?.request.key ?? null,
-  } as const;
-  return { request, from: each[0]?.from, endSpan: () => each.forEach((one) => one.endSpan?.()) };
-}
-
-/** A timer that a task has started may outlast it, and a task may enqueue in another cluster. */
-function runningJob({ master }: ApiContext, id: string): number | undefined {
-  return master.loop.peek(({ jobs, jobNumbers }) => {
-    const job = jobs.peek(jobNumbers.get(id) ?? 0);
-    return job && phaseOf(job) === "running" ? job.number : undefined;
-  });
-}
-
 /** A task that feeds a full queue is not stalled for as long as that queue drains (P12). */
 function noteRoomFound({ master }: ApiContext, sender: number): void {
   master.loop.peek(({ jobs }) => {
     for (const { task, waits } of jobs.get(sender)?.flow?.families.values() ?? [])
       if (waits.has(roomForCall)) master.health.progress.noteProgress(sender, task);
   });
-}
-
-/** A skip changes nothing, so a job that may be skipped takes effect at most once even without its key. */
-function keyToStore({ master }: ApiContext, wanted: PendingEnqueue, { overlap }: JobSpec) {
-  const { member, thisTry } = wanted;
-  const isNeeded = member.id === undefined || member.reusesId;
-  if (!thisTry || (!isNeeded && overlap !== "skip")) return undefined;
-  const [key, memory] = [thisTry.keyOf(wanted), master.memory.masters()];
-  return master.loop.peek((state) => {
-    if (!isNeeded)
-      return findKey(state, key) || !areKeysCrowded({ state, memory }) ? key : undefined;
-    const full = checkRoomForNewJob({ state, memory }, key);
-    return full ? toError(full) : key;
-  });
-}
-
-function withOwnOptions(common: JobSpec, { own }: Member): JobSpec | SkeinError {
-  if (!own) return common;
-  const concurrency = own.concurrency && overrideConcurrency(common.concurrency, own.concurrency);
-  if (concurrency && "message" in concurrency)
-    return new SkeinError("invalid", concurrency.message, { hint: concurrency.hint });
-  const keys = common.keysFrom && { keysFrom: unlessGiven(common.keysFrom, own) };
-  return Object.assign({}, common, own, { ...(concurrency && { concurrency }), ...keys });
-}
-
-/** A large input is still in memory, so its payload need not be read. */
-function partOf(
-  { input: { part, large } }: Member,
-  master: ApiContext["master"],
-  spec: JobSpec,
-): PartInput {
-  const names = large ? inputFieldsOf(master, spec) : [];
-  if (!large || names.length === 0) return part;
-  const found = fieldsIn(new TextDecoder().decode(large.bytes), names);
-  return { ...part, storedFields: storedFieldsOf(large.hash, names, found) };
 }
 
 /** Call this inside the callback of the batch, while the state is durable. */

@@ -8,7 +8,9 @@ import type { Term } from "../../../protocol/filter.ts";
 import { isEndState, jobStates } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { pageOf, type ListPage, type ListQuery } from "../http/list-query.ts";
-import { readJobsListing, splitStates, testOfTerms, wholeId } from "../jobs/list.ts";
+import { readJobsListing } from "../jobs/list.ts";
+import { splitStates, wholeId } from "../jobs/filter-terms.ts";
+import { testOfTerms } from "../jobs/search-state.ts";
 import { ambiguousJob, matchesIn } from "../jobs/lookup.ts";
 import { currentView } from "../jobs/view.ts";
 

@@ -15,7 +15,7 @@ import { readState } from "../../../deciding/loop/propose.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
-import { liveStates } from "../list.ts";
+import { liveStates } from "../filter-terms.ts";
 import { inputsFrom, inputsIn, tasksAtOnce } from "./earlier-tasks.ts";
 import { hasSameContents, sameJobs } from "./same-jobs.ts";
 

@@ -9,7 +9,7 @@ import { environmentHash, type JobSpec, type JobState } from "../../../../protoc
 import { withoutChecks } from "../../../../text/shell/wrapped-command.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
-import { matchingJobs } from "../list.ts";
+import { matchingJobs } from "../matching-jobs.ts";
 import { checkNotDeleted, isNotFound, storedJob } from "../lookup.ts";
 
 export type MapSpec = Pick<JobSpec, "by" | "labels" | "code" | "environment">;

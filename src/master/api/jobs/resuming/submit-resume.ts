@@ -13,7 +13,7 @@ import { readState, type Accepted } from "../../../deciding/loop/propose.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
 import type { JobJson } from "../../../storage/archive/job-json.ts";
 import type { ApiContext } from "../../http/handler.ts";
-import { liveStates } from "../list.ts";
+import { liveStates } from "../filter-terms.ts";
 import { checkNoneStopping, mapLock } from "./repeated-map.ts";
 import { closeResumed } from "./reuse-results.ts";
 import { hasSameContents, sameJobs } from "./same-jobs.ts";

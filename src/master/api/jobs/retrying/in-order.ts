@@ -10,7 +10,7 @@
 import type { Sequence } from "../../../deciding/loop/sequence.ts";
 import type { ApiContext } from "../../http/handler.ts";
 import { partJobs } from "../bulk.ts";
-import type { Match } from "../list.ts";
+import type { Match } from "../matching-jobs.ts";
 import { isNotFound } from "../lookup.ts";
 import { lockOf, locksOfLine } from "../retry-named.ts";
 import type { OrderTicket } from "./submit-retry.ts";
