@@ -4,6 +4,8 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import { Socket, type AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Agent, getGlobalDispatcher, interceptors, Pool, setGlobalDispatcher } from "undici";
+import type { Dispatcher } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocketServer } from "ws";
 import { createClient } from "../src/client/client.ts";
@@ -381,14 +383,29 @@ test("producers that are created per request share one link", async () => {
   expect([overHttp, relay.seen.upgrades]).toEqual([0, 1]);
 });
 
-test("a producer sends every request through the option fetch, although the process has a link", async () => {
-  await linked(createProducer(place));
-  const own = vi.fn((url: string, init: RequestInit) => fetch(url, init));
-  const jobs = createProducer({ ...place, fetch: own });
-  for (const id of upTo(3)) await jobs.enqueue("echo", 1, { id });
-  await jobs.job("echo", "n0").view();
-  expect([own.mock.calls.length, overHttp]).toEqual([4, 4]);
-});
+function useDispatcher(dispatcher: Dispatcher): void {
+  const before = getGlobalDispatcher();
+  setGlobalDispatcher(dispatcher);
+  onTestFinished(() => setGlobalDispatcher(before));
+}
+
+const customizations: Record<string, () => unknown> = {
+  "a dispatcher of its own": () => useDispatcher(new (class Proxying extends Agent {})()),
+  "TLS options": () => useDispatcher(new Agent({ connect: { minVersion: "TLSv1.3" } })),
+  "an interceptor": () => useDispatcher(new Agent().compose(interceptors.retry())),
+  "a factory of its own": () => useDispatcher(new Agent({ factory: (origin) => new Pool(origin) })),
+  "a replacement": () => vi.stubGlobal("fetch", fetch.bind(globalThis)),
+};
+
+test.for(Object.entries(customizations))(
+  "a producer does not bypass a fetch that has %s",
+  async ([, customize]) => {
+    const jobs = await linked(createProducer(place));
+    customize();
+    for (const id of upTo(3)) await jobs.enqueue("echo", 1, { id });
+    expect(overHttp).toBe(3);
+  },
+);
 
 test("a producer does not bypass a mock of fetch to reach a real cluster", async () => {
   vi.stubGlobal("fetch", async () => served({ items: [{ created: true }] }));

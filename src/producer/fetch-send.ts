@@ -46,11 +46,6 @@ export interface Received extends Pick<TransportResponse, "status" | "header"> {
   reader(): { read(): Promise<{ value?: Uint8Array | undefined }> } | undefined;
 }
 
-type Fetch = (url: string, init: RequestInit) => Promise<Response>;
-
-/** It is looked up for each request, because a test may replace it. */
-const globalFetch: Fetch = (url, init) => fetch(url, init);
-
 type Sent = [
   origin: string,
   request: NamedRequest,
@@ -84,14 +79,9 @@ interface Tried {
 /** The last change in each cluster. A program may create a producer per request, so its producers share this. */
 const lastChanges = new Map<string, string>();
 
-export function sendByFetch(
-  address: ClusterAddress,
-  fetch?: Fetch,
-  exchange?: Exchange,
-): FetchSend {
+export function sendByFetch(address: ClusterAddress, exchange: Exchange): FetchSend {
   const [{ origins }, authorization] = [address, `Bearer ${address.token}`];
-  const versions = versionsOf(authorization, fetch);
-  const sendTo = senderOf(origins.join(), versions, exchange ?? byFetch(fetch));
+  const sendTo = senderOf(origins.join(), versionsOf(authorization), exchange);
   let turn = 0;
   /** One of `origins`, or a leader on this machine that a standby has named. */
   let current = origins[0] ?? "";
@@ -158,7 +148,7 @@ export function sendByFetch(
   };
 }
 
-function versionsOf(authorization: string, fetch = globalFetch): MasterVersions {
+function versionsOf(authorization: string): MasterVersions {
   return new MasterVersions(async (url, signal) => {
     const headers = withUserAgent({ authorization });
     const response = await fetch(url, { headers, signal, ...always });
@@ -200,12 +190,10 @@ function indexIn(witness = ""): number {
   return Number(witness.split(".")[2]);
 }
 
-export function byFetch(fetch = globalFetch): Exchange {
-  return async (origin, { method, path, body = null }, headers, signal) => {
-    const init = { method, headers: withUserAgent(headers), body, signal, ...always };
-    return receivedOf(await fetch(origin + path, init));
-  };
-}
+export const byFetch: Exchange = async (origin, { method, path, body = null }, headers, signal) => {
+  const init = { method, headers: withUserAgent(headers), body, signal, ...always };
+  return receivedOf(await fetch(origin + path, init));
+};
 
 function receivedOf(response: Response): Received {
   return {

@@ -5,6 +5,7 @@ import { chunksOf, type LinkPool, type LinkResponse } from "../link/link-pool.ts
 import { poolKey, sharedPool } from "../link/shared-pools.ts";
 import { checkCall } from "../options/checker/check-call.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
+import { isFetchDirect, isFetchUnused } from "./direct-fetch.ts";
 import { byFetch, type Exchange, type Received } from "./fetch-send.ts";
 import { producerNames, producerOver, type Producer, type ProducerOptions } from "./producer.ts";
 
@@ -13,7 +14,7 @@ export { SkeinError } from "../protocol/errors.ts";
 
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
   checkCall("createProducer", [producerNames], arguments);
-  return producerOver(options, isNode() && !options.fetch ? byLink() : undefined);
+  return producerOver(options, isNode() ? byLink() : byFetch);
 }
 
 /** Bun, Deno and workerd also match the condition, but implement only a part of Node's sockets. */
@@ -27,8 +28,10 @@ function isNode(): boolean {
 /** It serves one producer, and so one token. */
 function byLink(): Exchange {
   const pools = new Map<string, LinkPool>();
-  const overHttp = byFetch();
   return async (origin, request, headers, signal, sending) => {
+    // A request that follows another must stay on that one's link.
+    if (!sending.order?.after && !isFetchDirect())
+      return byFetch(origin, request, headers, signal, sending);
     let pool = pools.get(origin);
     if (!pool) pools.set(origin, (pool = poolFor(origin, headers["authorization"])));
     const { method, path, body = "" } = request;
@@ -37,7 +40,7 @@ function byLink(): Exchange {
     const sent = pool.send(onLink);
     const response = sent && (await sent);
     if (response) return receivedOf(response);
-    const fetched = await overHttp(origin, request, headers, signal, sending);
+    const fetched = await byFetch(origin, request, headers, signal, sending);
     if (fetched.status < 300 && fetched.header(linkHeader)) pool.offered(onLink);
     return fetched;
   };
@@ -48,17 +51,6 @@ function poolFor(origin: string, authorization = ""): LinkPool {
   if (pool.users < Infinity && isFetchUnused()) pool.offered();
   pool.users = Infinity;
   return pool;
-}
-
-/**
- * Whether `fetch` is Node's own, and has not been loaded yet. Loading it takes longer than the rest of a short program,
- * so that dials immediately. Any other `fetch` may be a mock, which a link must not bypass to reach a real cluster.
- */
-function isFetchUnused(): boolean {
-  // Each version of undici sets one of these when it loads.
-  const keys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
-  if (keys.some((key) => key in globalThis)) return false;
-  return String(globalThis.fetch).includes("internal/deps/undici");
 }
 
 function receivedOf(response: LinkResponse): Received {
