@@ -11,7 +11,7 @@ import { ProbeMissed } from "../client/liveness.ts";
 import { isSilence } from "../client/transport.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
 import { parseToken } from "../protocol/access/token.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { invalid, SkeinError } from "../protocol/errors.ts";
 import { withoutTaskToken } from "./command-task-token.ts";
 import { startLaptop, type Laptop } from "./laptop.ts";
 import { locateCluster } from "./locate-cluster.ts";
@@ -62,7 +62,7 @@ const slowMsDefault = 30_000;
  * @example
  * await using skein = await connect();
  * const squares = await (await skein.map(square, [1, 2, 3])).results();
- * @throws SkeinError `inside_task`, `other_cluster`, `unauthorized`, `unreachable`
+ * @throws SkeinError `inside_task`, `invalid`, `other_cluster`, `unauthorized`, `unreachable`
  */
 export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   checkCall("connect", [connectNames], arguments);
@@ -145,6 +145,12 @@ function allowOwnCluster(options: ConnectOptions, env: Environment): Promise<voi
 }
 
 function locate({ url, token, dataDir }: ConnectOptions, env: Environment): Promise<Located> {
+  // It probably comes from an unset variable, and the default token may have more rights.
+  if (token?.trim() === "")
+    throw invalid(
+      "The token option is empty.",
+      "Pass a token, or omit the option to use the default.",
+    );
   // The certificate is read for later connections too, when the program may have changed its directory.
   return locateCluster({ url, token, dataDir: resolve(dataDir ?? defaultDataDir()) }, env);
 }

@@ -1,8 +1,12 @@
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { formatToken } from "../protocol/access/token.ts";
+import { connect } from "./connect.ts";
 import { locateCluster } from "./locate-cluster.ts";
 import { secretVariable } from "./locate.ts";
 
@@ -38,4 +42,16 @@ test("a command's script can use a token file for another cluster, although it h
   };
   const found = await locateCluster({ url: "http://127.0.0.1:2", dataDir: folder }, env);
   expect(found.token).toBe("from a file");
+});
+
+test.each(["", " "])("connect refuses the token %j instead of using another", async (token) => {
+  vi.stubEnv("SKEIN_TOKEN", "of another role");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  await using server = createServer((_, response) => response.writeHead(401).end());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  await expect(connect({ url, token, dataDir: folder, retryMs: 0 })).rejects.toMatchObject({
+    code: "invalid",
+    message: "The token option is empty.",
+  });
 });

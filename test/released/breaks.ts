@@ -28,6 +28,7 @@ export const breaks: readonly Break[] = [
   { name: "SKEIN_TOKEN_FILE" },
   { name: "https://example.com/skein" },
   { name: "--url" },
+  { name: 'connect({ token: "" })' },
 
   { name: "begun", declaration: ["sdk/undone-task.d.ts", /readonly begun.*/] },
   { name: "ctx.save", declaration: ["sdk/task-context.d.ts", /readonly saved?:.*/g] },
