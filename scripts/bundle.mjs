@@ -130,9 +130,12 @@ function bundleFrames() {
     ...compact,
     define: { "process.env.WS_NO_BUFFER_UTIL": "true", "process.env.WS_NO_UTF_8_VALIDATE": "true" },
     edit: (text) =>
-      text.replace(/\brequire\(['"](\w+)['"]\)/g, (call, name) =>
-        isBuiltin(name) ? `process.getBuiltinModule("node:${name}")` : call,
-      ),
+      text
+        // A link negotiates no compression, so the classes need only the name of that extension.
+        .replace(/\brequire\(['"]\.\/permessage-deflate['"]\)/, '{ extensionName: "permessage-deflate" }')
+        .replace(/\brequire\(['"](\w+)['"]\)/g, (call, name) =>
+          isBuiltin(name) ? `process.getBuiltinModule("node:${name}")` : call,
+        ),
   });
 }
 

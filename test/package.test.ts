@@ -101,7 +101,8 @@ test("its notices credit every bundled package, with the locked version and its 
     expect(copies.map((path) => locked[path])).toContainEqual(
       expect.objectContaining({ version, license }),
     );
-    const section = notices.split(`\n## ${name} ${version}\n`)[1]?.split("\n## ")[0];
+    // A license may have headings of its own, so only that of the next package ends a section.
+    const section = notices.split(`\n## ${name} ${version}\n`)[1]?.split(/\n## \S+ \d+\.\d+\./)[0];
     expect(section, name).toMatch(/copyright/i);
   }
 });
@@ -216,6 +217,38 @@ test("skein/worker is one file, which needs no other file and no package but the
   expect(required).toEqual(["@opentelemetry/api"]);
   expect(read("dist/commonjs/worker.cjs")).not.toMatch(/import\.meta|__filename|createRequire/);
 });
+
+/** The limits of src/producer/size.test.ts, and 20,000 for the classes of `ws` that the build adds. */
+const producerBytesMax = 145_000;
+
+test.for([
+  ["its modules", ["node", "module"], "dist/producer/node.js"],
+  ["its single file", ["node"], "dist/producer/node.mjs"],
+] as const)(
+  "the producer for Node bundles for any platform from %s, without a package or a Node module",
+  async ([, conditions, entryPoint]) => {
+    const { metafile, warnings } = await build({
+      stdin: { contents: 'export * from "skein/producer";', resolveDir: project },
+      absWorkingDir: installed,
+      platform: "neutral",
+      conditions: [...conditions],
+      bundle: true,
+      minify: true,
+      metafile: true,
+      write: false,
+      logLevel: "silent",
+      logOverride: { "unsupported-require-call": "warning" },
+    });
+    expect(warnings).toEqual([]);
+    const files = Object.keys(metafile.inputs).filter((path) => path !== "<stdin>");
+    expect(files).toContain(entryPoint);
+    expect(files.filter((path) => !path.startsWith("dist/"))).toEqual([]);
+    // A `require` inside `try` is not an error for esbuild, but it is for other bundlers.
+    const [output] = Object.values(metafile.outputs);
+    expect(output?.imports).toEqual([]);
+    expect(output?.bytes).toBeLessThan(producerBytesMax);
+  },
+);
 
 /** The first frame in the package: its function, its file, and the line of code that it points to. */
 function firstFrame(stack: string) {

@@ -15,7 +15,6 @@ async function bundled(entryPoint: string, external: string[] = []) {
     entryPoints: [entryPoint],
     absWorkingDir: join(import.meta.dirname, ".."),
     platform: "neutral",
-    // The build replaces this import with a bundle that has none.
     external,
     bundle: true,
     minify: true,
@@ -39,7 +38,8 @@ test("the producer is small, and has no Node module, no package and nothing of t
   expect(code.length - codecBytes).toBeLessThan(bytesMax);
 });
 
-test("its form for Node adds only the link, and bundles for any platform too", async () => {
+test("its form for Node adds only the link", async () => {
+  // The build replaces this import with a part of `ws`. test/package.test.ts checks the result.
   const { inputs, code, codecBytes } = await bundled("producer/node.ts", ["ws"]);
   expect(
     inputs.filter((path) => !/^(producer|client|options|values|protocol|text|link)\//.test(path)),
