@@ -269,7 +269,7 @@ export class EnqueueSender {
 
   /** Notes that a request has failed as a whole, and returns the pause before the next. */
   #failed(members: readonly Member[], error: unknown, hasFollowed: boolean): number {
-    // Its next try decides.
+    // It may have failed only because of the request before it, so its next try decides.
     if (hasFollowed) noteRefusal(members, error);
     // The newest call decides, so that none gives up before its time.
     else if (isRetried(error, members.at(-1)?.limit)) {
