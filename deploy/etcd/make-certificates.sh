@@ -1,6 +1,6 @@
 #!/bin/sh
 # Makes the certificates and settings of three etcd members. Whoever can write to etcd controls the
-# cluster, so the members accept only these certificates. docs/etcd.md has the steps.
+# cluster, so the members accept only these certificates. docs/reference/etcd.md has the steps.
 #
 #     sh make-certificates.sh FOLDER NAME=ADDRESS NAME=ADDRESS NAME=ADDRESS
 #

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Adds a "machine" for `skein autoscale`: a worker process with a folder of its own. See docs/scaling.md.
+# Adds a "machine" for `skein autoscale`: a worker process with a folder of its own. See docs/reference/scaling.md.
 set -eu
 folder="${MACHINES:-$PWD/machines}/$SKEIN_WORKER"
 mkdir -p "$folder"

@@ -242,7 +242,7 @@ function hintFor(error: TarError): string {
   if (environment === undefined) return error.hint;
   return (
     `${quoted(environment)} is a Python virtual environment, which works only where it was created. ` +
-    "Exclude it, and let the worker install the packages, as `uv run job.py` does (docs/commands.md#python)."
+    "Exclude it, and let the worker install the packages, as `uv run job.py` does (docs/files-and-environments.md#python)."
   );
 }
 

@@ -4,7 +4,7 @@
 //     follow ──▶ etcd/watch.ts ───────────────────────────┘
 //
 // This file maps etcd's responses to the journal contract. See `etcd/store.ts` for the transactions,
-// `etcd/keys.ts` for the keys, `etcd/preflight.ts` for the startup checks, and `docs/etcd.md` for operations.
+// `etcd/keys.ts` for the keys, `etcd/preflight.ts` for the startup checks, and `docs/reference/etcd.md` for operations.
 //
 // - An append without a response is `unknown`, because etcd may have applied it or may still do so (J3).
 // - etcd stores the write that crosses its quota but still reports an error. An out-of-space refusal is

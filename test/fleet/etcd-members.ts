@@ -45,7 +45,7 @@ export function startMember(host: Host): void {
   host.spawn(["sh", "-c", `. ${setting("EnvironmentFile")}; ${always}`]);
 }
 
-/** Starts the member of a host that has booted. One that has lost its disk is replaced, as docs/etcd.md says. */
+/** Starts the member of a host that has booted. One that has lost its disk is replaced, as docs/reference/etcd.md says. */
 export async function bringMemberBack(host: Host, survivor: Host): Promise<void> {
   if (!existsSync(etcdFilesOf(host))) {
     await call(survivor, "replace", host.address);

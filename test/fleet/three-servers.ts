@@ -1,5 +1,5 @@
 /**
- * Three hosts, each with an etcd member, a master and a worker, built by the lines of docs/etcd.md.
+ * Three hosts, each with an etcd member, a master and a worker, built by the lines of docs/reference/etcd.md.
  *
  *      await using network = await Network.make();
  *      const servers = await ThreeServers.start(network);

@@ -43,7 +43,7 @@ export const checkOwnName: Rule = (sources) => {
   const say = (found: string) => ({
     rule: "own name",
     what: `“${found.trim()}” may run an unrelated package.`,
-    remedy: "write `skein`, or install it from a file as docs/fleet.md does.",
+    remedy: "write `skein`, or install it from a file as docs/machines.md does.",
   });
   return [...textFindings(shown, byName, say), ...textFindings(read, byNpx, say)];
 };

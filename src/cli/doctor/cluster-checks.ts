@@ -72,7 +72,7 @@ export interface Versions {
 export function checkVersions({ own, cluster, masters, workers }: Versions): CheckResult {
   if (own.protocol !== cluster.protocol) {
     const what = `this client speaks protocol ${own.protocol}, the cluster ${cluster.protocol}`;
-    const todo = `Install Skein ${cluster.version} here (see docs/fleet.md), or upgrade the cluster.`;
+    const todo = `Install Skein ${cluster.version} here (see docs/machines.md), or upgrade the cluster.`;
     return bad("versions", what, "The protocols are incompatible.", todo);
   }
   const all = new Map<string, string[]>([[own.version, ["this client"]]]);

@@ -49,7 +49,7 @@ export function movedToSqlite({ master }: EtcdEnd): JournalHalt {
   return new JournalHalt("preflight", {
     what: "the journal in etcd is closed",
     why: `it has moved to SQLite on the machine of master ${master}`,
-    todo: "If that is this machine, rerun `skein journal move sqlite`. Other machines can no longer run a master: see docs/reference/etcd-administration.md#move-back-to-sqlite",
+    todo: "If that is this machine, rerun `skein journal move sqlite`. Other machines can no longer run a master: see docs/reference/etcd.md#move-back-to-sqlite",
   });
 }
 

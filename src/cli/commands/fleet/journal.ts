@@ -54,7 +54,7 @@ To move back from etcd to a single master, keeping all jobs, tokens and secrets:
 If the other machines are permanently lost, make sure that they stay off. Before
 step 3, restart the last etcd member with ETCD_FORCE_NEW_CLUSTER=true in its
 environment (/etc/skein-etcd/member.env). For what may be lost, see
-docs/reference/etcd-administration.md.`;
+docs/reference/etcd.md.`;
 
 export function defineJournal(journal: Command, cli: Cli): void {
   showOptions(described(journal, "Manage the journal, which records every decision.", [example]));
@@ -167,7 +167,7 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   }
   if (blobsElsewhere) {
     const todo =
-      "Before you wipe a machine, run this master for a minute. If `skein status` then reports unreadable data, see docs/reference/etcd-administration.md.";
+      "Before you wipe a machine, run this master for a minute. If `skein status` then reports unreadable data, see docs/reference/etcd.md.";
     cli.say(`${warn} This machine has no copy of ${plural(blobsElsewhere, "blob")}. ${todo}`);
   }
   const start = readJoinedMaster(dataDir)

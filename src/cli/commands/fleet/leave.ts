@@ -121,7 +121,7 @@ async function chooseFile(
     throw new SkeinError("not_found", "This machine is a master, which cannot use `skein leave`.", {
       hint: isPostgresUrl(journal)
         ? "Stop it, and the other masters will remove it automatically."
-        : "To return to a single master, stop them all, and run `skein journal move sqlite` on the remaining machine. See its --help for the procedure. To replace a machine, see docs/etcd.md.",
+        : "To return to a single master, stop them all, and run `skein journal move sqlite` on the remaining machine. See its --help for the procedure. To replace a machine, see docs/reference/etcd.md.",
     });
   }
   throw new SkeinError(

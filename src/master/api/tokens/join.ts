@@ -54,7 +54,7 @@ export function secretsOf({
 }: Master): NonNullable<JoinedView["master"]> {
   if (journal.engine === "sqlite") {
     const message = `The journal is a file on ${hostname()}, so no other machine can become the leader.`;
-    const hint = "Move it to etcd with `skein journal move`: see docs/etcd.md.";
+    const hint = "Move it to etcd with `skein journal move`: see docs/reference/etcd.md.";
     throw new SkeinError("conflict", message, { hint });
   }
   if (journal.engine === "postgres") {
