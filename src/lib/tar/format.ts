@@ -45,7 +45,7 @@ export interface TarEntry {
 }
 
 /** The offset and length of each field in a header. */
-const fields = {
+export const fields = {
   path: [0, 100],
   mode: [100, 8],
   owner: [108, 8],

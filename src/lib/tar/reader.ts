@@ -6,6 +6,7 @@
 import { ReadableStream as NodeStream } from "node:stream/web";
 import { createTarDecoder, type TarHeader } from "modern-tar";
 import { ageOfDate, entryType, quoted, type TarEntry, TarError } from "./format.ts";
+import { TypeFlags } from "./type-flags.ts";
 
 export const repackHint = "Store the directory again, with put({ path }) or skein data put.";
 
@@ -13,13 +14,6 @@ export interface ReadEntry extends TarEntry {
   /** Unless it is empty, the caller must read it to its end before it asks for the next entry. */
   readonly body: AsyncIterable<Uint8Array>;
 }
-
-const entryTypes: Readonly<Record<string, string>> = {
-  file: entryType.file,
-  link: entryType.hardLink,
-  symlink: entryType.link,
-  directory: entryType.folder,
-};
 
 /**
  * Reads `chunks` to their end, where the source may check a hash. The source must not reuse its chunks, and its
@@ -29,9 +23,13 @@ const entryTypes: Readonly<Record<string, string>> = {
 export async function* readEntries(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<ReadEntry> {
   let sourceError: unknown;
   let lastPath: string | undefined;
+  const flags = new TypeFlags();
   async function* watched() {
     try {
-      yield* chunks;
+      for await (const chunk of chunks) {
+        flags.add(chunk);
+        yield chunk;
+      }
     } catch (error) {
       throw (sourceError = error);
     }
@@ -50,21 +48,28 @@ export async function* readEntries(chunks: AsyncIterable<Uint8Array>): AsyncGene
   const entries = bytes.pipeThrough(createTarDecoder({ strict: true }));
   for await (const { header, body } of explained(entries)) {
     lastPath = header.name;
-    yield { ...entryOf(header), body: explained(body) };
+    yield { ...entryOf(header, flags.next(header.size)), body: explained(body) };
   }
 }
 
-function entryOf({ type = "file", name, size, mode = 0, mtime, linkname, pax }: TarHeader) {
-  // The body of a sparse file is not its content.
-  const isSparse = Object.keys(pax ?? {}).some((key) => key.startsWith("GNU.sparse."));
+function entryOf(header: TarHeader, flag: string): TarEntry {
+  const { name, size, mode = 0, mtime, linkname } = header;
   return {
-    type: isSparse ? "sparse" : (entryTypes[type] ?? type),
+    type: typeOf(header, flag),
     path: name,
     size,
     mode: mode & 0o777,
     age: ageOfDate(mtime),
     target: linkname ?? "",
   };
+}
+
+function typeOf({ type, pax = {} }: TarHeader, flag: string): string {
+  // The body of a sparse file is not its content.
+  if (Object.keys(pax).some((key) => key.startsWith("GNU.sparse."))) return "sparse";
+  if (flag !== entryType.file && flag !== "\0") return flag;
+  // The oldest format marks a directory only by the slash at the end of its name.
+  return type === "directory" ? entryType.folder : entryType.file;
 }
 
 function corrupt(error: unknown, lastPath: string | undefined): TarError {

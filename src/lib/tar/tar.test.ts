@@ -266,6 +266,14 @@ describe("an archive is refused", () => {
       [{ path: "p", type: entryType.pax, text: "22 GNU.sparse.major=1\n" }, { path: "s" }],
     ],
     ['"dev" is not a file', [{ path: "dev", type: "3" }]],
+    [
+      '"old-sparse" is not a file',
+      [
+        { path: long, text: "1" },
+        { path: "old-sparse", type: "S", text: "1" },
+      ],
+    ],
+    ['xxx" is not a file', [{ path: "x".repeat(150), type: "M", text: "the rest" }]],
     ['nnn" has a name of more than 255 bytes', [{ path: "n".repeat(300) }]],
     ['"a\\u0000b" has an invalid name', [{ path: "a\0b" }]],
     ['"." has an invalid name', [{ path: "." }]],
@@ -273,6 +281,17 @@ describe("an archive is refused", () => {
   ])("with: %s", async (message, entries) => {
     await expect(unpack(archiveOf(...entries))).rejects.toThrow(message);
   });
+
+  test.each([1, 511, 700, 65_536])(
+    "only for its own sparse entry, and not for one in a file's content, in chunks of %d bytes",
+    async (size) => {
+      const sparse = { path: "s", type: "S", text: "1" };
+      const inner = { path: long, text: archiveOf(sparse).toString() };
+      const archive = archiveOf(inner, { path: "old", type: "\0" }, { path: "d/" }, sparse);
+      const types = (await entriesIn(chunksOf(archive, size))).map(({ type }) => type);
+      expect(types).toEqual([entryType.file, entryType.file, entryType.folder, "S"]);
+    },
+  );
 
   const good = archiveOf({ path: "a", text: "1" }, { path: long, text: "2" });
 
