@@ -1,9 +1,11 @@
+import { hash } from "node:crypto";
 import { getHeapCodeStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { beforeAll, expect, test } from "vitest";
 import { lines, plainSpec } from "./cluster.fixture.ts";
 import { bytesOffHeap, bytesOfState, memoryUse, roomIn, shareOf } from "./footprint.ts";
 import type { SubmitRequest } from "./jobs/create.ts";
+import { rememberKey } from "./jobs/keys.ts";
 import { decide, openTurn } from "./machine.ts";
 import { featureLevels } from "./masters/feature-level.ts";
 import { packPages } from "./packing/pack.ts";
@@ -59,6 +61,23 @@ test.each<[string, (n: number) => Partial<SubmitRequest>]>([
   const measured = heapBytesOfOne(held);
   expect(estimate / measured).toBeGreaterThan(0.9);
   expect(estimate / measured).toBeLessThan(2.5);
+});
+
+test("the model covers the heap of idempotency keys that have outlived their jobs", () => {
+  // With so many keys, each map has just doubled its table.
+  const keys = 2 ** 14 + 1;
+  const held = Array.from({ length: 3 }, () => {
+    const state = createState("test");
+    for (let n = 0; n < keys; n++) {
+      const [key, fingerprint] = [hash("md5", `key ${n}`), hash("sha256", `request ${n}`)];
+      rememberKey(state, { kind: "user", key, fingerprint }, n + 1, false);
+    }
+    return state;
+  });
+  const estimate = held.map(bytesOfState)[0] ?? 0;
+  const measured = heapBytesOfOne(held);
+  expect(estimate / measured).toBeGreaterThan(1);
+  expect(estimate / measured).toBeLessThan(2);
 });
 
 test("a master of 512 MiB has room for a million due jobs of 4 kB", () => {

@@ -38,6 +38,7 @@ export interface Growth {
 const bytesPerQueue = 1_500;
 const bytesPerClass = 1_000;
 const bytesPerMapEntry = 300;
+/** It includes the entry in `userKeysByJob`. */
 const bytesPerUserKey = 250;
 const bytesPerClient = 400;
 const bytesPerClientKey = 200;
