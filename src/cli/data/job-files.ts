@@ -100,6 +100,7 @@ export class JobFiles {
         );
       }
     };
+    // p-limit's queue has no bound, whereas these loops read the next outcome only when they are free to save it.
     // Every download must have removed its temporary file before the process exits.
     const stop = (error: unknown) => failed.abort(error);
     await Promise.all(Array.from({ length: tasksAtOnce }, () => work().catch(stop)));

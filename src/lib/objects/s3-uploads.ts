@@ -95,7 +95,10 @@ export class S3Uploads {
   }
 }
 
-/** Lends buffers in the order of asking. One that is larger than the budget is lent alone. */
+/**
+ * Lends buffers in the order of the requests. One that is larger than the budget is lent alone. p-limit counts calls
+ * and not bytes, so it would let only two small objects upload at a time.
+ */
 class Memory {
   readonly #waiting: { readonly bytes: number; readonly lend: (buffer: Buffer) => void }[] = [];
   /** The collector frees large buffers late, so those of parts are used again until all uploads rest. */
