@@ -51,7 +51,7 @@ Nothing is truncated silently. A rejected request gets an [error](errors.md) tha
     "## Queues",
     `A queue has no limits until you set them with \`skein queue set\`. While \`--queued-max\` or more tasks wait, a submit or a part of its
 inputs is rejected with \`queue_full\`, and can be retried after 5 s. The last accepted request may exceed the limit. The SDK's \`map\` and
-[running tasks](apps.md#waiting-for-room) wait for room indefinitely.`,
+[running tasks](enqueuing.md#waiting-for-room) wait for room indefinitely.`,
     memoryPerTask(),
   );
 }
@@ -93,7 +93,7 @@ function memoryPerTask(): string {
   const { stateBytesPerTask: state, offsetBytesPerTask: offset, runBytesPerTask: run } = columns;
   return blocks(
     "## Memory per task",
-    `In a large backlog, a job that only waits is [on disk](deployment.md#packed-jobs) with its input, and takes [far less memory](../operations.md#size-the-masters-memory)
+    `In a large backlog, a job that only waits is [on disk](sizing.md#packed-jobs) with its input, and takes [far less memory](sizing.md#memory)
 than this section says. In any other job, a task is a row in the job's columns. In addition to its input, it takes this much memory on a master:`,
     table(
       ["task", "bytes", "contents"],
@@ -114,7 +114,7 @@ than this section says. In any other job, a task is a row in the job's columns. 
 - A result costs nothing, because it goes to the archive as soon as it is recorded.`,
     `The leader adds the index of the jobs on disk, idempotency keys, concurrency keys, tenants, timers and queues, and counts every task in memory
 as if its job had run. It compares the total with
-[the state limit](../operations.md#size-the-masters-memory) before each submit and part. The columns of a job that arrives in parts grow by
+[the state limit](sizing.md#memory) before each submit and part. The columns of a job that arrives in parts grow by
 doubling, so they may have capacity for twice its tasks. A cancelled task that still holds its worker's resources counts as finished.`,
   );
 }
