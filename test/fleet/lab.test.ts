@@ -1,4 +1,4 @@
-/** Runs the recipes of docs/machines.md as they are printed. The cases share one lab, and each builds on the ones before it. */
+/** Runs the recipes of docs/reference/deployment.md as they are printed. The cases share one lab, and each builds on the ones before it. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -7,7 +7,7 @@ import { eventually, listenOn } from "./fleet.ts";
 import { Lab, mayRunLab, nodeNames } from "./lab.ts";
 import { noWorkers } from "./network-tools.ts";
 
-const manual = readFileSync(new URL("../../docs/machines.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../docs/reference/deployment.md", import.meta.url), "utf8");
 
 function blocksIn(section: string): string[] {
   const blocks = sectionOf(manual, section).matchAll(/```sh\n(.*?)```/gs);
