@@ -1,4 +1,4 @@
-// Drives the chat page of docs/streams.md against its server, which runs in a process of its own.
+// Drives the chat page of docs/reference/streams.md against its server, which runs in a process of its own.
 
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";

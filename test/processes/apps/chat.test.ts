@@ -1,4 +1,4 @@
-// The chat of docs/streams.md, with the packed package and the AI SDK from npm. test/frameworks/chat has the scenarios.
+// The chat of docs/reference/streams.md, with the packed package and the AI SDK from npm. test/frameworks/chat has the scenarios.
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -25,8 +25,8 @@ test("the chat compiles, and works through a retry, a failure, a reload, a stop 
   await using terminal = await Terminal.open();
   skip(!(await installApp(terminal, "chat")), "needs the npm registry");
   await installSkein(terminal.project);
-  const page = await readFile(join(root, "docs/streams.md"), "utf8");
-  const recipe = programsIn(sectionOf(page, "Stream an AI SDK chat"));
+  const page = await readFile(join(root, "docs/reference/streams.md"), "utf8");
+  const recipe = programsIn(sectionOf(page, "Example: an AI SDK chat"));
   for (const [name, text] of recipe) await terminal.write(name, text);
   await terminal.ok("mv model.js model.ts");
   await terminal.write("tsconfig.json", JSON.stringify({ compilerOptions }));
