@@ -242,7 +242,9 @@ describe("a once step of a new job", () => {
     expect(cluster.used(worker)).toBe(0);
     cluster.reload();
     cluster.acknowledge({ queue: "other" });
-    expect(cluster.why(cluster.job(number))).toMatch(/"wire" may have run.*loss at batch 7/);
+    expect(cluster.why(cluster.job(number))).toMatch(
+      /"wire" may have run.*lost commits at batch 7/,
+    );
     cluster.acknowledge({ queue: "q" });
     expect(cluster.begins(cluster.job(number))).toBe(true);
   });
@@ -264,7 +266,7 @@ describe("a once step of a new job", () => {
       expect(cluster.record(gang, start)).toMatchObject({ code: "archive_gone" });
       cluster.end(gang, endReasons.noInput.code);
       cluster.end(gang, endReasons.roundOver.code, 1);
-      expect(cluster.why(gang)).toContain("loss at batch 7");
+      expect(cluster.why(gang)).toContain("lost commits at batch 7");
       cluster.wait(600_000);
     }
     cluster.acknowledge();

@@ -88,7 +88,9 @@ test("a job that a loss does not list is not retried until lost retries are rule
   expect(await retry()).toMatchObject([{ ok: false, message }]);
   await acknowledge();
   expect(await retry()).toMatchObject([{ ok: false, message }]);
-  expect((await world.post(`/v1/jobs/${id}/retry`, {})).text).toMatch(/conflict.*loss at batch 7/);
+  expect((await world.post(`/v1/jobs/${id}/retry`, {})).text).toMatch(
+    /conflict.*lost commits at batch 7/,
+  );
   await acknowledge({ retries: true });
   expect(await retry()).toMatchObject([{ ok: true }]);
 });

@@ -133,16 +133,16 @@ describe("a job's own step", () => {
     await lose();
     await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
     for (const body of [{}, { dryRun: true }, { recover: true }, { fromStart: true }])
-      expect(await retryInBulk(older, body)).toMatchObject(refusalOf("loss at batch 7"));
-    expect((await viewOf(world, older)).retryWarning).toContain("loss at batch 7");
-    expect(await tryRetry(older)).toMatchObject(riskOf("loss at batch 7"));
+      expect(await retryInBulk(older, body)).toMatchObject(refusalOf("lost commits at batch 7"));
+    expect((await viewOf(world, older)).retryWarning).toContain("lost commits at batch 7");
+    expect(await tryRetry(older)).toMatchObject(riskOf("lost commits at batch 7"));
     const next = await retry(older, { force: true });
-    expect(next).toMatchObject(warningOf("loss at batch 7"));
+    expect(next).toMatchObject(warningOf("lost commits at batch 7"));
     world.clock.pass(10);
     const later = [listed, next.id, await submit("post")];
     for (const id of later) await failed(id);
     for (const id of later) expect((await retry(id)).warnings).toBeUndefined();
-    expect(await retryInBulk(plain)).toMatchObject(refusalOf("loss at batch 7"));
+    expect(await retryInBulk(plain)).toMatchObject(refusalOf("lost commits at batch 7"));
   });
 
   test("the status does not advise retrying an undo that may have succeeded in a lost span", async () => {
@@ -152,7 +152,7 @@ describe("a job's own step", () => {
     expect(advice()).not.toContain("loss");
     await lose();
     await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
-    expect(advice()).toMatch(/loss at batch 7 .* check that first\. .*skein job retry/);
+    expect(advice()).toMatch(/lost commits at batch 7 .* check that first\. .*skein job retry/);
     expect(advice()).not.toContain("has not been reversed");
   });
 
@@ -176,7 +176,7 @@ describe("a job's own step", () => {
     await lose();
     await propose(world.master, { kind: "acknowledgeLoss", batch: 7 });
     await lose("9");
-    expect(await retryInBulk(older)).toMatchObject(refusalOf("loss at batch 7"));
+    expect(await retryInBulk(older)).toMatchObject(refusalOf("lost commits at batch 7"));
   });
 
   test("marking a parent names the children that continue, and says if a loss holds them back", async () => {
