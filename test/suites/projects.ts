@@ -112,7 +112,7 @@ const patterns = {
   /** The sweep: all other tests that start a process, and components that the gate has no room for. */
   sweep: [
     "test/{acceptance,browser,connections,faults,fleet,fuzz,operations,processes,released}/**/*.test.ts",
-    "test/{chaos/rounds,incidents/round,point-in-time/damage,values/lent-places}.test.ts",
+    "test/{chaos/rounds,incidents/round,point-in-time/damage,values/lent-permits}.test.ts",
     "src/cli/{commands/ui,compiled,invocation/database-flag,tunnel/tunnel,up,watch/watch}.test.ts",
     "src/{core/footprint,gateway/proxy,lib/port/accept-bursts,worker/worker}.test.ts",
     "src/master/{api/cluster/peer-files,feature-level,masters/keying,point-in-time/replay/what-if}.test.ts",
