@@ -33,15 +33,25 @@ test.each([
   expect(withFigures(page, { day: { ...workflows, rows } })).toContain(`| 30 ms | ${cell}`);
 });
 
-test("the README gives Skein's figure, and its ratios with their quartiles", () => {
-  expect(withSpeed(readme, { workflows })).toContain("| 1,230/s | DBOS 2.00 (0.50–3.00) |");
+test.each([
+  ["ahead with a higher rate", "/s", [10, 15, 10], "| 30/s | DBOS **2.0×** |  |  |"],
+  ["behind with a lower rate", "/s", [60, 90, 80], "| 30/s |  |  | DBOS **3.0×** |"],
+  ["ahead with a shorter time", "ms", [60, 90, 80], "| 30 ms | DBOS **3.0×** |  |  |"],
+  ["behind with a longer time", "ms", [10, 15, 10], "| 30 ms |  |  | DBOS **2.0×** |"],
+  ["tied if the quartiles are on both sides of 1", "/s", [25, 15, 10], "| 30/s |  | DBOS |  |"],
+])("in the README, Skein is %s", (_, unit, DBOS, cells) => {
+  const samples = { Skein: [20, 30, 40], DBOS };
+  const rows = workflows.rows.map(({ what }) => ({ what, unit, samples }));
+  const text = withSpeed(readme, { workflows: { ...workflows, rows } });
+  expect(text).toContain("| Skein 2.0.0 | ahead of | tied with | behind |");
+  expect(text).toContain(`sequential ${cells}\n`);
 });
 
 test("the README's table begins with the production day, and omits parts without results", () => {
   const production = resultOf("all processes", "until the job starts");
   const rows = withSpeed(readme, { workflows, production }).split("\n").slice(4, -2);
-  expect(rows.map((row) => /production day|workflows/.exec(row)?.[0])).toEqual([
-    ...Array.from({ length: 2 }, () => "production day"),
+  expect(rows.map((row) => /light load|workflows/.exec(row)?.[0])).toEqual([
+    ...Array.from({ length: 2 }, () => "light load"),
     "workflows",
     "workflows",
   ]);

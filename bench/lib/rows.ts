@@ -28,6 +28,12 @@ export function ratiosOf({ samples }: Row, column: string, by: string): number[]
   return ratios?.every(Number.isFinite) ? ratios : undefined;
 }
 
+/** Returns Skein's ratios to a column such that higher is better. Every unit other than a rate is a cost. */
+export function speedsOf(row: Row, other: string): number[] | undefined {
+  const ratios = ratiosOf(row, "Skein", other);
+  return row.unit === "/s" ? ratios : ratios?.map((ratio) => 1 / ratio);
+}
+
 /** Returns the median of the ratios, and their quartiles if there are several. */
 export function spreadOf(ratios: readonly number[], decimals = 2): string {
   const [low, high] = [0.25, 0.75].map((share) => percentile(ratios, share).toFixed(decimals));

@@ -152,6 +152,9 @@ withNpm(
     const { stdout } = await type(curl.replace("localhost:3000", `127.0.0.1:${port}`));
     const explain = async () => (await type(why.replace("JOB", JSON.parse(stdout).jobId))).stdout;
     await expect.poll(explain).toContain('suspended in step "pause"');
+    // The dashboard's timeline shows the same lines.
+    const stepLog = await type(`skein logs ${JSON.parse(stdout).jobId} --step greet`);
+    expect(stepLog.stdout).toContain("Hello, Ada");
     await endProcess(first.child, "SIGKILL");
     const second = terminal.start(start, outsideTests);
     await Promise.all([second.prints(/Listening/), second.prints(/on board/)]);
