@@ -38,7 +38,7 @@ export function readContents(): Section[] {
 export function sidebarOf(sections: readonly Section[]): DefaultTheme.SidebarItem[] {
   return sections.map(({ title, entries }, at) => ({
     text: title,
-    collapsed: at > 1,
+    collapsed: at > 2,
     items: entries.map(({ path, title }) => ({
       text: title,
       link: `/${pagePath(path).replace(/\.md$/, ".html")}`.replace(/\/index\.html$/, "/"),

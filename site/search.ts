@@ -7,13 +7,14 @@ import { pagePath } from "./documents.ts";
 
 /** By path, or else by section of the index. The other pages have the weight 1, so the guides come first. */
 const weights: Readonly<Record<string, number>> = {
-  "Jobs and workflows": 1.6,
+  Introduction: 1.6,
+  Jobs: 1.6,
+  Workflows: 1.6,
   Reference: 0.4,
   Examples: 0.4,
   Internals: 0.1,
   "CHANGELOG.md": 0.2,
   "docs/migrating.md": 0.8,
-  "docs/upgrading.md": 0.3,
 };
 const unlistedWeight = 0.1;
 /** VitePress passes this option to MiniSearch, although its types omit it. */

@@ -145,46 +145,49 @@ export const exemptions = {
 
   // The cluster
   "silent for a minute": [
-    "reliability.md",
-    "a minute and five times the usual duration, or 15 minutes without a history | The status warns",
+    "guarantees.md",
+    "A warning in the status | After five times the task's usual duration, but at least a minute, or after 15 minutes if the task has no history.",
   ],
   "nothing behind a stall": [
-    "reliability.md",
-    "An attempt that hangs with nothing behind it is only a warning.",
+    "reference/stalled-work.md",
+    "These cases cause a warning, but never the alert: - An attempt hangs, and no work waits behind it.",
   ],
   "stopped clock": [
-    "reliability.md",
+    "reference/stalled-work.md",
     "while the work is delayed, rate-limited, asleep, in a paused queue or awaiting an event, or waits only for such work.",
   ],
   "declared timeout": [
-    "reliability.md",
-    "of the task or of the running step postpones the alert until that much time has passed since the last advance.",
+    "reference/stalled-work.md",
+    "If the task or its running step has a timeout, the alert waits that long after the last progress.",
   ],
   "output of a new task": [
-    "reliability.md",
+    "reference/stalled-work.md",
     "For a task without a history, output postpones the alert by at most an hour.",
   ],
-  overtaken: ["reliability.md", "So is work that is only overtaken by higher priorities."],
-  "hang before a restart": [
-    "reliability.md",
-    "A restarted master takes the median of the last day, which a hang raises if it released most of that day's successful attempts.",
+  overtaken: [
+    "reference/stalled-work.md",
+    "Work waits only because jobs with higher priorities overtake it.",
   ],
-  "new leader": ["reliability.md", "It starts over at an election"],
+  "hang before a restart": [
+    "reference/stalled-work.md",
+    "A restarted master takes the median of the last day instead. A hang raises that median if most of that day's successful attempts were caught in it.",
+  ],
+  "new leader": ["reference/stalled-work.md", "The timer starts over at an election"],
   "last worker gone": ["runbooks.md", "Tasks are ready, but no worker accepts work."],
   "isolated leader": [
-    "reliability.md",
+    "guarantees.md",
     "A leader that is cut off from its workers keeps leading on SQLite or etcd if no standby can connect to it either.",
   ],
   "standby that can read": [
-    "reliability.md",
+    "reference/stalled-work.md",
     "A standby that can still read the journal stays ready while the leader's commits fail.",
   ],
   "damaged journal": [
-    "reliability.md",
+    "guarantees.md",
     "or the journal is damaged. | The master halts and reports why.",
   ],
   "corrupt memory": [
-    "reliability.md",
+    "guarantees.md",
     "A master whose memory is corrupt can write a wrong digest of its state, and keeps running until a digest is compared.",
   ],
   "clock set back": [
@@ -196,7 +199,7 @@ export const exemptions = {
     "If there is no second location, one copy is accepted, and `skein status` reports that.",
   ],
   "lost worker": [
-    "reliability.md",
+    "guarantees.md",
     "If a worker is wrongly declared lost, two attempts of a task can run at the same time.",
   ],
   "stop first": ["services.md", "The service is then unavailable until the new version is ready."],

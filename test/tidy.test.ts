@@ -17,6 +17,7 @@ import {
 import { checkFolderCircles } from "./tidy/folders.ts";
 import { checkLayers } from "./tidy/layers.ts";
 import { checkFeatureLevels } from "./tidy/levels.ts";
+import { checkCitedSources, checkEarlierVersions } from "./tidy/manual.ts";
 import { checkDeadFiles, checkPackages } from "./tidy/modules.ts";
 import { checkFaultTests, checkRuleTests } from "./tidy/named-tests.ts";
 import { checkPlatform } from "./tidy/platform.ts";
@@ -57,6 +58,8 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["the lock names no registry", checkLock],
   ["every document has one title", checkTitles],
   ["code blocks in the README and the manual name their language", checkCodeBlocks],
+  ["the manual cites no test or source file", checkCitedSources],
+  ["the manual names no earlier version", checkEarlierVersions],
   ["links between documents lead somewhere", checkLinks],
   ["paths that documents name exist", checkQuotedPaths],
   ["commands that documents name exist", checkCommands],

@@ -1,4 +1,4 @@
-// The one word for each state in all text for people (docs/states.md). The API's `state` keeps its released values,
+// The one word for each state in all text for people (docs/concepts.md). The API's `state` keeps its released values,
 // some of which cover several of these. A view without a `phase` gets the best word that is known.
 
 import { endReasons, endStates, jobPhases } from "../protocol/model.ts";

@@ -66,8 +66,8 @@ describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)
   });
 
   test("has a page for every document", () => {
-    // These are working notes, and two redirects for the messages of released versions.
-    const ignore = ["docs/{PLAN,limits,metrics}.md"];
+    // A plan is a working note.
+    const ignore = ["docs/PLAN.md"];
     const documents = globSync(["*.md", "docs/**/*.md"], { cwd: checkout, exclude: ignore });
     expect(documents.filter((path) => !pages.has(htmlOf(path)))).toEqual([]);
   });
@@ -113,12 +113,12 @@ describe.skipIf(!findChromium())("the site (needs Chromium and the npm registry)
   });
 
   test.for([
-    ["retry", "job-options"],
-    ["cron", "schedules"],
+    ["retry", "retries"],
+    ["cron", "schedules-and-hooks"],
     ["idempotency", "steps"],
     ["DATABASE_URL", "production"],
     ["ctx.step", "steps"],
-    ["why is my job not running", "states"],
+    ["why is my job not running", "concepts"],
   ] as const)("finds %s in the guide %s, ahead of the internals", async ([query, guide]) => {
     await page.goto(home, { waitUntil: "networkidle" });
     await page.getByRole("button", { name: "Search" }).click();

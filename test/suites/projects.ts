@@ -77,7 +77,7 @@ const patterns = {
     "test/{deploy,chaos/whims,incidents/score,point-in-time/look-back,reference/reference}.test.ts",
   ],
 
-  /** The gate: real clusters, including those that docs/reliability.md names. */
+  /** The gate: real clusters, including those that docs/internals/guarantee-tests.md names. */
   clusters: [
     "test/package.test.ts",
     "test/acceptance/find-and-mend.test.ts",

@@ -3,7 +3,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { namedTestsIn, problemWith } from "../tidy/named-tests.ts";
+import {
+  guaranteesPage,
+  guaranteeTestsPage,
+  namedTestsIn,
+  problemWith,
+} from "../tidy/named-tests.ts";
 import { sourceOf } from "../tidy/source.ts";
 import { coreSeconds, gateCap, inProcessSeconds, readCosts } from "./costs.ts";
 import { filesOf, gate, globsOf, root, startsProcesses, sweep } from "./projects.ts";
@@ -52,11 +57,22 @@ test("the GitHub workflow runs the gate and every shard per change, and the rele
   expect(workflow).toContain(`github.event_name == 'schedule' && '["release","search"]'`);
 });
 
-describe("docs/reliability.md names a test in the gate for", () => {
-  // These are the rows of all tables, without the headers and their rules.
-  const rows = read("docs/reliability.md").match(/^\| (?!---).*$(?!\n\| ---)/gm) ?? [];
+describe("the guarantees", () => {
+  /** Returns the rows of all tables by their first cells, without the headers and the targets of links. */
+  function rowsOf(page: string): [subject: string, row: string][] {
+    const text = read(page).replaceAll(/\[([^\]]*)\]\([^)]*\)/g, "$1");
+    const rows = text.match(/^\| (?!---).*$(?!\n\| ---)/gm) ?? [];
+    return rows.map((row) => [row.split("|")[1]?.trim() ?? "", row]);
+  }
+  const tested = rowsOf(guaranteeTestsPage);
 
-  test.each(rows.map((row) => [row.split("|")[1]?.trim(), row]))("%s", (_, row = "") => {
+  test("in the manual are those whose tests are listed", () => {
+    const subjects = rowsOf(guaranteesPage).map(([subject]) => subject);
+    expect(subjects).not.toEqual([]);
+    expect(tested.map(([subject]) => subject)).toEqual(subjects);
+  });
+
+  test.each(tested)("have a test in the gate: %s", (_, row) => {
     const named = namedTestsIn(row);
     expect(named, 'Name a test as `FILE` "part of its title"').not.toEqual([]);
     for (const one of named) {

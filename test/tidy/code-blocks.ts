@@ -1,14 +1,14 @@
 // Checks that every code block in the README and the manual is fenced and names its language.
 
 import { proseOf } from "./documents.ts";
+import { isManual } from "./manual.ts";
 import { lineAt, type Rule } from "./source.ts";
 
-const manual = /^(README|docs\/(?!internals\/).*)\.md$/;
 const fenced = /^( *)(```|~~~)(.*)[^]*?^\1\2 *$/gm;
 
 export const checkCodeBlocks: Rule = (sources) =>
   sources
-    .filter(({ path }) => manual.test(path))
+    .filter(({ path }) => isManual(path))
     .flatMap(({ path, text }) =>
       [...unnamedFences(text), ...indentedBlocks(text)].map((line) => ({
         path,

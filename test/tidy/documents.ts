@@ -61,7 +61,7 @@ function anchorOf(match: RegExpMatchArray): string {
     .replaceAll(" ", "-");
 }
 
-function pathsAndFolders(sources: readonly Source[]): ReadonlySet<string> {
+export function pathsAndFolders(sources: readonly Source[]): ReadonlySet<string> {
   const known = new Set(["LICENSE", "."]);
   for (const { path } of sources) {
     const parts = path.split("/");

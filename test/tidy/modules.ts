@@ -4,6 +4,7 @@ import { importsOf, referencesOf } from "./imports.ts";
 import { isCode, servesTests, textAt, type Finding, type Rule, type Source } from "./source.ts";
 
 interface Manifest {
+  readonly version?: string;
   readonly bin?: Readonly<Record<string, string>>;
   readonly exports?: Readonly<Record<string, unknown>>;
   readonly scripts?: Readonly<Record<string, string>>;

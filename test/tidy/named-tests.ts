@@ -15,7 +15,10 @@ const testFile =
 /** A rule is an item of a list, with its indented lines. */
 const ruleItem = /^- \*\*([A-Z]+\d+)\*\*.*(?:\n .*)*/gm;
 
-const faultsPage = "docs/reliability.md";
+export const guaranteesPage = "docs/guarantees.md";
+/** The manual cites no tests, so this page repeats the title of each of its guarantees and known faults. */
+export const guaranteeTestsPage = "docs/internals/guarantee-tests.md";
+
 const faultsSection = /^## Known faults\n(?:(?!## ).*\n?)*/m;
 const faultItem = /^- .*(?:\n .*)*/gm;
 
@@ -39,25 +42,55 @@ export const checkRuleTests: Rule = (sources) => {
 };
 
 export const checkFaultTests: Rule = (sources) => {
-  const page = textAt(sources, faultsPage);
-  const section = faultsSection.exec(page);
-  if (!section) throw new Error(`${faultsPage} has no section "Known faults"`);
   const byPath = new Map(sources.map((source) => [source.path, source]));
-  return [...section[0].matchAll(faultItem)].flatMap(({ 0: item, index }) => {
-    const tests = namedTestsIn(item);
-    const problems =
-      tests.length === 0
-        ? ["names no test"]
-        : tests.flatMap((test) => problemWithFailing(test, byPath.get(test.file)) ?? []);
-    return problems.map((problem): Finding => ({
-      path: faultsPage,
-      line: lineAt(page, section.index + index),
-      rule: "known fault's test",
-      what: `The entry ${problem}.`,
-      remedy: 'name the `test.fails` that shows the fault, as `FILE` "part of its title".',
-    }));
-  });
+  const known = faultsIn(sources, guaranteesPage);
+  const tested = faultsIn(sources, guaranteeTestsPage);
+  const missingFrom = (others: readonly Fault[], page: string) => (fault: Fault) =>
+    fault.title !== undefined && others.some(({ title }) => title === fault.title)
+      ? []
+      : faultFinding(fault, `has no entry with the same bold title in ${page}`);
+  return [
+    ...known.flatMap(missingFrom(tested, guaranteeTestsPage)),
+    ...tested.flatMap(missingFrom(known, guaranteesPage)),
+    ...tested.flatMap((fault) => {
+      const tests = namedTestsIn(fault.text);
+      const problems =
+        tests.length === 0
+          ? ["names no test"]
+          : tests.flatMap((test) => problemWithFailing(test, byPath.get(test.file)) ?? []);
+      return problems.map((problem) => faultFinding(fault, problem));
+    }),
+  ];
 };
+
+interface Fault {
+  readonly path: string;
+  readonly line: number;
+  readonly title: string | undefined;
+  readonly text: string;
+}
+
+function faultsIn(sources: readonly Source[], path: string): readonly Fault[] {
+  const page = textAt(sources, path);
+  const section = faultsSection.exec(page);
+  if (!section) throw new Error(`${path} has no section "Known faults"`);
+  return [...section[0].matchAll(faultItem)].map(({ 0: text, index }) => ({
+    path,
+    line: lineAt(page, section.index + index),
+    title: /^- \*\*(.+?)\*\*/.exec(text)?.[1],
+    text,
+  }));
+}
+
+function faultFinding({ path, line }: Fault, problem: string): Finding {
+  return {
+    path,
+    line,
+    rule: "known fault's test",
+    what: `The fault ${problem}.`,
+    remedy: `list it in both pages, and name its \`test.fails\` in ${guaranteeTestsPage}, as \`FILE\` "part of its title".`,
+  };
+}
 
 function problemWithFailing(test: NamedTest, source: Source | undefined): string | undefined {
   const problem = problemWith(test, source);

@@ -19,6 +19,7 @@ import { checkFolderCircles } from "./folders.ts";
 import { importsOf } from "./imports.ts";
 import { checkLayers } from "./layers.ts";
 import { checkFeatureLevels } from "./levels.ts";
+import { checkCitedSources, checkEarlierVersions } from "./manual.ts";
 import { checkDeadFiles, checkPackages } from "./modules.ts";
 import { checkFaultTests, checkRuleTests } from "./named-tests.ts";
 import { checkParsedSentences } from "./sentences.ts";
@@ -318,25 +319,76 @@ describe("citations", () => {
       'docs/internals/rules.md:8 K6 names "afterAll", which occurs 0 times in src/a.test.ts.',
     ]);
   });
-  it("a known fault must name a test that is marked as failing", () => {
+  it("a known fault must have an internal entry that names a test that is marked as failing", () => {
     const files = {
-      "docs/reliability.md": [
+      "docs/guarantees.md": [
         "- Not a fault.",
         "## Known faults",
-        '- Good.\n  `src/a.test.ts` "is refunded"',
+        "- **Good.** It is\n  described.",
         "### A group",
-        "- Only words.",
-        '- `src/a.test.ts` "is refunded", "is reported"',
-        '- `src/a.test.ts` "is gone"',
+        "- No title.",
+        "- **Untested.**",
+        "- **Only words.**",
+        "- **Passes.**",
+        "- **Gone.**",
         "## Another section",
         "- Not a fault either.",
       ].join("\n"),
+      "docs/internals/guarantee-tests.md": [
+        "## Known faults",
+        '- **Good.**\n  `src/a.test.ts` "is refunded"',
+        '- **Hidden.** `src/a.test.ts` "is refunded"',
+        "- **Only words.**",
+        '- **Passes.** `src/a.test.ts` "is refunded", "is reported"',
+        '- **Gone.** `src/a.test.ts` "is gone"',
+      ].join("\n"),
       "src/a.test.ts": 'test.fails("it is refunded", f); test("it is reported", f);',
     };
+    const [known, tested] = Object.keys(files);
     expect(found(checkFaultTests, files)).toEqual([
-      "docs/reliability.md:6 The entry names no test.",
-      'docs/reliability.md:7 The entry names "is reported", which is not marked as failing.',
-      'docs/reliability.md:8 The entry names "is gone", which occurs 0 times in src/a.test.ts.',
+      `${known}:6 The fault has no entry with the same bold title in ${tested}.`,
+      `${known}:7 The fault has no entry with the same bold title in ${tested}.`,
+      `${tested}:4 The fault has no entry with the same bold title in ${known}.`,
+      `${tested}:5 The fault names no test.`,
+      `${tested}:6 The fault names "is reported", which is not marked as failing.`,
+      `${tested}:7 The fault names "is gone", which occurs 0 times in src/a.test.ts.`,
+    ]);
+  });
+  it("the manual may cite no test or source file", () => {
+    const cites = "See `test/a.test.ts`,\n[the code](../src/core/a.ts) and src/core.";
+    const files = {
+      "docs/a.md": cites,
+      "docs/internals/a.md": cites,
+      "docs/b.md":
+        "<!-- from src/core -->\n`src/own.ts`, [a page](../src/README.md)\n```sh\nls src/core\n```",
+      "src/README.md": "",
+      "src/core/a.ts": "",
+      "test/a.test.ts": "",
+    };
+    expect(found(checkCitedSources, files)).toEqual([
+      "docs/a.md:1 test/a.test.ts is of no use to a reader of the manual.",
+      "docs/a.md:2 src/core/a.ts is of no use to a reader of the manual.",
+      "docs/a.md:2 src/core is of no use to a reader of the manual.",
+    ]);
+  });
+  it("the manual may name no earlier version, except the previous release on a few pages", () => {
+    const both = "Since 0.2.0,\nand 0.1.0.";
+    const files = {
+      "package.json": '{ "version": "0.3.0" }',
+      "CHANGELOG.md": "## 0.3.0 – not released\n## 0.2.0 – a day\n## 0.1.0 – a day",
+      "README.md":
+        "0.3.0, 10.0.1.0, 0.1.0.7\n<!-- speed:begin -->\n0.1.0\n<!-- speed:end -->\n0.2.0",
+      "docs/a.md": both,
+      "docs/internals/a.md": both,
+      "docs/reference/cli.md": `<!-- Do not edit. --> ${both}`,
+      "docs/stability.md": both,
+    };
+    expect(found(checkEarlierVersions, files)).toEqual([
+      "README.md:5 0.2.0 is an earlier version.",
+      "docs/a.md:1 0.2.0 is an earlier version.",
+      "docs/a.md:2 0.1.0 is an earlier version.",
+      "docs/reference/cli.md:2 0.1.0 is an earlier version.",
+      "docs/stability.md:2 0.1.0 is an earlier version.",
     ]);
   });
   it("a cited document must be in the repository", () => {

@@ -4,7 +4,7 @@
 import { createReadStream } from "node:fs";
 import { Readable } from "node:stream";
 
-/** "plain" and "tagged" values arrive unchanged, "lossy" ones as docs/values.md says, and "unusable" ones not at all. */
+/** "plain" and "tagged" values arrive unchanged, "lossy" ones as docs/reference/values.md says, and "unusable" ones not at all. */
 export type Fate = "plain" | "tagged" | "lossy" | "unusable";
 
 interface Leaf {

@@ -1,4 +1,4 @@
-// The features that need POSIX. docs/platforms.md lists them for users.
+// The features that need POSIX. docs/reference/platforms.md lists them for users.
 
 import { isWindows } from "../platform.ts";
 

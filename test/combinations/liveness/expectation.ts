@@ -1,4 +1,4 @@
-// A model of "Stalled work" in docs/reliability.md. It derives what the status must say from the plan and from what the
+// A model of the rules in docs/reference/stalled-work.md. It derives what the status must say from the plan and from what the
 // handlers have done, and shares neither code nor constants with the rule.
 
 import { exempt } from "../../exemptions.ts";

@@ -13,7 +13,7 @@ const tools = await Terminal.open();
 afterAll(() => tools[Symbol.asyncDispose]());
 const isInstalled = await installApp(tools, "installers");
 const [, pnpmAdd] =
-  /`pnpm (add [^`]+) path\//.exec(readFileSync(join(root, "docs/platforms.md"), "utf8")) ?? [];
+  /`pnpm (add [^`]+) path\//.exec(readFileSync(join(root, "docs/install.md"), "utf8")) ?? [];
 
 describe.skipIf(!isInstalled)("the first job (needs the npm registry)", () => {
   let tarball: string;
