@@ -24,8 +24,7 @@ const anyError = `export const AnyError = {
 
 /** A test's fake timers replace the globals, and may replace these exports. The worker reads them once, on loading. */
 const timerExports = {
-  "node:timers":
-    "clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout",
+  "node:timers": "clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout",
   "node:timers/promises": "setImmediate, setTimeout",
   "node:process": "nextTick",
 };
@@ -37,25 +36,14 @@ export const queueMicrotask = (act) => void Promise.resolve().then(act);`;
 export async function bundleCommonjs() {
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder);
-  const resolve = ({ path }) => ({
-    path: fileURLToPath(import.meta.resolve(path)),
-    sideEffects: false,
-  });
-  const bundlingEsm = {
-    name: "esm-only",
-    setup: (build) => build.onResolve({ filter: esmOnly }, resolve),
-  };
+  const resolve = ({ path }) => ({ path: fileURLToPath(import.meta.resolve(path)), sideEffects: false });
+  const bundlingEsm = { name: "esm-only", setup: (build) => build.onResolve({ filter: esmOnly }, resolve) };
   const external = { packages: "external", plugins: [bundlingEsm] };
   await Promise.all([
-    bundleEntry("producer", "producer", {
-      ...external,
-      entryPoints: [join(root, "dist/producer/node.js")],
-    }),
+    bundleEntry("producer", "producer", { ...external, entryPoints: [join(root, "dist/producer/node.js")] }),
     bundleEntry("sdk", "sdk", {
       ...external,
-      replaced: {
-        "sdk/bundling/load-tasks.js": throughNode("sdk/bundling/load-tasks.js", "loadTasks"),
-      },
+      replaced: { "sdk/bundling/load-tasks.js": throughNode("sdk/bundling/load-tasks.js", "loadTasks") },
     }),
     bundleEntry("testing", "testing", {
       ...external,
@@ -68,11 +56,7 @@ export async function bundleCommonjs() {
   ]);
 }
 
-async function bundleEntry(
-  name,
-  source,
-  { replaced = {}, globals = "", plugins = [], edit = (text) => text, ...options },
-) {
+async function bundleEntry(name, source, { replaced = {}, globals = "", plugins = [], edit = (text) => text, ...options }) {
   // The module's own declarations are reused, so that a task has one type in both forms.
   const types = `// @ts-ignore With "module": "node16", CommonJS may not import an ES module, even for its types.
 export * from "../${source}/index.js";\n`;
@@ -109,9 +93,7 @@ async function bundleWorker() {
     // An application's bundler moves the file, and follows only a plain `require`. Any other use of the
     // module's URL must be in code that the worker leaves out, which test/package.test.ts checks.
     edit: (text) =>
-      text
-        .replace("const require = createRequire(import.meta.url);", "")
-        .replaceAll("import.meta.url", "__filename"),
+      text.replace("const require = createRequire(import.meta.url);", "").replaceAll("import.meta.url", "__filename"),
     replaced: {
       ...replaced,
       "worker/hosted/thread-code.js": threadCode,
@@ -124,14 +106,8 @@ async function bundleWorker() {
   const names = Object.keys(await import("../dist/worker/hosted/index.js"));
   // Node scans the CommonJS file that a module imports for its names. For the bundle, that would cost 7 MiB and 0.1 s.
   const copies = names.map((name) => `exports.${name} = worker.${name};\n`).join("");
-  await writeFile(
-    join(folder, "worker-names.cjs"),
-    `const worker = require("./worker.cjs");\n${copies}`,
-  );
-  await writeFile(
-    join(folder, "worker.mjs"),
-    `export { ${names.join(", ")} } from "./worker-names.cjs";\n`,
-  );
+  await writeFile(join(folder, "worker-names.cjs"), `const worker = require("./worker.cjs");\n${copies}`);
+  await writeFile(join(folder, "worker.mjs"), `export { ${names.join(", ")} } from "./worker-names.cjs";\n`);
 }
 
 /** In the ES module that an application's bundler makes of the file, there is no `require` for Node's own modules. */
@@ -139,10 +115,7 @@ async function avoidRequire(file) {
   // To limit the length of a line, esbuild may break it inside a string.
   const replace = (call, name) =>
     name.replace("\\\n", "").startsWith("node:") ? `process.getBuiltinModule("${name}")` : call;
-  await writeFile(
-    file,
-    (await readFile(file, "utf8")).replace(/\brequire\(\s*"([^"]+)"\)/g, replace),
-  );
+  await writeFile(file, (await readFile(file, "utf8")).replace(/\brequire\(\s*"([^"]+)"\)/g, replace));
 }
 
 /** src/master/api/bundled-fastify.ts loads this. A master uses neither Fastify's logger, its schemas nor `inject`. */
@@ -150,12 +123,7 @@ function bundleFastify() {
   return bundle(join(folder, "fastify.cjs"), {
     entryPoints: ["fastify"],
     ...compact,
-    external: [
-      "light-my-request",
-      "pino",
-      "@fastify/ajv-compiler",
-      "@fastify/fast-json-stringify-compiler",
-    ],
+    external: ["light-my-request", "pino", "@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler"],
   });
 }
 

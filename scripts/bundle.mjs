@@ -30,7 +30,13 @@ const children = [
   "worker/slots/slot-thread",
 ];
 /** Native and network packages stay unbundled, so users can update them. Each must load with `require`. */
-const installed = ["esbuild", "@opentelemetry/*", "pg", "undici", "ws"];
+const installed = [
+  "esbuild",
+  "@opentelemetry/*",
+  "pg",
+  "undici",
+  "ws",
+];
 
 const cli = join(root, "dist/cli");
 const folder = join(cli, "bundles");
@@ -55,19 +61,10 @@ await writeFile(join(root, "dist/esbuild-inputs.json"), JSON.stringify([...inclu
 /** A command is short unless it can load code of a master or a worker. Returns the names for each bundle. */
 async function shortCommands() {
   const program = "dist/cli/program.js";
-  const how = {
-    absWorkingDir: root,
-    bundle: true,
-    format: "esm",
-    platform: "node",
-    external: installed,
-  };
-  const { inputs } = (await build({ ...how, entryPoints: [program], metafile: true, write: false }))
-    .metafile;
+  const how = { absWorkingDir: root, bundle: true, format: "esm", platform: "node", external: installed };
+  const { inputs } = (await build({ ...how, entryPoints: [program], metafile: true, write: false })).metafile;
   const importsOf = (file) =>
-    inputs[file].imports
-      .filter(({ path, external }) => !external && !forDatabase.test(path))
-      .map(({ path }) => path);
+    inputs[file].imports.filter(({ path, external }) => !external && !forDatabase.test(path)).map(({ path }) => path);
   const withImports = (roots) => {
     const files = new Set(roots);
     // The loop also visits the files that it adds.
@@ -85,8 +82,7 @@ async function shortCommands() {
   const groups = [];
   for (const { names, files } of short) {
     const group = groups.find((one) => bytesOf(one.files.union(files)) <= one.bytesMax);
-    if (group)
-      Object.assign(group, { names: [...group.names, ...names], files: group.files.union(files) });
+    if (group) Object.assign(group, { names: [...group.names, ...names], files: group.files.union(files) });
     else groups.push({ names, files, bytesMax: Math.max(sharedBytesMax, 1.25 * bytesOf(files)) });
   }
   return groups.map(({ names }) => names);
@@ -99,10 +95,7 @@ async function bundleCommands(names) {
   const isDaemon = daemons.includes(names);
   const file = join(folder, command ? `skein-${command}.cjs` : "skein.cjs");
   for (const other of others) {
-    await writeFile(
-      join(folder, `skein-${other}.cjs`),
-      `module.exports = require("./${basename(file)}");\n`,
-    );
+    await writeFile(join(folder, `skein-${other}.cjs`), `module.exports = require("./${basename(file)}");\n`);
   }
   await bundle(file, {
     stdin: { contents, resolveDir: cli },
@@ -139,10 +132,7 @@ function bundleFrames() {
     edit: (text) =>
       text
         // A link negotiates no compression, so the classes need only the name of that extension.
-        .replace(
-          /\brequire\(['"]\.\/permessage-deflate['"]\)/,
-          '{ extensionName: "permessage-deflate" }',
-        )
+        .replace(/\brequire\(['"]\.\/permessage-deflate['"]\)/, '{ extensionName: "permessage-deflate" }')
         .replace(/\brequire\(['"](\w+)['"]\)/g, (call, name) =>
           isBuiltin(name) ? `process.getBuiltinModule("node:${name}")` : call,
         ),
@@ -152,12 +142,7 @@ function bundleFrames() {
 /** Node loads this for `skein/producer`. An application's bundler takes the modules, through the condition "module". */
 function bundleProducer() {
   const entryPoints = [join(root, "dist/producer/node.js")];
-  return bundle(join(root, "dist/producer/node.mjs"), {
-    entryPoints,
-    format: "esm",
-    banner: {},
-    ...compact,
-  });
+  return bundle(join(root, "dist/producer/node.mjs"), { entryPoints, format: "esm", banner: {}, ...compact });
 }
 
 /** Leaves out the other commands of the command tree. The overview has no command, and needs no client. */
@@ -168,10 +153,8 @@ function onlyCommands(names) {
     build.onResolve({ filter: /^\.\/commands\// }, resolve);
     // No command calls these methods of the SDK, and parsing them would slow every start.
     build.onResolve({ filter: /^\.\/services\/(calling|serve)\.js$/ }, () => ({ external: true }));
-    if (!names.includes("master"))
-      build.onResolve({ filter: forDatabase }, () => ({ external: true }));
-    if (names.length === 0)
-      build.onResolve({ filter: /\/connection\.js$/ }, () => ({ external: true }));
+    if (!names.includes("master")) build.onResolve({ filter: forDatabase }, () => ({ external: true }));
+    if (names.length === 0) build.onResolve({ filter: /\/connection\.js$/ }, () => ({ external: true }));
   };
   return { name: "only-commands", setup };
 }

@@ -8,8 +8,7 @@ const dist = join(root, "dist");
 
 for (const path of await readdir(dist, { recursive: true }).catch(() => [])) {
   const name = path.replaceAll(sep, "/");
-  const [, module] =
-    /^(?!dashboard\/|commonjs\/|cli\/bundles\/)(.+?)(?:\.d\.ts|\.[cm]?js)$/.exec(name) ?? [];
+  const [, module] = /^(?!dashboard\/|commonjs\/|cli\/bundles\/)(.+?)(?:\.d\.ts|\.[cm]?js)$/.exec(name) ?? [];
   if (module === undefined) continue;
   if (!existsSync(join(root, "src", `${module}.ts`))) await rm(join(dist, path), { force: true });
 }

@@ -4,16 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 
 /** SPDX identifiers of licenses that require at most a copy of their text and notices. */
-const permissive = [
-  "0BSD",
-  "Apache-2.0",
-  "BlueOak-1.0.0",
-  "BSD-2-Clause",
-  "BSD-3-Clause",
-  "ISC",
-  "MIT",
-  "Unlicense",
-];
+const permissive = ["0BSD", "Apache-2.0", "BlueOak-1.0.0", "BSD-2-Clause", "BSD-3-Clause", "ISC", "MIT", "Unlicense"];
 
 const root = join(import.meta.dirname, "..");
 const read = (...path) => readFileSync(resolve(root, ...path), "utf8").replaceAll("\r\n", "\n");
@@ -21,9 +12,7 @@ const read = (...path) => readFileSync(resolve(root, ...path), "utf8").replaceAl
 const inNode = packageFoldersIn("dist/esbuild-inputs.json");
 const inDashboard = packageFoldersIn("dist/vite-inputs.json");
 const packages = [...new Set([...inNode, ...inDashboard])].map(describePackage);
-packages.sort(
-  (a, b) => a.name.localeCompare(b.name, "en") || a.version.localeCompare(b.version, "en"),
-);
+packages.sort((a, b) => a.name.localeCompare(b.name, "en") || a.version.localeCompare(b.version, "en"));
 
 const page = `# Third-party notices
 
@@ -55,29 +44,15 @@ function describePackage(folder) {
         "Remove the package, or review its license and add that to scripts/list-licenses.mjs.",
     );
   }
-  const places = [
-    inNode.includes(folder) && "Node code",
-    inDashboard.includes(folder) && "dashboard",
-  ];
-  return {
-    name,
-    version,
-    license,
-    place: places.filter(Boolean).join(", "),
-    notice: noticeOf(folder, manifest),
-  };
+  const places = [inNode.includes(folder) && "Node code", inDashboard.includes(folder) && "dashboard"];
+  return { name, version, license, place: places.filter(Boolean).join(", "), notice: noticeOf(folder, manifest) };
 }
 
 function noticeOf(folder, { name, license, author }) {
   const files = readdirSync(folder).filter((file) => /^(licen[cs]e|copying|notice)/i.test(file));
-  const texts = files.toSorted().map((file) =>
-    read(folder, file)
-      .replace(/^\s*\n/, "")
-      .trimEnd(),
-  );
+  const texts = files.toSorted().map((file) => read(folder, file).replace(/^\s*\n/, "").trimEnd());
   if (texts.length > 0) return texts.map((text) => `~~~text\n${text}\n~~~`).join("\n\n");
-  if (license !== "MIT" || !author)
-    throw new Error(`${name} is bundled, but has no license file to include.`);
+  if (license !== "MIT" || !author) throw new Error(`${name} is bundled, but has no license file to include.`);
   const holder = author.name ?? author.replace(/ [<(].*/, "");
   return `Copyright (c) ${holder}. The package has no license file. It declares the MIT license, whose terms are reproduced on this page.`;
 }

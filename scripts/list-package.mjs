@@ -24,22 +24,15 @@ const needed = neededOf(packages);
 const dependencies = exactVersionsOf(needed);
 const { name, version, optionalDependencies, bin, engines } = manifest;
 const unused = unusedModules();
-const code = find(["dist/**/*.{js,cjs,mjs,d.cts}", "dist/dashboard/**"]).filter(
-  (path) => !unused.includes(path),
-);
+const code = find(["dist/**/*.{js,cjs,mjs,d.cts}", "dist/dashboard/**"]).filter((path) => !unused.includes(path));
 const types = publicTypes();
 const contents = {
   manifest: { ...manifest, dependencies },
   shrinkwrap: {
     ...lock,
-    packages: {
-      "": { name, version, dependencies, optionalDependencies, bin, engines },
-      ...Object.fromEntries(needed),
-    },
+    packages: { "": { name, version, dependencies, optionalDependencies, bin, engines }, ...Object.fromEntries(needed) },
   },
-  files: Object.fromEntries(
-    [...code, ...types, ...otherFiles()].toSorted((a, b) => (a < b ? -1 : 1)).map(withHash),
-  ),
+  files: Object.fromEntries([...code, ...types, ...otherFiles()].toSorted((a, b) => (a < b ? -1 : 1)).map(withHash)),
 };
 writeFileSync(join(root, "dist/package-contents.json"), JSON.stringify(contents));
 writeFileSync(join(root, "dist/.npmignore"), ignoreRules().join("\n"));
@@ -57,9 +50,7 @@ function neededOf(locked) {
  */
 function exactVersionsOf(entries) {
   const pairs = entries.map(([path, entry]) => [path.slice("node_modules/".length), entry]);
-  const named = pairs.filter(
-    ([name, { optional }]) => !optional && !name.includes("node_modules/"),
-  );
+  const named = pairs.filter(([name, { optional }]) => !optional && !name.includes("node_modules/"));
   return Object.fromEntries(named.map(([name, { version }]) => [name, version]));
 }
 
@@ -100,15 +91,7 @@ function otherFiles() {
 
 /** npm tests every file against every rule, so the code is named by its kind. */
 function ignoreRules() {
-  const kept = [
-    "*/",
-    "*.js",
-    "*.cjs",
-    "*.mjs",
-    "*.d.cts",
-    "/dashboard/**",
-    "/package-contents.json",
-  ];
+  const kept = ["*/", "*.js", "*.cjs", "*.mjs", "*.d.cts", "/dashboard/**", "/package-contents.json"];
   const inDist = (path) => path.slice("dist".length);
   return ["*", ...[...kept, ...types.map(inDist)].map((rule) => `!${rule}`), ...unused.map(inDist)];
 }

@@ -12,11 +12,7 @@ const isBuilt = has("dist/cli/main.js") && has("dist/dashboard/index.html");
 if (!isBuilt || process.env.npm_command === "ci") {
   if (has("node_modules/typescript") && has("node_modules/vite")) {
     // On Windows, npm is a batch file, which only a shell can run.
-    const { status, error } = spawnSync("npm run build", {
-      cwd: root,
-      stdio: "inherit",
-      shell: true,
-    });
+    const { status, error } = spawnSync("npm run build", { cwd: root, stdio: "inherit", shell: true });
     if (error) throw error;
     process.exitCode = status ?? 1;
   } else if (!isBuilt) {

@@ -17,7 +17,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} masters are down, so the cluster can survive fewer failures."
+          summary: '{{ $value }} masters are down, so the cluster can survive fewer failures.'
           runbook_url: docs/runbooks.md#skeinmasteraway
       - alert: SkeinOldestPending
         expr: max by (queue) (skein_oldest_pending_seconds{job="skein"}) > 600
@@ -25,7 +25,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A job in queue {{ $labels.queue }} has had ready tasks for {{ $value | humanizeDuration }}."
+          summary: 'A job in queue {{ $labels.queue }} has had ready tasks for {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks.md#skeinoldestpending
       - alert: SkeinWorkStalled
         expr: max by (queue) (skein_queue_stalled{job="skein"}) > 0
@@ -33,7 +33,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Work in queue {{ $labels.queue }} is waiting for something that makes no progress."
+          summary: 'Work in queue {{ $labels.queue }} is waiting for something that makes no progress.'
           runbook_url: docs/runbooks.md#skeinworkstalled
       - alert: SkeinArchiveTrouble
         expr: skein_archive_ok{job="skein"} == 0 or skein_archive_lag_batches{job="skein"} > 10000
@@ -41,7 +41,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The archive of {{ $labels.instance }} cannot be written or is falling behind."
+          summary: 'The archive of {{ $labels.instance }} cannot be written or is falling behind.'
           runbook_url: docs/runbooks.md#skeinarchivetrouble
       - alert: SkeinSnapshotFailing
         expr: skein_snapshots_ok{job="skein"} == 0
@@ -49,7 +49,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The snapshots of {{ $labels.instance }} are failing."
+          summary: 'The snapshots of {{ $labels.instance }} are failing.'
           runbook_url: docs/runbooks.md#skeinsnapshotfailing
       - alert: SkeinCodeChanged
         expr: skein_code_ok{job="skein"} == 0
@@ -57,7 +57,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The code of {{ $labels.instance }} was deleted or changed."
+          summary: 'The code of {{ $labels.instance }} was deleted or changed.'
           runbook_url: docs/runbooks.md#skeincodechanged
       - alert: SkeinDiskFull
         expr: skein_journal_used_ratio{job="skein"} > 0.7
@@ -65,7 +65,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The journal or disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full. Submits are rejected at 80%."
+          summary: 'The journal or disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full. Submits are rejected at 80%.'
           runbook_url: docs/runbooks.md#skeindiskfull
       - alert: SkeinJournalEngine
         expr: max by (instance, kind) (skein_journal_warnings{job="skein"}) > 0
@@ -73,7 +73,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The journal of {{ $labels.instance }} is working, but its engine reports a problem: {{ $labels.kind }}."
+          summary: 'The journal of {{ $labels.instance }} is working, but its engine reports a problem: {{ $labels.kind }}.'
           runbook_url: docs/runbooks.md#skeinjournalengine
       - alert: SkeinJournalSlow
         expr: >-
@@ -83,7 +83,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The p99 append latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}."
+          summary: 'The p99 append latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}.'
           runbook_url: docs/runbooks.md#skeinjournalslow
       - alert: SkeinEventLoopLag
         expr: >-
@@ -93,7 +93,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}."
+          summary: 'The event loop of {{ $labels.instance }} lags by {{ $value | humanizeDuration }}.'
           runbook_url: docs/runbooks.md#skeineventlooplag
       - alert: SkeinStandbyBehind
         expr: skein_applied_lag_seconds{job="skein"} > 5
@@ -101,7 +101,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The state of {{ $labels.instance }} may be {{ $value | humanizeDuration }} old."
+          summary: 'The state of {{ $labels.instance }} may be {{ $value | humanizeDuration }} old.'
           runbook_url: docs/runbooks.md#skeinstandbybehind
       - alert: SkeinWorkersFlapping
         expr: max(changes(skein_workers{job="skein", state="lost"}[15m])) > 4
@@ -109,7 +109,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Workers were lost or came back {{ $value }} times in 15 minutes."
+          summary: 'Workers were lost or came back {{ $value }} times in 15 minutes.'
           runbook_url: docs/runbooks.md#skeinworkersflapping
       - alert: SkeinRetryStorm
         expr: >-
@@ -119,7 +119,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value | humanize }} attempts per second are being retried."
+          summary: '{{ $value | humanize }} attempts per second are being retried.'
           runbook_url: docs/runbooks.md#skeinretrystorm
       - alert: SkeinAuthFailures
         expr: sum by (reason) (rate(skein_auth_failures_total{job="skein"}[5m])) > 1
@@ -127,7 +127,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value | humanize }} requests per second are being rejected: {{ $labels.reason }}."
+          summary: '{{ $value | humanize }} requests per second are being rejected: {{ $labels.reason }}.'
           runbook_url: docs/runbooks.md#skeinauthfailures
       - alert: SkeinClockSkew
         expr: max(skein_clock_skew_seconds{job="skein"}) > 1
@@ -135,7 +135,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The clocks of the masters are {{ $value | humanizeDuration }} apart."
+          summary: 'The clocks of the masters are {{ $value | humanizeDuration }} apart.'
           runbook_url: docs/runbooks.md#skeinclockskew
       - alert: SkeinServiceShort
         expr: >-
@@ -145,7 +145,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Service {{ $labels.service }} has only {{ $value }} ready replicas, fewer than desired."
+          summary: 'Service {{ $labels.service }} has only {{ $value }} ready replicas, fewer than desired.'
           runbook_url: docs/runbooks.md#skeinserviceshort
       - alert: SkeinCallsFailing
         expr: >-
@@ -155,7 +155,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value | humanizePercentage }} of calls to {{ $labels.service }} are failing."
+          summary: '{{ $value | humanizePercentage }} of calls to {{ $labels.service }} are failing.'
           runbook_url: docs/runbooks.md#skeincallsfailing
       - alert: SkeinNoGateway
         expr: max(skein_gateways{job="skein"}) == 0 and count(skein_replicas_wanted{job="skein"}) > 0
@@ -171,7 +171,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} blobs that are in use have no readable copy."
+          summary: '{{ $value }} blobs that are in use have no readable copy.'
           runbook_url: docs/runbooks.md#skeindataunreadable
       - alert: SkeinScheduleStopped
         expr: max by (state) (skein_schedules{job="skein", state=~"refused|stalled|restored"}) > 0
@@ -179,7 +179,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} schedules have stopped running ({{ $labels.state }})."
+          summary: '{{ $value }} schedules have stopped running ({{ $labels.state }}).'
           runbook_url: docs/runbooks.md#skeinschedulestopped
       - alert: SkeinTaskFailing
         expr: max by (task) (skein_app_task_failing{job="skein"}) > 0
@@ -187,7 +187,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Most of the recent jobs of task {{ $labels.task }} have failed."
+          summary: 'Most of the recent jobs of task {{ $labels.task }} have failed.'
           runbook_url: docs/runbooks.md#skeintaskfailing
       - alert: SkeinTaskDown
         expr: max by (task) (skein_task_down{job="skein"}) > 0
@@ -195,7 +195,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Work is waiting for task {{ $labels.task }}, which has no worker or only failures."
+          summary: 'Work is waiting for task {{ $labels.task }}, which has no worker or only failures.'
           runbook_url: docs/runbooks.md#skeintaskdown
       - alert: SkeinJobsParked
         expr: max by (task) (skein_task_parked{job="skein"}) > 0
@@ -203,7 +203,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Jobs of task {{ $labels.task }} are parked, and no live version accepts them."
+          summary: 'Jobs of task {{ $labels.task }} are parked, and no live version accepts them.'
           runbook_url: docs/runbooks.md#skeinjobsparked
       - alert: SkeinUndoFailing
         expr: max by (task) (skein_undo_failing{job="skein"}) > 0
@@ -211,7 +211,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "An undo of task {{ $labels.task }} has been failing for 15 minutes."
+          summary: 'An undo of task {{ $labels.task }} has been failing for 15 minutes.'
           runbook_url: docs/runbooks.md#skeinundofailing
       - alert: SkeinUndoFailed
         expr: max(skein_failed_undos{job="skein"}) > 0
@@ -219,7 +219,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} undos have failed, so their work has not been reversed."
+          summary: '{{ $value }} undos have failed, so their work has not been reversed.'
           runbook_url: docs/runbooks.md#skeinundofailed
       - alert: SkeinTokenEnding
         expr: max by (owner) (skein_token_left_seconds{job="skein"}) < 604800
@@ -227,5 +227,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The last token of {{ $labels.owner }} expires in {{ $value | humanizeDuration }}, and a schedule or service needs it."
+          summary: 'The last token of {{ $labels.owner }} expires in {{ $value | humanizeDuration }}, and a schedule or service needs it.'
           runbook_url: docs/runbooks.md#skeintokenending
