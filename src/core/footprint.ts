@@ -134,7 +134,7 @@ export function bytesOfObjects({ bytes, packing, footprint, erasures }: State): 
 }
 
 /** The estimate without the jobs that are packed. It differs between masters. */
-function bytesUnpacked(state: State): number {
+export function bytesUnpacked(state: State): number {
   let timers = state.timers.heap.length + state.wallTimers.heap.length;
   for (const { heap } of state.overdueDelays.values()) timers += heap.length;
   const timerObjects = state.timers.objects + state.wallTimers.objects + state.overdue.length;

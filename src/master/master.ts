@@ -16,7 +16,7 @@ import { databaseOf } from "../journal/postgres/database.ts";
 import { delay } from "../lib/abort.ts";
 import { processMemory } from "../lib/capacity.ts";
 import { systemClock } from "../lib/clock.ts";
-import { roomIn } from "../core/footprint.ts";
+import { bytesUnpacked, roomIn } from "../core/footprint.ts";
 import { checkLevelCap, levelsWith, lowestLevelCap } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
@@ -159,7 +159,13 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const shutOut = hasTls ? [] : master.loop.peek(workersNeedingTls);
   const closed = stopped.reason;
   const unfinished = () => master.loop.peek(unfinishedIn);
-  const use = { unfinished, unusedMs, hasHostedWorkers: () => hasHostedWorkers(master) };
+  const stateBytes = () => master.loop.peek(bytesUnpacked);
+  const use = {
+    unfinished,
+    unusedMs,
+    stateBytes,
+    hasHostedWorkers: () => hasHostedWorkers(master),
+  };
   return { url, address, shutOut, token, closed, ...use, stop, [Symbol.asyncDispose]: stop };
 }
 

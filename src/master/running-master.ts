@@ -16,6 +16,8 @@ export interface RunningMaster extends AsyncDisposable {
   /** How long no client or worker has been connected. */
   unusedMs(): number;
   hasHostedWorkers(): boolean;
+  /** The estimated memory of the state, without its packed jobs. */
+  stateBytes(): number;
   stop(): Promise<void>;
 }
 
