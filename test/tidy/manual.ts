@@ -37,10 +37,11 @@ export const checkEarlierVersions: Rule = (sources) => {
   const { version } = manifestOf(sources);
   const headings = textAt(sources, "CHANGELOG.md").match(/(?<=^## )\d+\.\d+\.\d+/gm) ?? [];
   const earlier = headings.filter((one) => one !== version);
+  const beforePrevious = earlier.slice(1);
   return sources
     .filter(({ path }) => isManual(path))
     .flatMap((page) => {
-      const banned = earlier.slice(mayNamePrevious(page) ? 1 : 0).map(RegExp.escape);
+      const banned = (mayNamePrevious(page) ? beforePrevious : earlier).map(RegExp.escape);
       if (banned.length === 0) return [];
       const pattern = new RegExp(`(?<![\\d.])(${banned.join("|")})(?!\\.?\\d)`, "g");
       return textFindings([{ ...page, text: blank(page.text, measured) }], pattern, (found) => ({
@@ -51,7 +52,10 @@ export const checkEarlierVersions: Rule = (sources) => {
     });
 };
 
-/** A generated page quotes the program, whose flags for a rollback must name the release. */
+/**
+ * Two appendices compare this version with the previous release. A generated page quotes the program, whose flags
+ * for a rollback must name that release.
+ */
 function mayNamePrevious({ path, text }: Source): boolean {
   return /^docs\/(stability|performance)\.md$/.test(path) || text.includes("<!-- Do not edit.");
 }
