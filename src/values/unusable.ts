@@ -1,5 +1,5 @@
-// What takes the place of a value that cannot be stored although its work has finished. The work counts as a
-// success, and only code that reads the value gets an error (Y1).
+// Placeholders for a value that cannot be stored although the work that produced it has finished. The work counts
+// as a success, and only code that reads the value gets an error (Y1).
 //
 // Such a result is recorded as `unusable "the reason"`. That is deliberately not JSON. Outcomes reach clients as
 // the slot wrote them, and a client that predates this format would take any JSON for the real result.

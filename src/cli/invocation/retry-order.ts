@@ -1,13 +1,14 @@
-// Orders the ids of a command that retries each by its id. If it retried a job and also its ancestor, which creates that
-// job again, the work would run twice (Q26). Lists put the newest job first, which would reverse an ordered key (I14).
+// Filters and sorts the ids for a command that retries jobs one by one. It drops a job whose ancestor is also retried,
+// because the ancestor creates that job again, and the work would run twice (Q26). It puts the oldest job first, because
+// ids copied from a list are newest first, which would reverse the jobs of an ordered key (I14).
 
 import type { Client } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { JobView } from "../../protocol/views.ts";
 
 /**
- * Returns the ids oldest first, without those that have any run of an ancestor among the others. An id that names no job
- * stays, for its retry to report.
+ * Returns the ids oldest first. A job is dropped if the ids include one of its ancestors, or another run of an ancestor. An
+ * unknown id is kept, so that its retry reports the error.
  */
 export async function inRetryOrder(
   client: Pick<Client, "job">,

@@ -34,7 +34,10 @@ export class ChangedFiles {
     this.#isIgnored = ({ dev, ino }) => own.some((one) => one.dev === dev && one.ino === ino);
   }
 
-  /** Call this for each earlier job. Until it ends, any of its tasks may write a shared file, also one that fails. */
+  /**
+   * Call this for each earlier job, with the time by which its processes had ended, or null if it is unfinished. Until
+   * then, any of its tasks may write a shared file, even a task that fails.
+   */
   addJob(quietAt: number | null): void {
     this.#lastEnd = Math.max(this.#lastEnd, quietAt ?? Infinity);
   }
@@ -48,7 +51,7 @@ export class ChangedFiles {
     }
   }
 
-  /** For a result from 0.11.0, whose files only times can judge. */
+  /** Adds a result from 0.11.0. It has no record of its files, so only their timestamps can show a change. */
   addUnrecorded(input: string, [start, end]: readonly [number, number]): void {
     for (const one of this.#pathsOf(input, this.#context.env)) {
       const known = this.#timed.get(one.path);
@@ -95,8 +98,8 @@ export class ChangedFiles {
 }
 
 /**
- * Whether several tasks write the file, as they do a log. One that changed during only some of its tasks, and that the
- * command neither created nor redirects to, was probably edited while the map ran.
+ * Whether the map's own tasks write the file, as with a shared log. A file was probably edited by someone else if it changed
+ * during only some of the tasks that name it, and the command neither created it nor redirects to it.
  */
 function isWrittenByMap(records: readonly NamedFile[]): boolean {
   if (records.length === 1 && !records[0]?.isShared) return false;

@@ -1,4 +1,4 @@
-// Tells a person who waits for a job that the job now waits for them.
+// Notifies a user who is waiting for a job when it has held or parked tasks, which need manual action.
 
 import type { Client, JobView, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
@@ -54,13 +54,13 @@ async function firstBelow(client: Client, job: JobView, term: string, signal: Ab
   return (await client.jobs(query, { signal })).items[0];
 }
 
-/** Returns a function to call with each result of `findStuckJob`. It speaks once until that job is tried again. */
+/** Returns a function to call with each result of `findStuckJob`. It prints one notice per job, until that job is tried again. */
 export function attentionNotice(cli: Cli): (job: JobView | undefined) => void {
-  let told: string | undefined;
+  let lastKey: string | undefined;
   return (job) => {
-    const news = job && [job.id, ...(job.parked?.versions ?? [])].join();
-    if (job && news !== told) sayStuck(job, cli);
-    told = news;
+    const key = job && [job.id, ...(job.parked?.versions ?? [])].join();
+    if (job && key !== lastKey) sayStuck(job, cli);
+    lastKey = key;
   };
 }
 

@@ -6,7 +6,7 @@ import { ago, shortId } from "../../text/format.ts";
 import type { PageField } from "./render.ts";
 import type { Suggestion } from "./wrap.ts";
 
-/** A job keeps only its latest cause, so the field names its task unless that is the one that is `shown`. */
+/** A job stores only its latest cause. The field says which task had it, unless that is the task being displayed (`shown`). */
 export function parkedFields(
   parked: ParkedView | undefined,
   { shown, now }: { readonly shown: number | undefined; readonly now: number },

@@ -1,4 +1,5 @@
-// Decides what an attempt asks about limits (S19). Each ask can be repeated, because a step runs once per attempt at most.
+// Decides an attempt's requests to take, change, release or pause a limit (S19). Each request is safe to repeat, because a
+// step runs at most once per attempt.
 
 import { limits } from "../../protocol/limits.ts";
 import type { LimitAsk, PausedLimit } from "../../protocol/model/call-limits.ts";
@@ -62,8 +63,8 @@ function takeForStep(
 }
 
 /**
- * An attempt takes the limits of its task's newest version. If that has moved one from a step to the task, an older worker's
- * step must not be refused for it, so the attempt gives it back.
+ * An attempt starts with the limits that the newest version of its task declares. If that version has moved a limit from a
+ * step to the task, an older worker still requests it for the step. The attempt releases it, so that the step is not refused.
  */
 function releaseUndeclared(
   turn: Turn,
@@ -71,15 +72,15 @@ function releaseUndeclared(
   ofStep: readonly Charge[],
 ): void {
   const held = turn.state.ledger.holds.get(taskKey(job.number, task))?.get("")?.charges;
-  const own =
+  const workersDefinition =
     held &&
     job.spec.code.kind === "app" &&
     versionOf(turn.state, worker)?.byName.get(job.spec.task);
-  if (!own) return;
+  if (!workersDefinition) return;
   const kept = held.filter(
     ({ limit }) =>
       !ofStep.some((one) => one.limit === limit) ||
-      own.uses?.some((use) => use.limit.name === limit),
+      workersDefinition.uses?.some((use) => use.limit.name === limit),
   );
   if (kept.length === held.length) return;
   const holder = { v: 1, job: job.number, task, name: "" } as const;
@@ -100,8 +101,8 @@ export function pauseLimit(turn: Turn, job: Job, paused: PausedLimit, ms: number
 }
 
 /** Reads the `pause` of a reported error. A task can write its own report, so nothing in it is trusted. */
-export function pausedLimitIn(said: unknown): PausedLimit | undefined {
-  const { limit, per, key = "" }: Record<string, unknown> = Object(said);
+export function pausedLimitIn(reported: unknown): PausedLimit | undefined {
+  const { limit, per, key = "" }: Record<string, unknown> = Object(reported);
   if (typeof limit !== "string" || typeof key !== "string") return undefined;
   if (limit.length + key.length > 4 * limits.callerIdCharsMax) return undefined;
   return { limit, key, ...(per === "tenant" && { per }) };

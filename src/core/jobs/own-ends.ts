@@ -1,4 +1,4 @@
-// Tells the tasks that finished by themselves from those that were cut short, which does not count as progress (X29).
+// Distinguishes tasks that finished by themselves from tasks that were cut short. Only the former count as progress (X29).
 
 import { endReason, endReasons } from "../../protocol/model.ts";
 import { countEnds, storedBit } from "../../protocol/outcome-block.ts";

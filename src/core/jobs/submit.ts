@@ -73,9 +73,9 @@ function refuseParent(state: State, parent: Parent): Refusal {
 
 /** A submit of a running task. */
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
-  const isCommand = mayStandAlone(turn.state, job, request);
+  const mayRunAlone = mayStandAlone(turn.state, job, request);
   if (parent.outlive) {
-    return parent.waits && !isCommand
+    return parent.waits && !mayRunAlone
       ? unrelatedWait("a job with `detached`")
       : submitJob(turn, { ...request, sender: senderOf(job, parent) });
   }
@@ -91,8 +91,8 @@ function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent
     ? submitAgain(turn, request, { ...match, job, parent: named })
     : addChild(turn, request, job, named);
   // Without a key, each attempt would leave another job.
-  const isAlone = !answer.ok && !answer.lookUp && isCommand && request.key?.kind === "user";
-  return isAlone ? submitJob(turn, request) : answer;
+  const runsAlone = !answer.ok && !answer.lookUp && mayRunAlone && request.key?.kind === "user";
+  return runsAlone ? submitJob(turn, request) : answer;
 }
 
 /** A command may wait for a job that is not its child (F7), unless an ordered key could make that wait deadlock. */
@@ -107,7 +107,7 @@ interface Claim extends Match {
   readonly parent: Parent;
 }
 
-/** A submit that has had a child before gets that child, a finished run of it, or a new run (F2). */
+/** Handles a submit that repeats an earlier one. It returns the existing child, a finished run of it, or a new run (F2). */
 function submitAgain(turn: Turn, request: SubmitRequest, claim: Claim): Submitted {
   const { job, parent, record, child } = claim;
   const first = present(record.first ?? child?.id, "the first run of a child");
@@ -247,7 +247,7 @@ function withCurrentKey(state: State, spec: JobSpec, { parts }: SubmitRequest): 
   return withFormerKey(state, withDeclaredKey(state, spec, parts));
 }
 
-/** The job is skipped for the unfinished ones with its name, or replaces or follows them. */
+/** If unfinished jobs have the same unique name, the new job is skipped, replaces them, or waits for them. */
 function submitUnique(turn: Turn, request: SubmitRequest, inheritsTenant: boolean): Submitted {
   const { spec, key, id } = request;
   const earlier = namesakesOf(turn.state, spec);
@@ -278,6 +278,7 @@ function submitUnique(turn: Turn, request: SubmitRequest, inheritsTenant: boolea
 }
 
 /**
+ * Returns the earlier jobs that the new job waits for instead of replacing them.
  * Several jobs may have begun, if their scopes differ. An overdue job behind a running one can still be replaced, because
  * its replacement starts just as soon.
  */
@@ -287,7 +288,7 @@ function toFollow(turn: Turn, earlier: readonly Job[]): Job[] {
   return oldest && begun.length === 0 && isOverdue(turn, oldest) ? [oldest] : begun;
 }
 
-/** The task token of a job outside any app may not cancel the jobs of other submitters, nor by replacing them (U6). */
+/** The task token of a job outside any app may not cancel the jobs of other submitters, not even by replacing them (U6). */
 function checkMayReplace(
   state: State,
   { spec, parent, actor }: SubmitRequest & { readonly actor?: Actor | undefined },

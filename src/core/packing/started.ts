@@ -11,7 +11,7 @@ export function hasStarted(job: ScannedJob): boolean {
   return phaseOf(job) !== "suspended" && job.startedWall !== 0;
 }
 
-/** Call this with 1 when a job becomes a row, and with -1 when it ceases to be one. */
+/** Call this with 1 when a job is packed into a row, and with -1 when that row is removed. */
 export function countStarted({ packing: { started } }: State, job: ScannedJob, sign: 1 | -1): void {
   const phase = phaseOf(job);
   if (!phase || !hasStarted(job)) return;

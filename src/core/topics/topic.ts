@@ -15,7 +15,7 @@ export interface Subscription {
   app: string;
   /** From the last definition that had this topic (C18). */
   isShared?: true | undefined;
-  /** The batch with which it began. */
+  /** The index of the journal batch that created the subscription. */
   readonly sinceIndex: number;
   readonly sinceWall: number;
 }
@@ -27,7 +27,7 @@ export interface TopicChanged {
   readonly topic: string;
   readonly subscribed: readonly string[];
   readonly unsubscribed: readonly string[];
-  /** Former subscribers that no longer count. */
+  /** The tasks to remove from `Topic.former`. */
   readonly forgotten: readonly string[];
 }
 

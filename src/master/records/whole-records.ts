@@ -6,7 +6,10 @@ import type { JobRow } from "../storage/archive/archive.ts";
 import { rangesText } from "../storage/store-error.ts";
 import type { Master } from "../wiring/parts.ts";
 
-/** The records after `after`, of which the state knows those up to `count`. @throws SkeinError `archive_gone` */
+/**
+ * Returns the records after number `after`. `count` is the task's number of records according to the state.
+ * @throws SkeinError `archive_gone` if any of them is missing
+ */
 export async function wholeRecords(
   { archive }: Master,
   { job, task }: { readonly job: number; readonly task: number },
@@ -27,7 +30,10 @@ export async function wholeRecords(
   return rows.map(({ n: _n, wall: _wall, ...record }) => record);
 }
 
-/** The count of an ended task's records is gone, so only its attempts show that the last ones may be missing. */
+/**
+ * Whether the archive may be missing the last records of an ended task. The state no longer has their count, so the only
+ * evidence is a missing outcome or attempt.
+ */
 export async function mayLackLast(
   { archive }: Master,
   job: number,
@@ -38,7 +44,10 @@ export async function mayLackLast(
   return !outcome || attempts.length < outcome.attempt - 1;
 }
 
-/** An event comes without an attempt, so nothing shows that it is missing if it was the task's last record. */
+/**
+ * Whether the job may have existed during batches that the archive is missing. `mayLackLast` cannot detect a lost event
+ * that was the task's last record, because an event is recorded without an attempt.
+ */
 export async function mayHaveLivedInGap({ archive }: Master, job: JobRow): Promise<boolean> {
   const gap = archive.lacks.findLast(({ first }) => first <= (job.endedIndex ?? Infinity));
   if (!gap) return false;

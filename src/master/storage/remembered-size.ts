@@ -1,5 +1,5 @@
-// The files `history-size` and `archive-size` in a master's folder: the bytes that the option last gave. Both stores
-// are pruned soon after a start, so without these files one start with a forgotten option would delete most of them.
+// Saves the last values of --history and --archive in the files `history-size` and `archive-size` of a master's folder.
+// Both stores are pruned soon after a start, so one start without the option would otherwise delete most of their data.
 // The file `database-size` does the same for the logs and the history in PostgreSQL.
 
 import { existsSync, readFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
 
-const least = {
+const bytesMin = {
   history: pastLimits.historyBytesMin,
   archive: pastLimits.archiveBytesMin,
   database: limits.databaseBytesMin,
@@ -19,7 +19,7 @@ const least = {
 /** Returns the size that is given, or else the one that was given last, if any. */
 export function rememberedSize(
   dir: string,
-  store: keyof typeof least,
+  store: keyof typeof bytesMin,
   given: number | undefined,
   log: Log,
 ): number | undefined {
@@ -36,7 +36,7 @@ export function rememberedSize(
     }
     return given;
   }
-  if (known === undefined || known >= least[store]) return known;
+  if (known === undefined || known >= bytesMin[store]) return known;
   // A guess could delete what somebody wanted to keep.
   throw new SkeinError(
     "data_unusable",

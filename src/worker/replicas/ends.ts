@@ -1,5 +1,5 @@
 // Says why a replica has ended, or why it is not ready. `start_failed` quotes the last line of an error's
-// `tail`, or else its message, so an error has a tail only if the program's last words are the reason.
+// `tail`, or else its message, so an error has a tail only if the program's last output explains the failure.
 
 import { endReasons, type TaskError } from "../../protocol/model.ts";
 import { exitCause } from "../slots/parent/exit-cause.ts";

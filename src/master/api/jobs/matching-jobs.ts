@@ -24,13 +24,13 @@ export type Match = Pick<
   readonly stage: JobPhase | JobState | undefined;
   /** It is a child, an undo or a retry. The manual retry of a child belongs to its original's parent. */
   readonly mayHaveParent?: boolean;
-  /** These, and the one above, are set only if it has ended. */
+  /** `mayHaveParent` and all fields from here on are set only if the job has ended. */
   readonly concurrencyKey?: string | undefined;
   readonly tenant?: string | undefined;
   /** It has failed, and was then cancelled. */
   readonly isCancelledLate?: boolean | undefined;
   readonly isOrdered?: boolean | undefined;
-  /** It had no retry when it was found, which the row of a named job shows. */
+  /** Its archive row shows that it had no retry when it was found. If this is false, it may still have none. */
   readonly isUnretried?: boolean;
   /** Its size, if it was found in the archive. */
   readonly bytes?: number | undefined;
@@ -109,9 +109,9 @@ export function matchOf(head: CurrentHead): Match {
   if (state === null) return { id, number, task, tasks, by, callerId, stage: phase };
   const mayHaveParent = Boolean(head.childOf ?? head.undoOf ?? head.retryOf);
   const { concurrencyKey, isOrdered, tenant, isCancelledLate, bytes } = head;
-  // Only the archive, which alone knows the size, marks a replaced job.
-  const isMarked = bytes !== undefined && head.code === "app" && tasks === 1;
-  const isUnretried = isMarked && !retriedBy && !head.replacedBy;
+  // Only the archive sets `replacedBy`, and only a head from the archive has `bytes`.
+  const wouldShowRetry = bytes !== undefined && head.code === "app" && tasks === 1;
+  const isUnretried = wouldShowRetry && !retriedBy && !head.replacedBy;
   // oxfmt-ignore
   return {
     id, number, task, tasks, by, callerId, retriedBy, stage: state,

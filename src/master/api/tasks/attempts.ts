@@ -114,8 +114,8 @@ async function livePage(master: Master, of: Of, listing: Listing): Promise<LiveP
       const ended = memberAttempt(state, job, task);
       const owner = { id: job.id, definition: job.spec.task };
       const view = ended ? endedView(owner, ended) : liveView(master, state, job, task);
-      const { state: is, worker, reason } = view;
-      if (!holds(terms, (field) => ({ state: is, worker, reason })[field])) continue;
+      const { state: attemptState, worker, reason } = view;
+      if (!holds(terms, (field) => ({ state: attemptState, worker, reason })[field])) continue;
       if (items.length === limit) return { items, more: next(last) };
       items.push(view);
       last = `live.${job.number}.${task}`;

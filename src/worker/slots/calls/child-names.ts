@@ -1,7 +1,7 @@
 // Names the children that a task submits outside its steps, for the history of a workflow (F16).
 //
 // The leader finds a child by its task, its inputs and some of its options. A replay that changes any of these would
-// create a second child. It then makes a call with another name instead, which parks its job.
+// create a second child. The name is a hash of the same fields, so such a replay diverges, and its job is parked instead.
 
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { encodeValue } from "../../../values/encode.ts";
@@ -23,7 +23,7 @@ export interface ChildCall {
 export class ChildNames {
   readonly #ranks = new Ranks();
 
-  /** The submit must wait for the returned promise. It refuses an invalid task itself. */
+  /** The submit must wait for the returned promise. Returns undefined for an invalid task, which the submit rejects. */
   declare(call: ChildCall, effects: EffectPorts): Promise<EffectVerdict> | undefined {
     const { name }: { name?: unknown } = Object(call.task);
     if (!isStepName(name)) return undefined;
@@ -42,7 +42,7 @@ export async function submitAs<Result>(
   submit: (isClaimOnly: boolean) => Result,
 ): Promise<Awaited<Result>> {
   if (!verdict) return await submit(false);
-  // The declaration stands for the result.
+  // The value that the task's `changes` declare replaces the child's result.
   if ("skipped" in verdict) return verdict.skipped as Awaited<Result>;
   try {
     return await submit(true);

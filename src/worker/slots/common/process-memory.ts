@@ -18,7 +18,7 @@ export interface Resident {
 
 /** PF_FORKNOEXEC. Only such a process can share anonymous pages with another. */
 const forkedFlag = 0x40;
-/** A sum that counts at most this share twice is not worth a walk of the page tables. */
+/** If at most this fraction of a sum may be counted twice, the page tables are not walked to correct it. */
 const errorShareMax = 0.01;
 /** After a measurement, wait this many times its duration, because a walk of 10 GiB can take 100 ms. */
 export const restFactor = 4;
@@ -33,8 +33,9 @@ export async function memoryOf(pids: readonly number[]): Promise<number> {
     sharedMost = Math.max(sharedMost, sharedBytes);
     if (pids.length > 1 && Number(statFields(pid)?.[6]) & forkedFlag) forked += bytes;
   }
-  if (forked + shared - sharedMost <= sum * errorShareMax) return sum;
-  // When a process exits during a walk, the shares of those after it grow, and the total is too high.
+  const countedTwiceMax = forked + shared - sharedMost;
+  if (countedTwiceMax <= sum * errorShareMax) return sum;
+  // When a process exits during a walk, the shares of those after it grow, and the total is too high. So measure twice.
   return Math.min(sum, await proportionalSum(pids), await proportionalSum(pids));
 }
 
