@@ -72,6 +72,7 @@ export class WorkChecker {
 
   /** Only a task that wakes may overfill its worker. */
   after(entry: Entry): void {
+    this.#rates.after();
     if (entry.kind !== "assigned") return;
     const { world } = this.#work;
     const worker = this.#shadow.workers.get(entry.worker);

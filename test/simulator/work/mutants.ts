@@ -46,6 +46,13 @@ export const workMutants: readonly Mutant[] = [
     3_000_055,
   ),
   one(
+    "a change of a rate forgets the starts before it",
+    "src/core/rates/pace.ts",
+    "  move(pace, owed);",
+    "  pace.freeAt = unused;",
+    3_000_009,
+  ),
+  one(
     "a gang is charged when a neighbour of its lost member fails",
     "src/core/gangs/verdict.ts",
     "failures.some(isBlameless)",

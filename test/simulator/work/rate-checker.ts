@@ -4,10 +4,15 @@ import type { Assigned, Entry } from "../../../src/core/entry.ts";
 import type { JobSpec, Rate } from "../../../src/protocol/model.ts";
 import type { SimWork } from "../world.ts";
 
-/** The times of the starts since a rate was set or changed. */
+/** How long after its moment a start may come (S7). */
+const graceMs = 100;
+
+/** The times of the starts that count against a rate. */
 interface Starts {
   readonly rate: Rate;
   readonly times: number[];
+  /** The key was forgotten after the last start, so another rate inherits nothing. */
+  isForgotten?: boolean;
 }
 
 export class RateChecker {
@@ -15,6 +20,8 @@ export class RateChecker {
   readonly #starts = new Map<string, Starts>();
   /** By task and key, the rate of the newest job that has one. */
   readonly #ofTasks = new Map<string, Rate>();
+  /** The keys that have ever had a rate. */
+  readonly #keys = new Set<string>();
 
   constructor(work: SimWork) {
     this.#work = work;
@@ -24,16 +31,26 @@ export class RateChecker {
     if (entry.kind === "queueSet") this.#set(`queue ${entry.name}`, entry.settings.rate);
     else if (entry.kind === "jobCreated") this.#created(entry.spec);
     else if (entry.kind === "assigned") {
-      const key = this.#work.world.checker.shadow.jobs.get(entry.job)?.spec.concurrency?.key;
-      if (key !== undefined) this.#setSlowest(key);
       for (const name of this.ratesOf(entry.job)) this.#count(name, entry);
+    } else if (entry.kind === "keysForgotten") {
+      for (const key of entry.rateKeys ?? []) {
+        const starts = this.#starts.get(`key ${key}`);
+        if (starts) starts.isForgotten = true;
+      }
     }
+  }
+
+  /** Any entry may end a job and so change a rate, which may change back before the next start. */
+  after(): void {
+    if (this.#work.world.checker.shadow.featureLevel < 12) return;
+    for (const key of this.#keys) if (this.#isNamed(key)) this.#setSlowest(key);
   }
 
   #created({ task, concurrency }: JobSpec): void {
     if (!concurrency) return;
     const { key, rate } = concurrency;
     const name = `${task} ${key}`;
+    if (rate) this.#keys.add(key);
     if (rate) this.#ofTasks.set(name, rate);
     else if (!this.#tasksWith(key).includes(task)) this.#ofTasks.delete(name);
     if (rate && this.#work.world.checker.shadow.featureLevel < 12) this.#set(`key ${key}`, rate);
@@ -41,7 +58,6 @@ export class RateChecker {
 
   /** From feature level 12 on, a key has the lowest rate among its tasks (S17). */
   #setSlowest(key: string): void {
-    if (this.#work.world.checker.shadow.featureLevel < 12) return;
     const rates = this.#tasksWith(key).flatMap((task) => this.#ofTasks.get(`${task} ${key}`) ?? []);
     const [slowest] = rates.toSorted((a, b) => a.count / a.perMs - b.count / b.perMs);
     if (slowest) this.#set(`key ${key}`, slowest);
@@ -53,31 +69,37 @@ export class RateChecker {
       .map(({ spec }) => spec.task);
   }
 
-  /** The queue and the key of a job, if they have a rate now. */
-  ratesOf(number: number): string[] {
-    const { jobs } = this.#work.world.checker.shadow;
-    const spec = jobs.get(number)?.spec;
-    const key = spec?.concurrency?.key;
-    const isNamed = [...jobs.values()].some(
+  /** Whether an unfinished job names a rate for the key. */
+  #isNamed(key: string | undefined): boolean {
+    return [...this.#work.world.checker.shadow.jobs.values()].some(
       ({ ended, spec: { concurrency } }) =>
         ended === "" && concurrency?.rate && concurrency.key === key,
     );
-    const names = [`queue ${spec?.queue}`, ...(isNamed ? [`key ${key}`] : [])];
+  }
+
+  /** The queue and the key of a job, if they have a rate now. */
+  ratesOf(number: number): string[] {
+    const spec = this.#work.world.checker.shadow.jobs.get(number)?.spec;
+    const key = spec?.concurrency?.key;
+    const names = [`queue ${spec?.queue}`, ...(this.#isNamed(key) ? [`key ${key}`] : [])];
     return names.filter((name) => this.#starts.has(name));
   }
 
   #set(name: string, rate: Rate | undefined): void {
-    const old = this.#starts.get(name)?.rate;
+    const old = this.#starts.get(name);
     if (!rate) this.#starts.delete(name);
-    else if (old?.count !== rate.count || old.perMs !== rate.perMs) {
-      this.#starts.set(name, { rate, times: [] });
+    else if (old?.rate.count !== rate.count || old.rate.perMs !== rate.perMs) {
+      const { time } = this.#work.world.checker.shadow;
+      this.#starts.set(name, { rate, times: old ? inherited(old, time) : [] });
     }
   }
 
   #count(name: string, { job, first, count }: Assigned): void {
     const { world, counts } = this.#work;
     const { time, jobs } = world.checker.shadow;
-    const { rate, times } = this.#starts.get(name) ?? world.fail(`${name} has no rate`);
+    const counted = this.#starts.get(name) ?? world.fail(`${name} has no rate`);
+    const { rate, times } = counted;
+    counted.isForgotten = false;
     for (let task = first; task < first + count; task++) {
       const isPaidLater = jobs.get(job)?.spec.gang === true && times.at(-1) === time;
       times.push(time);
@@ -86,9 +108,20 @@ export class RateChecker {
       if (isPaidLater) continue;
       for (const [i, since] of times.entries()) {
         const [starts, spanMs] = [times.length - i, time - since];
-        if (starts <= Math.ceil(((spanMs + 100) * rate.count) / rate.perMs)) continue;
+        if (starts <= Math.ceil(((spanMs + graceMs) * rate.count) / rate.perMs)) continue;
         world.fail(`S7: ${name} starts ${starts} in ${spanMs} ms at ${JSON.stringify(rate)}`);
       }
     }
   }
+}
+
+/** The starts that count against a rate that replaces this one at `time`: the last, or all that a gang still owes. */
+function inherited({ rate, times, isForgotten }: Starts, time: number): number[] {
+  const last = times.at(-1);
+  if (last === undefined || isForgotten) return [];
+  const intervalMs = rate.perMs / rate.count;
+  const paidAt = Math.max(...times.map((at, i) => at - graceMs + (times.length - i) * intervalMs));
+  if (paidAt <= time) return [last];
+  const owed = Math.ceil((paidAt - time) / intervalMs);
+  return Array.from({ length: owed }, () => Math.max(last, time - intervalMs));
 }
