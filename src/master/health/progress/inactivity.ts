@@ -52,7 +52,7 @@ export interface Attempt {
   readonly job: Job;
   readonly task: number;
   readonly worker: Worker;
-  /** It was sent ahead, and waits on its worker for the concurrency slot of an attempt that has started. */
+  /** It was sent ahead, and waits on its worker for the permit of an attempt that has started. */
   readonly isQueued: boolean;
   /** Undefined if no poll has seen it yet. */
   readonly inactivity: Readonly<Inactivity> | undefined;
@@ -132,7 +132,7 @@ export class InactivityTracker {
       }
     }
     if (!found.some(({ isQueued }) => isQueued)) return found;
-    // If nothing has started in its concurrency slots, an attempt has nothing to wait for.
+    // If nothing has started with its permits, an attempt has nothing to wait for.
     const awake = found.filter(({ job, task, isQueued }) => !isQueued && !isAsleep(job, task));
     const taken = new Set(awake.map(({ job }) => capacityKey(worker, job.spec)));
     return found.map((one) => {

@@ -49,7 +49,7 @@ export class ProgressCollector {
   }
 }
 
-/** The limits that an attempt counts toward. One that is queued has no concurrency slot yet, and one that sleeps has lent it. */
+/** The limits that an attempt counts toward. One that is queued has no permit yet, and one that sleeps has lent it. */
 export function groupsOf(
   spec: JobSettings,
   worker: Worker | undefined,

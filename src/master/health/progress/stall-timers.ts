@@ -278,13 +278,13 @@ function hasOwnProgress(timer: StallTimer, isRunning: boolean, { waits, recent }
   return kind !== "attempt" && jobs.has(number);
 }
 
-/** One attempt may well need its whole timeout. If all the concurrency slots of a queue seem to, that is an outage. */
+/** One attempt may well need its whole timeout. If all the permits of a queue seem to, that is an outage. */
 function holdSeveralSlots(holders: readonly Attempt[]): boolean {
   const ofQueue = holders.filter(
     ({ job, worker: { hosted }, isQueued, inactivity }) =>
       !isQueued && hasSettled(inactivity) && (!hosted || permitsOf(hosted, job).of === "queue"),
   );
-  // An awaited job may run in the concurrency slot of its waiter.
+  // An awaited job may run with the permit of its waiter.
   const jobs = new Set(ofQueue.map(({ job }) => job.number));
   const own = ofQueue.filter(({ inactivity }) => !inactivity?.awaited.some((job) => jobs.has(job)));
   return new Set(own).size > 1;

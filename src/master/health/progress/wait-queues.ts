@@ -131,7 +131,7 @@ function classWaitQueue(key: string): WaitQueue {
   return { kind: "queue", name: `class ${key}`, head };
 }
 
-/** The attempts that were sent ahead for the same concurrency slots form one wait queue. */
+/** The attempts that were sent ahead for the same permits form one wait queue. */
 export function attemptWaitQueue({ job, task, worker, isQueued }: Attempt): WaitQueue {
   const [number, attempt] = [job.number, attemptOf(job.tasks, task)];
   const permits = capacityKey(worker, job.spec);
