@@ -12,6 +12,8 @@ export class MasterStore {
   readonly #objects: SimObjects;
   readonly #process: Process;
   readonly #loop: Loop;
+  /** The highest cluster time that this term has read. A rebuild sets the loop's time back to that of the last batch. */
+  #readAt = 0;
 
   constructor(objects: SimObjects, process: Process, loop: Loop) {
     this.#objects = objects;
@@ -23,11 +25,12 @@ export class MasterStore {
     const { world, random, rows, onMasters, counts } = this.#objects;
     const { clock, name } = this.#process;
     this.deposed();
+    this.#readAt = 0;
     const term: StoreTerm = new StoreTerm({
       clock,
       retentionClock: clock,
       log: world.log(name),
-      loop: this.#loop,
+      loop: this.#watchedLoop(),
       locations: { database: this.#place("database"), bucket: this.#place("bucket") },
       random: () => random.hex(16),
       checkpointKeys: (done) => this.call(() => [...rows], done),
@@ -68,6 +71,20 @@ export class MasterStore {
     });
   }
 
+  #watchedLoop(): Pick<Loop, "peek" | "read" | "request" | "time"> {
+    const loop = this.#loop;
+    return {
+      peek: loop.peek.bind(loop),
+      request: loop.request.bind(loop),
+      time: loop.time.bind(loop),
+      read: (select, done) =>
+        loop.read((state, time) => {
+          this.#readAt = Math.max(this.#readAt, time);
+          return select(state, time);
+        }, done),
+    };
+  }
+
   #place(place: StoreLocation): LocationCalls {
     const objects = this.#objects;
     const held = objects.held[place];
@@ -78,7 +95,7 @@ export class MasterStore {
       exists: (key, done) => this.call(() => held.has(key), done),
       list: (prefix, done) => this.call(() => objects.list(place, prefix), done),
       delete: (keys, done) => {
-        const time = this.#loop.time();
+        const time = Math.max(this.#readAt, this.#loop.time());
         this.call(() => objects.delete(place, keys, time), done);
       },
     };

@@ -142,7 +142,7 @@ export class SimObjects {
     world.check(lacking.length === 0, `O2: the store lacks ${lacking.join()} after ${entry.kind}`);
   }
 
-  /** `time` is the caller's cluster time when it made the call. */
+  /** `time` is the highest cluster time that the caller had seen when it made the call. */
   delete(place: StoreLocation, keys: readonly string[], time: number): void {
     const { world } = this;
     for (const key of keys) {
